@@ -2,7 +2,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { talosReleases } from "../src/parts/releases.ts";
-import { formatProduct } from "../src/lifecycle/upgrade/path.ts";
+import { formatProduct } from "../src/operations/upgrade/path.ts";
 import { kubernetesReleases, versions } from "../src/versions.ts";
 import { minorOf } from "../src/spec/versions.ts";
 import { castlePlace } from "./alternating.ts";

@@ -27,7 +27,8 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/spec/{patch-*,user-patches.ts,references.ts,locked-files.ts}",
       "src/talos/{apply-patches,config*,conflicts,move-sections,patch*,validate}.ts",
-      "src/context/{referenced-files,restore-files,spec-file,validate-configs}.ts",
+      "src/context/{referenced-files,spec-file,validate-configs}.ts",
+      "src/operations/restore/open-backup.ts",
     ],
     parts: ["talosctl"],
   },
@@ -117,7 +118,7 @@ const regularSuites: readonly Suite[] = [
       "src/lifecycle/{up,infrastructure}/**",
       "src/lab/{daemon,machine}/**",
       "src/cli/commands/{up,down,plan}.*",
-      "src/context/{change-castle,infrastructure}.ts",
+      "src/{context/infrastructure.ts,operations/change/**}",
       "parts/{kubernetes,talos,vip-warden}/**",
     ],
     sets: BARE,
@@ -178,7 +179,7 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/{backup,lifecycle/backup,lifecycle/lock}/**",
       "src/cli/commands/{backup,restore}.*",
-      "src/context/{throwaway-castle,backup-proof,restore-health,restore-volumes}.ts",
+      "src/operations/{restore,verify}/**",
       "src/context/backups.ts",
     ],
     sets: PLATFORM,
@@ -196,7 +197,7 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/e2e/trust*"],
     covers: [
       "src/lifecycle/{agreement,backup/protection,up/lost-etcd,up/try-config,platform/flux/foreign-flux}.ts",
-      "src/context/{backup-schedule,lost-disks}.ts",
+      "src/operations/change/{backup-schedule,lost-disks}.ts",
       "src/cli/{environment-flags,recovery-list}.ts",
     ],
     sets: [...PLATFORM, "storage"],
@@ -207,7 +208,7 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/adopt*", "test/e2e/adopt"],
     covers: [
       "src/**/{adopt,leave,handover}*",
-      "src/lifecycle/adopt/**",
+      "src/operations/adopt/**",
       "src/talos/{config-edits,links}.ts",
       "src/lifecycle/platform/flux/**",
     ],
@@ -218,7 +219,7 @@ const regularSuites: readonly Suite[] = [
     name: "operate",
     tests: ["test/contract/{access,renovate,rotate*}", "test/e2e/operate*"],
     covers: [
-      "src/{context,lifecycle}/rotate/**",
+      "src/operations/{access,rotate}/**",
       "src/lifecycle/{maintenance,drain}/**",
       "src/cli/commands/{access,maintenance,rotate}.*",
       "src/{secrets/**,backup/rotated-secrets.ts,volumes/passwords.ts}",
@@ -238,9 +239,9 @@ const regularSuites: readonly Suite[] = [
     name: "upgrade",
     tests: ["test/contract/lab-*", "test/e2e/upgrade*"],
     covers: [
-      "src/lifecycle/{upgrade,drain,rehearsal}/**",
+      "src/lifecycle/drain/**",
       "src/cli/commands/upgrade*",
-      "src/context/upgrade/**",
+      "src/operations/{upgrade,rehearsal}/**",
       "src/lab/{daemon/system*,hypervisor/boot-slots,machine/guest-agent}.ts",
       "src/versions.ts",
     ],

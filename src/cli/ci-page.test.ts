@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
 import { SiteSource } from "../../test/fixtures/site-source.ts";
-import type { UpgradeStep } from "../lifecycle/upgrade/path.ts";
+import type { UpgradeStep } from "../operations/upgrade/path.ts";
 import { parsePublication } from "../spec/publication.ts";
 import { app } from "./app.ts";
 import { listCommands, listFlags } from "./command-line.ts";

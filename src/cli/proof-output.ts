@@ -1,4 +1,4 @@
-import type { Proof } from "../lifecycle/backup/prove-backup.ts";
+import type { Proof } from "../operations/verify/verify-objects.ts";
 
 export function toProofData({ difference, served, volumes }: Proof, proved: boolean) {
   const { same, missing, changed, added } = difference;

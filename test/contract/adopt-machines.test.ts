@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { draftSections, formatSpec } from "../../src/lifecycle/adopt/draft-spec.ts";
-import { parseDraft } from "../../src/lifecycle/adopt/draft.ts";
-import type { LiveNode } from "../../src/lifecycle/adopt/read-nodes.ts";
+import { draftSections, formatSpec } from "../../src/operations/adopt/draft-spec.ts";
+import { parseDraft } from "../../src/operations/adopt/draft.ts";
+import type { LiveNode } from "../../src/operations/adopt/read-nodes.ts";
 import { findExtraDisks } from "../../src/machines/proxmox/foreign-devices.ts";
 import { describeChange } from "../../src/machines/plan.ts";
 import { surveyMachines } from "../../src/machines/proxmox/adopt-survey.ts";

@@ -9,10 +9,10 @@ import {
   formatSpec,
   type LiveCluster,
   readClusterName,
-} from "../../src/lifecycle/adopt/draft-spec.ts";
-import { draftAdoption, parseDraft } from "../../src/lifecycle/adopt/draft.ts";
-import type { LiveNode } from "../../src/lifecycle/adopt/read-nodes.ts";
-import { reviewAdoption } from "../../src/lifecycle/adopt/review.ts";
+} from "../../src/operations/adopt/draft-spec.ts";
+import { draftAdoption, parseDraft } from "../../src/operations/adopt/draft.ts";
+import type { LiveNode } from "../../src/operations/adopt/read-nodes.ts";
+import { reviewAdoption } from "../../src/operations/adopt/review.ts";
 import { withNewMachines } from "../../src/spec/adoption.ts";
 import type { Castle, Role } from "../../src/spec/castle.ts";
 import { minorOf } from "../../src/spec/versions.ts";

@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
 import { openBackupStorage } from "../../src/context/backups.ts";
 import { requireInfrastructure } from "../../src/context/infrastructure.ts";
-import { warnOfLostDisks } from "../../src/context/lost-disks.ts";
+import { warnOfLostDisks } from "../../src/operations/change/lost-disks.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { createBackup } from "../../src/lifecycle/backup/create-backup.ts";
 import { markRestoreStarted } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";

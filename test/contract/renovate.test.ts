@@ -4,7 +4,7 @@ import { delimiter, dirname, join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
-import { formatSpec } from "../../src/lifecycle/adopt/draft-spec.ts";
+import { formatSpec } from "../../src/operations/adopt/draft-spec.ts";
 import { editVersions } from "../../src/spec/edit/versions-edit.ts";
 import { RENOVATE_COMMENTS } from "../../src/spec/renovate.ts";
 import { versions } from "../../src/versions.ts";

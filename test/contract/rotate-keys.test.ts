@@ -1,7 +1,7 @@
 import { copyFile, cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { addScheduleUpdate } from "../../src/context/backup-schedule.ts";
+import { addScheduleUpdate } from "../../src/operations/change/backup-schedule.ts";
 import { openBackupStorage } from "../../src/context/backups.ts";
 import {
   CLIENT_ID,

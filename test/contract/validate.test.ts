@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { assertConfigsValid } from "../../src/context/validate-configs.ts";
-import { changeCastle } from "../../src/context/change-castle.ts";
+import { changeCastle } from "../../src/operations/change/change-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 import { execa } from "execa";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { inspectCastle } from "../../src/context/change-castle.ts";
+import { inspectCastle } from "../../src/operations/change/change-castle.ts";
 import { applyMachineChange } from "../../src/lifecycle/infrastructure/machines.ts";
 import { versions } from "../../src/versions.ts";
 import { killBeforeRestart } from "../fixtures/kill-before-restart.ts";

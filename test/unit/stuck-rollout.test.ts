@@ -10,8 +10,8 @@ import { judgeHealth } from "../../src/doctor/health.ts";
 import { findUnexplained } from "../../src/doctor/unexplained.ts";
 import type { ApiCall } from "../../src/kubernetes/api.ts";
 import { SELF_HEALING_CHECKS } from "../../src/lifecycle/up/health.ts";
-import { findRequiredProblems } from "../../src/lifecycle/upgrade/health.ts";
-import { waitForRollout } from "../../src/lifecycle/upgrade/sync-manifests.ts";
+import { findRequiredProblems } from "../../src/operations/upgrade/health.ts";
+import { waitForRollout } from "../../src/operations/upgrade/sync-manifests.ts";
 import { buildDeployment, buildFolder, serveObjects } from "../fixtures/app-cluster.ts";
 import { platformExamination } from "../fixtures/examination/platform.ts";
 

@@ -1,6 +1,6 @@
 import { prepareAccessFile } from "../../context/access.ts";
-import { changeCastle } from "../../context/change-castle.ts";
-import { type AccessRequest, issueAccess, planAccess } from "../../context/issue-access.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
+import { type AccessRequest, issueAccess, planAccess } from "../../operations/access/issue-access.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";

@@ -3,13 +3,18 @@ import { homedir } from "node:os";
 import { buffer } from "node:stream/consumers";
 import { parseDocument } from "yaml";
 import { dirname, join, resolve } from "node:path";
-import { type AdoptionPlan, isAdoptionOf, planAdoption, writeAdoption } from "../../context/adopt.ts";
-import { changeCastle } from "../../context/change-castle.ts";
+import {
+  type AdoptionPlan,
+  isAdoptionOf,
+  planAdoption,
+  writeAdoption,
+} from "../../operations/adopt/adopt.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
 import { ensureTerraform } from "../../context/prerequisites.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { takeOver } from "../../lifecycle/adopt/take-over.ts";
+import { takeOver } from "../../operations/adopt/take-over.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt, getMapping } from "../../spec/config-tree.ts";
 import { exists } from "../../support/exists.ts";

@@ -9,7 +9,7 @@ import { describeRemoval } from "../../lifecycle/apps/plan-removal.ts";
 import { removeApp } from "../../lifecycle/apps/remove-app.ts";
 import { maskSecrets, readValues } from "../../lifecycle/apps/values.ts";
 import { parseVolumes } from "../../lifecycle/apps/volumes.ts";
-import { changeApp, readImagePort } from "../../context/change-app.ts";
+import { changeApp, readImagePort } from "../../operations/change/change-app.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { RESERVED_FOLDERS } from "../../platform/app-names.ts";

@@ -16,7 +16,7 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatProof, toProofData } from "../proof-output.ts";
 import { formatTable } from "../table.ts";
-import { isProved, proveInThrowawayLab } from "../../context/backup-proof.ts";
+import { isProved, proveInThrowawayLab } from "../../operations/verify/verify-backup.ts";
 import { resolve } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";

@@ -1,4 +1,4 @@
-import { changeCastle } from "../../context/change-castle.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
 import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";

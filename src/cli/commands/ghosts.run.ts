@@ -1,5 +1,5 @@
 import { findNewestBackup } from "../../context/backups.ts";
-import { changeCastle } from "../../context/change-castle.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";

@@ -1,10 +1,10 @@
 import { chmod, mkdir, readdir, readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
+import { changeCastle, inspectCastle } from "../../operations/change/change-castle.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { collectHandover, listRemains, releaseCluster } from "../../lifecycle/adopt/leave.ts";
+import { collectHandover, listRemains, releaseCluster } from "../../operations/adopt/leave.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { known } from "../../spec/known.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";

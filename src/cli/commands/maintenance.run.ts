@@ -1,5 +1,5 @@
 import { prepareAccessFile } from "../../context/access.ts";
-import { changeCastle, changeCastleUrgently, inspectCastle } from "../../context/change-castle.ts";
+import { changeCastle, changeCastleUrgently, inspectCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";

@@ -1,4 +1,4 @@
-import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
+import { changeCastle, inspectCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
@@ -32,7 +32,7 @@ import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { rebuild } from "../../lifecycle/reset/rebuild.ts";
 import { reset } from "../../lifecycle/reset/reset.ts";
 import type { UpResult } from "../../lifecycle/up/up.ts";
-import { forgetRemovedSpare } from "../../lifecycle/upgrade/spare-worker.ts";
+import { forgetRemovedSpare } from "../../operations/upgrade/spare-worker.ts";
 import { describeExtraDisk, type ExtraDisk } from "../../machines/disks.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import { listAdopted, withNewMachines } from "../../spec/adoption.ts";

@@ -1,4 +1,4 @@
-import { inspectCastle } from "../../context/change-castle.ts";
+import { inspectCastle } from "../../operations/change/change-castle.ts";
 import { labFoldersFor } from "../../context/context.ts";
 import { needsTerraform } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";

@@ -5,7 +5,7 @@ import {
   openTarget,
   type TargetOptions,
 } from "../../context/publish-target.ts";
-import { recordRun } from "../../context/record-run.ts";
+import { recordRun } from "../../operations/change/record-run.ts";
 import type { Receipt } from "../../publish/delivery/receipt.ts";
 import { listReleases } from "../../publish/history.ts";
 import { pinSite } from "../../publish/lock/pin-site.ts";

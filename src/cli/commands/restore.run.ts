@@ -3,16 +3,21 @@ import { assertRestorable, checkInstalledTalos, findRotated } from "../../backup
 import type { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { type BackupLocation, selectBackups } from "../../context/backups.ts";
-import { changeCastle } from "../../context/change-castle.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { isolateRestoredRack } from "../../context/lab-uplink.ts";
-import { openRestore, writeMissingFiles } from "../../context/restore-files.ts";
+import { openRestore, writeMissingFiles } from "../../operations/restore/open-backup.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import type { VolumesToRestore } from "../../lifecycle/backup/restore-disks.ts";
-import { type DataLoss, findDataLoss, readInstalledTalos, restore } from "../../lifecycle/backup/restore.ts";
+import type { VolumesToRestore } from "../../operations/restore/restore-disks.ts";
+import {
+  type DataLoss,
+  findDataLoss,
+  readInstalledTalos,
+  restore,
+} from "../../operations/restore/restore.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { assertBackupCni } from "../../lifecycle/up/pod-network/guard.ts";
@@ -24,8 +29,8 @@ import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
 import { ensurePrerequisites } from "../../context/prerequisites.ts";
-import { checkRestoredCastle } from "../../context/restore-health.ts";
-import { checkVolumes, type VolumeFlags } from "../../context/restore-volumes.ts";
+import { checkRestoredCastle } from "../../operations/restore/check-health.ts";
+import { checkVolumes, type VolumeFlags } from "../../operations/restore/check-volumes.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags, VolumeFlags {
   readonly from?: string;

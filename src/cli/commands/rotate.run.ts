@@ -1,7 +1,7 @@
-import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
-import { authorityRotations } from "../../context/rotate/authorities.ts";
-import { keyRotations } from "../../context/rotate/keys.ts";
-import type { Rotation } from "../../context/rotate/rotation.ts";
+import { changeCastle, inspectCastle } from "../../operations/change/change-castle.ts";
+import { authorityRotations } from "../../operations/rotate/authorities.ts";
+import { keyRotations } from "../../operations/rotate/keys.ts";
+import type { Rotation } from "../../operations/rotate/rotation.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { assertNoMaintenance, findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";

@@ -1,7 +1,7 @@
 import type { Finding } from "../../doctor/finding.ts";
-import type { Rehearsal } from "../../lifecycle/rehearsal/rehearse.ts";
-import { formatProduct } from "../../lifecycle/upgrade/path.ts";
-import type { PlannedStep, UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
+import type { Rehearsal } from "../../operations/rehearsal/rehearse.ts";
+import { formatProduct } from "../../operations/upgrade/path.ts";
+import type { PlannedStep, UpgradePlan } from "../../operations/upgrade/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { formatWarnings, type ResultOf, type Warning } from "../output.ts";
 

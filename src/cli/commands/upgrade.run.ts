@@ -1,4 +1,4 @@
-import { changeCastle, inspectCastle } from "../../context/change-castle.ts";
+import { changeCastle, inspectCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { assertLabVersions } from "../../context/lab.ts";
@@ -8,23 +8,23 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { homeOf } from "../../lifecycle/home.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import type { Rehearsal } from "../../lifecycle/rehearsal/rehearse.ts";
-import { findFailingChecks, settle } from "../../lifecycle/upgrade/health.ts";
-import { requestPause } from "../../lifecycle/upgrade/pause.ts";
-import { planUpgrade, type UpgradePlan } from "../../lifecycle/upgrade/plan.ts";
-import { findObstacles } from "../../lifecycle/upgrade/preflight.ts";
-import { renderInstallers } from "../../lifecycle/upgrade/rendered-images.ts";
-import { makesRoom, planSpare } from "../../lifecycle/upgrade/spare-worker.ts";
-import { planUndo, undoUpgrade } from "../../lifecycle/upgrade/undo-upgrade.ts";
-import { upgradeCastle as upgrade, type UpgradeOptions } from "../../lifecycle/upgrade/upgrade.ts";
-import { withVersions } from "../../lifecycle/upgrade/versions-edit.ts";
+import type { Rehearsal } from "../../operations/rehearsal/rehearse.ts";
+import { findFailingChecks, settle } from "../../operations/upgrade/health.ts";
+import { requestPause } from "../../operations/upgrade/pause.ts";
+import { planUpgrade, type UpgradePlan } from "../../operations/upgrade/plan.ts";
+import { findObstacles } from "../../operations/upgrade/preflight.ts";
+import { renderInstallers } from "../../operations/upgrade/rendered-images.ts";
+import { makesRoom, planSpare } from "../../operations/upgrade/spare-worker.ts";
+import { planUndo, undoUpgrade } from "../../operations/upgrade/undo-upgrade.ts";
+import { upgradeCastle as upgrade, type UpgradeOptions } from "../../operations/upgrade/upgrade.ts";
+import { withVersions } from "../../operations/upgrade/versions-edit.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
-import { createBackupTools } from "../../context/upgrade/backup.ts";
+import { createBackupTools } from "../../operations/upgrade/backup.ts";
 import {
   describeRehearsal,
   formatPlan,
@@ -32,8 +32,8 @@ import {
   formatVersions,
   type Preparation,
 } from "./upgrade-output.ts";
-import { rehearseOnTwin } from "../../context/upgrade/rehearsal.ts";
-import { createUpgradeTools } from "../../context/upgrade/tools.ts";
+import { rehearseOnTwin } from "../../operations/rehearsal/run-twin.ts";
+import { createUpgradeTools } from "../../operations/upgrade/tools.ts";
 
 interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly dryRun: boolean;

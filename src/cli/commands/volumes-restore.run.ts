@@ -1,7 +1,7 @@
 import type { HeldVolume } from "../../backup/contents.ts";
 import { openStoredBackup } from "../../backup/rotated-secrets.ts";
 import { type BackupLocation, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
-import { changeCastle } from "../../context/change-castle.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
@@ -19,7 +19,7 @@ import { findFullerCopies, openRestoreSource } from "../../volumes/restore-sourc
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand } from "../output.ts";
-import { listOwnBackups } from "../../context/lost-disks.ts";
+import { listOwnBackups } from "../../operations/change/lost-disks.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
   readonly from?: string;

@@ -1,4 +1,4 @@
-import { changeCastle } from "../../context/change-castle.ts";
+import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { inspectVolumes } from "../../context/volumes.ts";

@@ -18,7 +18,7 @@ import { changeNode, uncordonLeftovers } from "../up/change-node.ts";
 import { type NodeChange, planNodeChange } from "../up/node-change.ts";
 import { listChecks, waitForChecks } from "../up/node-health.ts";
 import { orderNodes } from "../up/rolling-update.ts";
-import { withSilencedAlerts } from "../upgrade/silence-alerts.ts";
+import { withSilencedAlerts } from "../drain/silence-alerts.ts";
 
 /** Milliseconds without an improvement after which a node counts as unhealthy. It is restarted either way. */
 const QUIET_PERIOD_MS = 3_000;

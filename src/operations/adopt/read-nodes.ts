@@ -1,0 +1,167 @@
+import { z } from "zod";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { withServer } from "../../kubernetes/kubeconfig.ts";
+import { type Node, Nodes } from "../../kubernetes/model/core.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import type { NodeCards } from "../../machines/adoption.ts";
+import { addressPattern, parseAddress } from "../../spec/address.ts";
+import type { Role } from "../../spec/castle.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { API_PORT } from "../../spec/control-planes.ts";
+import { mapLimit } from "../../support/map-limit.ts";
+import { Secret } from "../../support/secret.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { TalosClient } from "../../talos/client.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
+import { hasSecureBoot, listExtensions, readSchematic } from "../../talos/extensions.ts";
+import { downloadKubeconfig } from "../../talos/kubeconfig.ts";
+import { type NodeNetwork, readNetwork } from "../../talos/links.ts";
+import { getVersion, type MachineVersion } from "../../talos/machine.ts";
+import { type Kind, listResources } from "../../talos/resources.ts";
+import type { Credentials } from "../../talos/talosconfig.ts";
+import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
+import { APID_PORT } from "../../lifecycle/infrastructure/client-config.ts";
+
+const PARALLEL_NODES = 6;
+
+/** A node of a running cluster, as it describes itself. */
+export interface LiveNode extends MachineVersion, NodeCards {
+  readonly role: Role;
+  readonly config: Secret;
+  readonly kubelet: string;
+  /** Without the prefix. */
+  readonly address: string;
+  readonly prefix: string;
+  readonly usesDhcp: boolean;
+  readonly network: NodeNetwork;
+  readonly schematic: string | undefined;
+  readonly extensions: readonly string[];
+  readonly secureBoot: boolean;
+  /** For example /dev/sda. A container has none. */
+  readonly systemDisk: string | undefined;
+}
+
+export interface ClusterEntry {
+  readonly credentials: Credentials;
+  /** HOST or HOST:PORT. One control plane is enough: it forwards the calls to the other nodes. */
+  readonly endpoints: readonly string[];
+  readonly reach: Infrastructure["reach"];
+  readonly signal: AbortSignal;
+}
+
+const systemDisks: Kind<{ devPath: string }> = {
+  namespace: "runtime",
+  type: "SystemDisks.block.talos.dev",
+  spec: z.object({ devPath: z.string() }),
+};
+
+/**
+ * Reads every Node that Kubernetes lists, and changes nothing. Control planes come first.
+ * @throws CastleError lifecycle/not-adoptable
+ */
+export async function readLiveNodes(entry: ClusterEntry): Promise<readonly LiveNode[]> {
+  const { client, api } = await connect(entry);
+  try {
+    const listed = await list(api, Nodes, { signal: entry.signal });
+    const silent: string[] = [];
+    const nodes = await mapLimit(listed, PARALLEL_NODES, (node) =>
+      readNode(client, node, entry.signal).catch((error: unknown) => {
+        if (!isFailure(error)) throw error;
+        silent.push(`${node.metadata.name}: ${error.message}`);
+        return [];
+      }),
+    );
+    if (silent.length > 0) {
+      throw new CastleError("lifecycle/not-adoptable", {
+        message: `Not every node of the cluster can be read: ${silent.join("; ")}`,
+        hint: "switch these nodes on. If one no longer exists, remove it first: kubectl delete node NAME",
+      });
+    }
+    const rank = ({ role, address }: LiveNode) =>
+      (role === "worker" ? 2 ** 32 : 0) + (parseAddress(address) ?? 0);
+    return nodes.flat().sort((one, other) => rank(one) - rank(other));
+  } finally {
+    client.close();
+    api.close();
+  }
+}
+
+async function connect({ credentials, endpoints, reach, signal }: ClusterEntry) {
+  const failures: string[] = [];
+  for (const target of endpoints) {
+    const [, host = target, port = APID_PORT] = /^(?:\w+:\/\/)?([^:/]+)(?::(\d+))?\/?$/.exec(target) ?? [];
+    const client = new TalosClient({ endpoint: await reach(host, Number(port)), name: target, credentials });
+    try {
+      const [kubeconfig, network] = await Promise.all([
+        downloadKubeconfig(client, { signal }),
+        readNetwork(client, { signal }),
+      ]);
+      // The endpoint may be a forwarded port, and the kubeconfig's server a name that only the nodes resolve.
+      const own = network.addresses.find(({ link }) => link === network.route?.link)?.address.split("/")[0];
+      const server = await reach(own ?? host, API_PORT);
+      return {
+        client,
+        api: new KubernetesApi(withServer(kubeconfig, `https://${server.host}:${server.port}`)),
+      };
+    } catch (error) {
+      client.close();
+      if (!isFailure(error)) throw error;
+      failures.push(error.message);
+    }
+  }
+  throw new CastleError("lifecycle/not-adoptable", {
+    message: `No control plane can be read with this talosconfig: ${failures.join("; ")}`,
+    hint: "name a control plane with --node ADDRESS. Talos shows a machine configuration only to the role os:admin, even for --dry-run",
+  });
+}
+
+async function readNode(
+  client: TalosClient,
+  { metadata: { name }, status }: Node,
+  signal: AbortSignal,
+): Promise<LiveNode> {
+  const internal = status.addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
+  const settings = { signal, node: internal.find((one) => addressPattern.test(one)) ?? internal[0] ?? name };
+  const [version, config = "", network, schematic, extensions, secureBoot, [disk]] = await Promise.all([
+    getVersion(client, settings),
+    activeConfig(client, settings),
+    readNetwork(client, settings),
+    readSchematic(client, settings),
+    listExtensions(client, settings),
+    hasSecureBoot(client, settings),
+    listResources(client, systemDisks, settings),
+  ]);
+  const onRoute = network.addresses.filter(({ link }) => link === network.route?.link);
+  const first = onRoute.find(({ address }) => address.startsWith(`${settings.node}/`)) ?? onRoute[0];
+  if (first === undefined)
+    throw new CastleError("lifecycle/not-adoptable", {
+      message: "it has no IPv4 address with a default route",
+    });
+  const [address = "", prefix = ""] = first.address.split("/");
+  const isWorker = splitDocuments(config).some((document) =>
+    /^(worker|join)$/.test(String(getAt(document, "machine.type"))),
+  );
+  return {
+    ...version,
+    name,
+    role: isWorker ? "worker" : "controlplane",
+    config: new Secret(config),
+    kubelet: status.nodeInfo.kubeletVersion,
+    address,
+    prefix,
+    usesDhcp: network.dhcpLinks.includes(first.link),
+    mac: network.macs.get(first.link) ?? "",
+    cards: [...network.macs].map(([link, mac]) => ({
+      mac,
+      dhcp: network.dhcpLinks.includes(link),
+      address: network.addresses.find((one) => one.link === link)?.address,
+    })),
+    network,
+    schematic,
+    extensions: extensions.map((extension) => `siderolabs/${extension}`).sort(),
+    secureBoot,
+    systemDisk: disk?.spec.devPath,
+  };
+}

@@ -1,0 +1,251 @@
+import { readFile } from "node:fs/promises";
+import { completeBackups } from "../../backup/complete-backups.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { requireAgreement } from "../../lifecycle/agreement.ts";
+import { installSchedule, planProtection, removeSchedule } from "../../lifecycle/backup/install-schedule.ts";
+import {
+  assertCurrentIdentity,
+  describeWeakening,
+  listFormerRecipients,
+  type Protection,
+  readProtection,
+  readSavedProtection,
+} from "../../lifecycle/backup/protection.ts";
+import { withApiRetry, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { requireApi } from "../upgrade/running-versions.ts";
+import { deriveRecipient, findKeysFor } from "../../secrets/age.ts";
+import type { SecretStore } from "../../secrets/store.ts";
+import { hasLabServices } from "../../spec/lab.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import type { Secret } from "../../support/secret.ts";
+import { ensureVolumesKey } from "../../volumes/repository.ts";
+import { readStoredAccess, type S3Access } from "../../volumes/schedule/settings.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep, warnOnFailure } from "../../journal/step.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { addAccess, listWithinTimeout, openBackupStorage } from "../../context/backups.ts";
+import type { CastleContext, SpecFile } from "../../context/context.ts";
+import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { parseSpecFile, readSpecText } from "../../context/spec-file.ts";
+
+const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
+/** Commands that may change a running cluster's nodes, spec or secrets. A throwaway cluster has another verb. */
+const UPDATERS: ReadonlySet<string> = new Set([
+  ...SPEC_EDITORS,
+  "up",
+  "rebuild",
+  "restore",
+  "replace",
+  "ghosts",
+  "rotate",
+]);
+
+const STEP = { id: "backup-schedule", title: "Backup schedule" };
+const S3_TIMEOUT_MS = 10_000;
+const STALE_HINT =
+  "the schedule was not changed; if this checkout is out of date, update it and run castle up";
+
+/**
+ * Wraps an operation so that it updates the backup schedule once it has succeeded. Only `up` fails because of the
+ * schedule: a repair must not depend on S3.
+ * @throws CastleError backup/schedule, before anything has changed
+ */
+export async function addScheduleUpdate<T>(
+  context: CastleContext,
+  verb: string,
+  operation: (run: CastleRun) => Promise<T>,
+): Promise<(run: CastleRun) => Promise<T>> {
+  if (!UPDATERS.has(verb)) return operation;
+  const isChecked = verb === "up" && context.castle.backup?.schedule !== undefined;
+  const access = isChecked
+    ? await resolveAccess(context, openSecretStore(context, context.report))
+    : undefined;
+  return async (run) => {
+    const result = await operation(run);
+    const update = updateSchedule({ ...context, signal: run.signal }, run, verb, access);
+    if (verb !== "up") warnOnFailure(run.report, update);
+    await (verb === "up" ? update : update.catch(ignoreFailure));
+    return result;
+  };
+}
+
+async function updateSchedule(
+  context: CastleContext,
+  run: CastleRun,
+  verb: string,
+  checked: S3Access | undefined,
+): Promise<void> {
+  const {
+    castle: { name, backup },
+    store,
+    report,
+  } = run;
+  // A store from before the schedule was set up knows nothing of it, and leaves it running.
+  if (backup?.schedule === undefined && (await store.get("backup-credentials")) === undefined) return;
+  const { castle, text: spec } = SPEC_EDITORS.has(verb) ? await readAgain(context) : context;
+  const edited = { ...run, castle, infrastructure: run.infrastructure.of(castle) };
+  await withClusterAccess(edited, async (cluster) => {
+    const api = requireApi(name, cluster.api);
+    // A restored etcd has the settings from the time of its backup.
+    const saved = verb === "restore" ? await readSavedProtection(store) : undefined;
+    const before = saved ?? (await withApiRetry(run, () => readProtection(store, api, run.signal)));
+    if (backup?.schedule === undefined) {
+      if (before !== undefined)
+        await requireAgreement(
+          run,
+          `stop the scheduled backups to ${before.place}, and their alerts`,
+          STALE_HINT,
+        );
+      if (await withApiRetry(run, () => removeSchedule(run, api)))
+        report({ type: "skipped", ...STEP, reason: "removed; existing backups are kept" });
+      return;
+    }
+    await runStep(report, STEP, async () => {
+      await assertNothingUnfinished(run);
+      const access = await agreeOnAccess(edited, before, checked ?? (await resolveAccess(context, store)));
+      const identity = await loadUserIdentity(context);
+      const storage = openBackupStorage(addAccess(context, access));
+      const volumesKey =
+        listStorageNodes(castle).length === 0
+          ? undefined
+          : await ensureVolumesKey(store, { storage, castle: name }, identity);
+      const recipient = await agreeOnRecipients(run, before, identity);
+      await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
+      // The cluster cannot decrypt earlier backups to find out whether they are its own.
+      if (verb === "up") await describeBackups(context, access, identity).catch(ignoreFailure);
+      return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
+    });
+  });
+}
+
+async function describeBackups(context: CastleContext, access: S3Access, identity: Secret): Promise<void> {
+  const listing = await listWithinTimeout(addAccess(context, access));
+  const storage = openBackupStorage(addAccess(context, access));
+  if ("backups" in listing) await completeBackups(storage, listing.backups, { identity, saves: true });
+}
+
+/**
+ * Without the user's agreement, a key from the environment is ignored, and any other change stops the run.
+ * @throws CastleError lifecycle/needs-yes
+ */
+async function agreeOnAccess(
+  run: CastleRun,
+  before: Protection | undefined,
+  access: S3Access,
+): Promise<S3Access> {
+  if (before === undefined) return access;
+  const listChanges = async (one: S3Access) => describeWeakening(before, await planProtection(run, one));
+  const what = (await listChanges(access)).join(", and ");
+  if (what === "") return access;
+  const stored = await readStoredAccess(run.store);
+  if (stored === undefined || (await listChanges(stored)).length > 0) {
+    await requireAgreement(run, what, STALE_HINT);
+    return access;
+  }
+  if ((await run.confirm?.(what)) === true) return access;
+  run.report({
+    type: "warning",
+    message: "Scheduled backups keep their stored key and server, and ignore those in the environment",
+    hint: `castle up --yes would ${what}`,
+  });
+  return stored;
+}
+
+/** Only a rotation removes a recipient: this machine may have generated its identity a moment ago. */
+async function agreeOnRecipients(
+  { confirm, report, store }: CastleRun,
+  before: Protection | undefined,
+  identity: Secret,
+): Promise<string> {
+  const own = await deriveRecipient(identity);
+  const { recipient = own, formerRecipients = [] } = before ?? {};
+  assertCurrentIdentity(own, [...formerRecipients, ...(await listFormerRecipients(store))]);
+  if ((await findKeysFor(identity, recipient.split(" "))).length > 0) return recipient;
+  if ((await confirm?.(`let this machine's age identity (${own}) read scheduled backups too`)) === true)
+    return `${recipient} ${own}`;
+  report({
+    type: "warning",
+    message: `This machine's age identity cannot read the scheduled backups, which are encrypted for ${recipient}`,
+    hint: "set CASTLE_AGE_IDENTITY to that identity; or, to add this one for future backups: castle up --yes",
+  });
+  return recipient;
+}
+
+async function readAgain(context: CastleContext): Promise<SpecFile> {
+  return parseSpecFile(context, { file: context.path, text: await readSpecText(context, context.path) });
+}
+
+/**
+ * The key in the environment if it can write to the bucket, otherwise the stored one: a shell may have a key for something else.
+ * @throws CastleError backup/schedule
+ */
+export async function resolveAccess(
+  context: CastleContext,
+  store: Pick<SecretStore, "get">,
+): Promise<S3Access> {
+  const stored = await readStoredAccess(store);
+  if (stored !== undefined && (context.env["AWS_ACCESS_KEY_ID"] ?? "") === "") return stored;
+  try {
+    return await readGivenAccess(context, stored);
+  } catch (cause) {
+    if (!isFailure(cause)) throw cause;
+    if (stored === undefined)
+      throw scheduleError(`backup.schedule cannot be set up. ${cause.message}`, cause.hint);
+    context.report({ type: "warning", message: `${cause.message}. Scheduled backups keep their stored key` });
+    return stored;
+  }
+}
+
+/** The key in the environment, once it has written to the bucket. @throws CastleError backup/place, backup/schedule */
+export async function readGivenAccess(
+  context: CastleContext,
+  stored: S3Access | undefined,
+): Promise<S3Access> {
+  const timeout = AbortSignal.timeout(S3_TIMEOUT_MS);
+  const storage = openBackupStorage({ ...context, signal: AbortSignal.any([context.signal, timeout]) });
+  if (!("s3" in storage.location)) throw new Error("the spec allows a schedule only with S3");
+  const { endpoint, credentials, authorityFile } = storage.location.s3;
+  const { region, accessKey, secretKey, sessionToken } = credentials;
+  if (sessionToken !== undefined) {
+    throw scheduleError(
+      "AWS_SESSION_TOKEN is set, so the key would expire",
+      "export a permanent key for this bucket, and unset AWS_SESSION_TOKEN",
+    );
+  }
+  if (
+    !hasLabServices(context.castle) &&
+    /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?:[:/]|$)/.test(endpoint)
+  ) {
+    throw scheduleError(`The cluster cannot reach ${endpoint}`);
+  }
+  const test = async () => {
+    await storage.list();
+    if (
+      stored?.endpoint === endpoint &&
+      stored.accessKey === accessKey &&
+      stored.secretKey === secretKey.reveal()
+    )
+      return;
+    const probe = `${context.castle.name}.write-test`;
+    await storage.write(probe, Buffer.from("castle\n"));
+    // A key that may not delete can still take backups.
+    await storage.remove(probe).catch(ignoreFailure);
+  };
+  await test().catch((error: unknown) => {
+    throw timeout.aborted
+      ? scheduleError(`${endpoint} did not respond within ${S3_TIMEOUT_MS / 1000} s`)
+      : error;
+  });
+  // Node.js has ignored an unreadable file too, and the server was trusted without it.
+  const isPrivate = authorityFile !== undefined && endpoint.startsWith("https:");
+  const authority = isPrivate ? await readFile(authorityFile, "utf8").catch(() => undefined) : undefined;
+  return { endpoint, region, accessKey, secretKey: secretKey.reveal(), authority };
+}
+
+function scheduleError(
+  message: string,
+  hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes can reach",
+): CastleError {
+  return new CastleError("backup/schedule", { message, hint });
+}

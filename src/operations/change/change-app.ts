@@ -1,0 +1,70 @@
+import type { AppRun } from "../../lifecycle/apps/app-run.ts";
+import { findImagePort, type Image } from "../../lifecycle/apps/image.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { openRegistry } from "../../image/open-registry.ts";
+import { RegistryClient } from "../../image/registry-client.ts";
+import { appsFolder, appsFolderEntry, hasAppsFolder } from "../../platform/app-names.ts";
+import { withKubernetesApi } from "../../context/access.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { requireInfrastructure } from "../../context/infrastructure.ts";
+import { openCastleManifests } from "../../context/manifests.ts";
+import { nodeArchitecture } from "../../context/node-architecture.ts";
+import { recordRun } from "./record-run.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
+
+/** Opens the cluster and the repository for a change to one application. @throws CastleError app/not-enabled, … */
+export function changeApp<T>(
+  context: CastleContext,
+  { verb, ...options }: Pick<AppRun, "name" | "timeout" | "dryRun" | "confirm"> & { readonly verb: string },
+  work: (run: AppRun) => Promise<T>,
+): Promise<T> {
+  const { castle, now, signal } = context;
+  const { gitops } = castle;
+  if (gitops === undefined) {
+    throw new CastleError("platform/not-installed", {
+      message: `Cluster ${castle.name} has no gitops section in castle.yaml, so it cannot run applications from Git`,
+      hint: "add gitops to castle.yaml, then: castle up",
+    });
+  }
+  if (!hasAppsFolder(gitops)) {
+    throw new CastleError("app/not-enabled", {
+      message: `gitops.apps excludes the folders in ${appsFolder(gitops)}, so Flux does not deploy them`,
+      hint: `add "${appsFolderEntry(gitops)}" to gitops.apps in castle.yaml, then: castle up`,
+    });
+  }
+  const folder = `${appsFolder(gitops)}/${options.name}`;
+  const store = openSecretStore(context);
+  return withKubernetesApi(context, store, async (api) => {
+    const infrastructure = await requireInfrastructure(context);
+    const clone = await openCastleManifests(context, {
+      castle,
+      gitops,
+      store,
+      platform: infrastructure.platform(),
+    });
+    const { repository } = clone;
+    const start = ({ report }: CastleContext) =>
+      work({ ...options, castle, folder, infrastructure, store, api, repository, report, now, signal });
+    try {
+      return await (options.dryRun ? start(context) : recordRun(context, context, verb, start));
+    } finally {
+      await clone.close();
+    }
+  });
+}
+
+/** In a lab, reads the image where the nodes pull it: at the lab's registry. */
+export async function readImagePort(context: CastleContext, run: AppRun, image: Image): Promise<number> {
+  const { env: environment, insecureRegistries: insecure = [], signal } = context;
+  const { registry: lab } = await run.infrastructure.platform();
+  const options = { signal, attempts: 1 };
+  const registry =
+    lab === undefined
+      ? openRegistry(image, { ...options, environment, insecure })
+      : new RegistryClient({
+          ...options,
+          endpoint: `http://${lab.host}:${lab.port}`,
+          upstream: image.registry,
+        });
+  return findImagePort(image, { registry, architecture: nodeArchitecture(run.castle) }, run.report);
+}

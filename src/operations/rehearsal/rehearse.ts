@@ -1,0 +1,155 @@
+import type { BackupContents } from "../../backup/contents.ts";
+import type { Finding } from "../../doctor/finding.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
+import { localKubeconfig } from "../../lifecycle/infrastructure/client-config.ts";
+import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { toSecretValues } from "../verify/verify-objects.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { up } from "../../lifecycle/up/up.ts";
+import type { Versions } from "../../spec/versions.ts";
+import { upgradeCastle, type UpgradeTools } from "../upgrade/upgrade.ts";
+import { runWithVersions } from "../upgrade/versions-edit.ts";
+import { type ClusterContent, findChangedObjects, readContent } from "./cluster-objects.ts";
+import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-objects.ts";
+import { waitForTwinNetwork } from "./twin-network.ts";
+import { dropUnmetBudgets } from "./unmet-budgets.ts";
+import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
+
+export interface RehearsalOptions {
+  readonly backup: BackupContents;
+  readonly targets: Versions;
+  /** The last step to take; undefined: all. */
+  readonly until: string | undefined;
+  readonly tools: UpgradeTools;
+}
+
+export interface Rehearsal {
+  /** The problems that the real cluster would have too. */
+  readonly findings: readonly Finding[];
+  /** What could not be tried on the twin, with its reason. */
+  readonly untried: readonly string[];
+  readonly objects: number;
+}
+
+interface ClusterState {
+  readonly content: ClusterContent;
+  readonly refused: ReadonlyMap<string, string>;
+  readonly workloads: ReadonlyMap<string, Workload>;
+}
+
+/**
+ * Creates a twin of the cluster from its backup, runs the whole upgrade on it, and compares its state before and after.
+ * @param run the run of the twin, which is deleted afterward
+ */
+export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions): Promise<Rehearsal> {
+  const { backup, targets, until, tools } = options;
+  const { report, signal, timeout, store } = run;
+  await store.put(toSecretValues(backup.secrets));
+  await up({ ...run, snapshot: backup.snapshot });
+  const kubeconfig = await store.get("kubeconfig");
+  if (kubeconfig === undefined) throw new Error("expected a kubeconfig for a running cluster");
+  const access = await localKubeconfig(run, kubeconfig);
+  const api = new KubernetesApi(access);
+  const waiting = { signal, timeout };
+  // The twin shares this machine's processors with whatever else runs here.
+  const look = <T extends { detail: string }>(step: { id: string; title: string }, work: () => Promise<T>) =>
+    runStep(report, step, () => withApiRetry(run, work));
+  const budgets: string[] = [];
+  try {
+    const before = await look({ id: "before", title: "Twin inspected before the upgrade" }, async () => {
+      await waitForTwinNetwork(run, api);
+      const workloads = await settleWorkloads(api, waiting);
+      budgets.push(...(await dropUnmetBudgets(api, workloads, signal)));
+      const content = await readContent(api, signal);
+      const refused = await findRefused(api, content, signal);
+      return {
+        workloads,
+        content,
+        refused,
+        detail: `${content.objects.size} objects, ${workloads.size} workloads`,
+      };
+    });
+    const failures = await takeWay(run, { targets, until, tools });
+    const found = await look({ id: "after", title: "Twin inspected after the upgrade" }, async () => {
+      const content = await readContent(api, signal);
+      const [refused, unserved] = [
+        await findRefused(api, content, signal, before.refused),
+        await findUnservedVersions(api, before.content, signal),
+      ];
+      await restartPods(api, signal);
+      const expected = before.workloads.keys();
+      const workloads = await settleWorkloads(api, { ...waiting, expected });
+      const after = { content, refused, workloads };
+      const findings = [...unserved, ...compareStates(before, after)];
+      return {
+        findings,
+        incomplete: findings.length > 0,
+        detail: findings.length === 0 ? "no findings" : `${findings.length} findings`,
+      };
+    });
+    return {
+      findings: [...failures, ...found.findings],
+      untried: [
+        ...listUntried(before.workloads),
+        ...budgets,
+        ...listDeadWebhooks(before.refused).map((name) => `Objects handled by ${name}: it does not respond`),
+      ],
+      objects: before.content.objects.size,
+    };
+  } finally {
+    api.close();
+  }
+}
+
+/** @returns why the twin's upgrade did not finish */
+async function takeWay(
+  run: CastleRun,
+  { targets, until, tools }: Omit<RehearsalOptions, "backup">,
+): Promise<readonly Finding[]> {
+  // Pretend that castle.yaml already specifies the targets, so that it is not edited.
+  const edited = runWithVersions(run, targets);
+  const source = { path: "", text: "", file: "" };
+  try {
+    await upgradeCastle(edited, { wanted: targets, until, source, tools });
+    return [];
+  } catch (error) {
+    if (run.signal.aborted) throw error;
+    return toFindings(error);
+  }
+}
+
+/**
+ * Converts a failure of the twin's upgrade into findings about the cluster.
+ * @throws the error if it is unrelated to the cluster, such as a part that this machine could not build
+ */
+export function toFindings(error: unknown): readonly Finding[] {
+  if (!isFailure(error) || error.code.startsWith("parts/")) throw error;
+  const findings: unknown = error.details["findings"];
+  if (isFindings(findings)) return findings;
+  return [{ severity: "critical", object: "castle upgrade", message: error.message }];
+}
+
+function isFindings(value: unknown): value is readonly Finding[] {
+  return Array.isArray(value) && value.length > 0;
+}
+
+function compareStates(before: ClusterState, after: ClusterState): readonly Finding[] {
+  const refused = [...after.refused].flatMap(([object, message]): readonly Finding[] =>
+    before.refused.has(object) ? [] : [{ severity: "critical", object, message }],
+  );
+  return [
+    ...findChangedObjects(before.content, after.content),
+    ...refused,
+    ...findBrokenWorkloads(before.workloads, after.workloads),
+  ];
+}
+
+function listUntried(workloads: ReadonlyMap<string, Workload>): readonly string[] {
+  return [...workloads.values()].flatMap((workload) => {
+    const { name, trouble } = workload;
+    if (trouble === undefined) return [];
+    return [`${name}: ${lacksImage(workload) ? `this machine cannot pull its image (${trouble})` : trouble}`];
+  });
+}

@@ -1,0 +1,69 @@
+import type { BackupContents } from "../../backup/contents.ts";
+import { readBackups } from "../../backup/stored-backups.ts";
+import type { BackupLocation } from "../../context/backups.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import type { VolumesToRestore } from "./restore-disks.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { formatBytes } from "../../support/format.ts";
+import { sumBytes } from "../../volumes/restore-plan.ts";
+import { findFullerCopies, openRestoreSource } from "../../volumes/restore-source.ts";
+import { describeMissing } from "../../volumes/write-backup.ts";
+
+export interface VolumeFlags {
+  readonly overwriteVolumes: boolean;
+  readonly skipVolumes: boolean;
+}
+
+const SKIP_HINT = "--skip-volumes restores the objects only";
+const GIB = 1024 ** 3;
+
+/**
+ * Checks the volumes of `castle restore` before anything is wiped, and warns of what the backup lacks.
+ * @returns undefined if no volume is to be restored
+ * @throws CastleError volume/no-storage, backup/…
+ */
+export async function checkVolumes(
+  { castle, report }: CastleContext,
+  { storage, name }: BackupLocation,
+  contents: BackupContents,
+  { overwriteVolumes, skipVolumes }: VolumeFlags,
+): Promise<VolumesToRestore | undefined> {
+  if (skipVolumes) return undefined;
+  const { held = [], missing = [] } = contents.manifest.volumes ?? {};
+  const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
+  for (const gap of missing)
+    warn(
+      `This backup is missing ${describeMissing(gap)}`,
+      `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
+    );
+  for (const { message, hint } of findFullerCopies(await readBackups(storage, castle.name), name))
+    warn(message, hint);
+  if (held.length === 0) return undefined;
+  const capacity = listStorageNodes(castle).reduce((sum, node) => sum + (node.storage?.size ?? 0) * GIB, 0);
+  const size = `${name} contains ${formatBytes(sumBytes(held))} of volumes`;
+  if (capacity === 0) {
+    throw new CastleError("volume/no-storage", {
+      message: `${size}, but cluster ${castle.name} has no data disks; nothing was changed`,
+      hint: `add storage to castle.yaml; ${SKIP_HINT}`,
+    });
+  }
+  // Sparse files and hard links may still fit.
+  if (sumBytes(held) > capacity)
+    warn(`${size}, but the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
+  try {
+    return {
+      held,
+      repository: await openRestoreSource(storage, contents, held),
+      overwrite: overwriteVolumes,
+    };
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    throw new CastleError(error.code, {
+      message: `${error.message}; nothing was changed`,
+      hint: [error.hint ?? [], SKIP_HINT].flat().join("; "),
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,73 @@
+import type { HeldVolume } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { asSubsteps } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
+import { readDisks } from "../../volumes/inventory.ts";
+import { selectByClaim } from "../../volumes/persistent-volumes.ts";
+import type { VolumeRepository } from "../../volumes/repository.ts";
+import { planRestore, type VolumeRestore } from "../../volumes/restore-plan.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { restoreAllVolumes } from "../../lifecycle/volumes/restore-volumes.ts";
+import { remove } from "../../kubernetes/model/read.ts";
+
+export interface VolumesToRestore {
+  readonly held: readonly HeldVolume[];
+  readonly repository: VolumeRepository;
+  readonly overwrite: boolean;
+}
+
+/** Restores a backup's volumes to the data disks of the cluster that was restored from it. */
+export async function restoreDisks(
+  run: CastleRun,
+  api: KubernetesApi,
+  { held, repository, overwrite }: VolumesToRestore,
+  command: string,
+): Promise<readonly VolumeRestore[]> {
+  const { castle, signal } = run;
+  const disks = await readDisks(api, { nodes: listStorageNodes(castle).map(({ name }) => name), signal });
+  const consumers = await withApiRetry(run, () => listConsumers(api, signal));
+  const plan = planRestore(held, { disks, consumers, bindings: [] }, overwrite);
+  await withApiRetry(run, () => deleteObstacles(run, api, plan, consumers));
+  const report = asSubsteps("storage", run.report);
+  try {
+    await restoreAllVolumes({ api, report, signal, repository, disks, command }, plan);
+    return plan;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    // The usual advice for a full disk includes castle up, which cannot run during a restore.
+    const fix = error.code === "volume/disk-full" ? "increase storage.size" : (error.hint ?? "fix the cause");
+    throw new CastleError(error.code, {
+      message: error.message,
+      hint: `${fix}. To finish the restore: ${command} (--skip-volumes finishes without the remaining volumes)`,
+      details: error.details,
+      cause: error,
+    });
+  }
+}
+
+/** The user cannot delete these objects beforehand, because each run brings them back from the backup. */
+async function deleteObstacles(
+  { castle, report, signal }: CastleRun,
+  api: KubernetesApi,
+  plan: readonly VolumeRestore[],
+  consumers: readonly Consumer[],
+): Promise<void> {
+  // A StatefulSet does not replace its pod while that pod's node exists.
+  for (const node of new Set(plan.map(({ source }) => source.node)))
+    if (!castle.nodes.some(({ name }) => name === node)) await remove(api, Nodes, { name: node, signal });
+  for (const { claim, pod, isManaged } of consumers) {
+    if (isManaged || selectByClaim(plan, claim)[0]?.action !== "replaced") continue;
+    await remove(api, Pods, { namespace: claim.namespace, name: pod, signal });
+    report({
+      type: "warning",
+      message: `The pod ${claim.namespace}/${pod} was deleted to replace its volume ${claim.name}`,
+      hint: "recreate the pod if no controller manages it",
+    });
+  }
+}

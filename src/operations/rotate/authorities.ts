@@ -1,0 +1,95 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { formatClient } from "../../kubernetes/api-clients.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { type Phase, PHASES } from "../../lifecycle/infrastructure/ca-rotation.ts";
+import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { CREDENTIAL_NAMES } from "./ca-phases.ts";
+import { checkCaRotation, rotateCa } from "./ca.ts";
+import { groupApiClients } from "./kubernetes-clients.ts";
+import { AUTHORITY_TITLES, type AuthorityName } from "../../talos/authorities.ts";
+import { addScheduleUpdate } from "../change/backup-schedule.ts";
+import type { Rotation } from "./rotation.ts";
+
+const NOT_REVOKED =
+  "An administrator could also read keys and tokens that a rotation does not revoke; SECURITY.md lists them";
+
+function createRotation(name: AuthorityName): Rotation {
+  return {
+    needsAllNodes: true,
+    plan: async (context, run) => {
+      if (run === undefined) {
+        throw new CastleError("lab/not-running", {
+          message: `The lab of cluster ${context.castle.name} is not running, and a rotation needs every node`,
+          hint: "castle start",
+        });
+      }
+      const pending = await checkCaRotation(run, name);
+      const first =
+        pending === undefined ? [`save a new ${AUTHORITY_TITLES[name]} CA in ${run.store.description}`] : [];
+      const steps = PHASES.slice(PHASES.indexOf(pending?.phase ?? "trust")).flatMap(
+        (phase) => STEPS[name][phase],
+      );
+      return {
+        resumes: pending !== undefined,
+        steps: [...first, ...steps],
+        notes: await listNotes(run, name),
+      };
+    },
+    apply: async (context, run) => {
+      const updateSchedule = await addScheduleUpdate(context, "rotate", () => Promise.resolve());
+      await rotateCa(run, name, () => updateSchedule(run));
+      return listNotes(run, name);
+    },
+  };
+}
+
+const STEPS: Readonly<Record<AuthorityName, Record<Phase, readonly string[]>>> = {
+  talos: {
+    trust: ["make every node trust the new CA"],
+    issue: ["give every node a certificate from it"],
+    drop: ["make every node refuse the old CA, and with it every talosconfig so far"],
+  },
+  kubernetes: {
+    trust: ["make every node trust the new CA"],
+    issue: [
+      "give the API servers certificates from it",
+      "restart the pods of Kubernetes and the platform that use the API",
+    ],
+    drop: ["make every node refuse the old CA, and with it every kubeconfig so far"],
+  },
+};
+
+async function listNotes(run: CastleRun, name: AuthorityName): Promise<readonly string[]> {
+  const { castle } = run;
+  const credential = CREDENTIAL_NAMES[name];
+  const isFile = (castle.secrets?.kind ?? "file") === "file";
+  return [
+    ...(name === "kubernetes" ? await listRestarts(run) : []),
+    ...(isFile
+      ? [`Commit ${castle.name}.secrets.age, and pull it on other computers: only it has the new CA`]
+      : []),
+    `Replace every copy of the ${credential}, and issue new ones for other people: castle ${credential}`,
+    "Take a backup, because earlier ones have only the old CA: castle backup",
+    NOT_REVOKED,
+  ];
+}
+
+/** The user's workloads that may not read the new CA until they restart. */
+async function listRestarts(run: CastleRun): Promise<readonly string[]> {
+  const clients = await withClusterAccess(run, async ({ api }) => api && groupApiClients(run, api)).catch(
+    ignoreFailure,
+  );
+  if (clients === undefined)
+    return ["Restart your pods that use the Kubernetes API, so that they read the new CA"];
+  return clients.others.map((client) => {
+    const { kind, namespace, name } = client;
+    const command = kind === "Pod" ? `delete pod ${name}` : `rollout restart ${kind.toLowerCase()}/${name}`;
+    return `${formatClient(client)} uses the Kubernetes API, and needs a restart to read the new CA: castle kubectl -- -n ${namespace} ${command}`;
+  });
+}
+
+export const authorityRotations: Readonly<Record<string, Rotation>> = {
+  "talos-ca": createRotation("talos"),
+  "kubernetes-ca": createRotation("kubernetes"),
+};

@@ -1,0 +1,131 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreSilentApi } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { type Node, Nodes } from "../../kubernetes/model/core.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { Secret } from "../../support/secret.ts";
+import {
+  assertAuthoritiesCurrent,
+  AUTHORITY_TITLES,
+  type AuthorityName,
+  listTrusted,
+  readAuthority,
+  replaceAuthority,
+} from "../../talos/authorities.ts";
+import { clusterIdentity } from "../../talos/cluster-identity.ts";
+import { type CastleConfigs, configContract, renderConfigs } from "../../talos/config.ts";
+import { generateSecrets } from "../../talos/secrets.ts";
+import { readCredentials } from "../../talos/talosconfig.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import type { Talosctl } from "../../talos/talosctl.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import {
+  assertNoCaRotation,
+  type CaRotation,
+  readCaRotation,
+} from "../../lifecycle/infrastructure/ca-rotation.ts";
+import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { renderIdentity } from "../../lifecycle/up/identity.ts";
+import { readNodeConfig } from "./ca-nodes.ts";
+import { readConfigs, requireSecret, runPhases } from "./ca-phases.ts";
+import { openKubernetesCluster } from "./kubernetes-ca.ts";
+import { openTalosCluster } from "./talos-ca.ts";
+
+/**
+ * Checks that every node can take part in a new rotation, without changing anything.
+ * @returns the rotation to resume, if there is one
+ * @throws CastleError lifecycle/unfinished, lifecycle/foreign-node, talos/…, kubernetes/…
+ */
+export async function checkCaRotation(run: CastleRun, name: AuthorityName): Promise<CaRotation | undefined> {
+  const pending = await readCaRotation(run);
+  if (pending?.name !== name) await assertNoCaRotation(run);
+  if (pending !== undefined) return pending;
+  const talos = readCredentials(await requireSecret(run, "talosconfig"));
+  const { configs, failures } = await readConfigs(run, (node) => readNodeConfig(run, node, [talos]));
+  if (failures[0] !== undefined) throw failures[0];
+  await assertNothingUnfinished(run);
+  const [wanted] = (await renderWith(run, await requireSecret(run, "talos-secrets"))).values();
+  for (const active of configs.values()) assertAuthoritiesCurrent(active, wanted);
+  await withClusterAccess(run, async ({ api }) => {
+    const nodes = api && list(api, Nodes, { signal: run.signal });
+    // The Talos CA can be rotated while Kubernetes is down.
+    const found = await (name === "talos" ? nodes?.catch(ignoreSilentApi) : nodes);
+    assertNodesListed(run.castle, found ?? []);
+    if (name === "kubernetes") assertNodesReady(run.castle, found ?? []);
+  });
+  return undefined;
+}
+
+function assertNodesListed(castle: Castle, nodes: readonly Node[]): void {
+  const listed = new Set(castle.nodes.map(({ name }) => name));
+  const unlisted = nodes.map(({ metadata }) => metadata.name).filter((name) => !listed.has(name));
+  if (unlisted.length === 0) return;
+  throw new CastleError("lifecycle/foreign-node", {
+    message: `A rotation would cut off the nodes that castle.yaml does not list: ${unlisted.join(", ")}`,
+    hint: "add them to castle.yaml; castle ghosts shows those that no longer exist",
+  });
+}
+
+function assertNodesReady(castle: Castle, nodes: readonly Node[]): void {
+  const ready = new Set(nodes.filter((node) => isReady(node)).map(({ metadata }) => metadata.name));
+  const unready = castle.nodes.map(({ name }) => name).filter((name) => !ready.has(name));
+  if (unready.length === 0) return;
+  throw new CastleError("kubernetes/not-ready", {
+    message: `A rotation needs every kubelet, but these nodes are not Ready: ${unready.join(", ")}`,
+    hint: "castle doctor",
+  });
+}
+
+/**
+ * Replaces a CA on the running nodes, or finishes an interrupted rotation.
+ * @param updateSchedule updates the scheduled backups from the secret store
+ */
+export async function rotateCa(
+  run: CastleRun,
+  name: AuthorityName,
+  updateSchedule: () => Promise<void>,
+): Promise<void> {
+  // An offline store's local copy may not know of a rotation.
+  await run.store.sync();
+  const { rotation } = await runStep(run.report, { id: "ca-check", title: "Preflight checks" }, async () => {
+    const pending = await checkCaRotation(run, name);
+    return {
+      rotation: pending ?? (await createRotation(run, name)),
+      ...(pending && { detail: "resuming" }),
+    };
+  });
+  const talos = readCredentials(await requireSecret(run, "talosconfig"));
+  const cluster =
+    name === "talos" ? openTalosCluster(run, rotation, updateSchedule) : openKubernetesCluster(run, talos);
+  await runPhases(run, cluster, rotation);
+  // The machine configurations in the cluster's home contain the old CA.
+  await renderIdentity(run);
+}
+
+/** @throws CastleError talos/render-failed if the next `up` would bring the old CA back */
+async function createRotation(run: CastleRun, name: AuthorityName): Promise<CaRotation> {
+  const bundle = await requireSecret(run, "talos-secrets");
+  const generated = await generateSecrets(findTool(run), configContract(run.castle.talos.version));
+  const [old, next] = [readAuthority(bundle, name), readAuthority(generated, name)];
+  for (const [node, config] of await renderWith(run, replaceAuthority(bundle, name, next))) {
+    const trusted = listTrusted(config.reveal(), name);
+    if (trusted[0] === next.certificate && !trusted.includes(old.certificate)) continue;
+    throw new CastleError("talos/render-failed", {
+      message: `A patch of ${node} sets the ${AUTHORITY_TITLES[name]} CA, so castle up would undo the rotation`,
+      hint: "remove the CA from the patches in castle.yaml; the secret store has it",
+    });
+  }
+  return { cluster: clusterIdentity(bundle).id, name, phase: "trust", old, next };
+}
+
+function findTool({ programs, home, signal }: CastleRun): Talosctl {
+  return { path: programs.talosctl, folder: home.talos, signal };
+}
+
+/** Only the CAs of these configurations are used, so any disk key will do. */
+async function renderWith(run: CastleRun, bundle: Secret): Promise<CastleConfigs["nodes"]> {
+  const secrets = { bundle, diskKey: new Secret("unused") };
+  return (await renderConfigs(findTool(run), run.castle, run.infrastructure.nodes, secrets)).nodes;
+}

@@ -1,0 +1,139 @@
+import { ignoreFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { type ApiClient, formatClient, listApiClients, ROOT_CA } from "../../kubernetes/api-clients.ts";
+import { ConfigMaps, Namespaces } from "../../kubernetes/model/core.ts";
+import { objectPath, type ResourceKind } from "../../kubernetes/model/kind.ts";
+import { formatId, isTerminating } from "../../kubernetes/model/meta.ts";
+import { type Api, find, list } from "../../kubernetes/model/read.ts";
+import { assessRollout, isRolledOut } from "../../kubernetes/model/rollout.ts";
+import { WORKLOAD_KINDS } from "../../kubernetes/model/workload.ts";
+import { isNetworkAgent } from "../../kubernetes/network-agents.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { CERT_MANAGER_NAMESPACE } from "../../platform/cert-manager.ts";
+import type { ComponentName } from "../../platform/component.ts";
+import { componentNames } from "../../platform/components.ts";
+import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
+import { METALLB_NAMESPACE } from "../../platform/metallb-workloads.ts";
+import { TRAEFIK_NAMESPACE } from "../../platform/traefik.ts";
+import { MONITORING_NAMESPACE } from "../../spec/monitoring.ts";
+import { sha256 } from "../../support/sha256.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import type { Workload } from "../../kubernetes/model/workload.ts";
+import { waitUntilRotated } from "./ca-nodes.ts";
+
+/*
+ * Talos gives pods only the issuing CA, and client-go before 1.36 reads it only when it starts. Such a pod keeps
+ * serving what it knows, but cannot connect to the API again.
+ */
+
+/** On a pod template. It names the CA, so that a resumed rotation restarts nothing twice. */
+const ROTATED = "castle.dev/kubernetes-ca";
+/** Flux reverts the changes of managers whose names start with castle or kubectl, which would restart the pods again. */
+const FIELD_MANAGER = "ca-rotation";
+
+const PLATFORM_NAMESPACES: Partial<Record<ComponentName, string>> = {
+  "flux-system": FLUX_NAMESPACE,
+  metallb: METALLB_NAMESPACE,
+  traefik: TRAEFIK_NAMESPACE,
+  "cert-manager": CERT_MANAGER_NAMESPACE,
+  monitoring: MONITORING_NAMESPACE,
+};
+
+interface OwnClient extends ApiClient {
+  readonly resource: ResourceKind<Workload>;
+}
+
+/** castle restarts the workloads of Kubernetes, the pod network and its platform. The user knows when to restart the rest. */
+export async function groupApiClients(
+  { castle, signal }: Pick<CastleRun, "castle" | "signal">,
+  api: Api,
+): Promise<{ readonly own: readonly OwnClient[]; readonly others: readonly ApiClient[] }> {
+  const components = castle.gitops === undefined ? [] : componentNames(castle);
+  const namespaces = new Set([
+    "kube-system",
+    STORAGE_NAMESPACE,
+    ...components.map((name) => PLATFORM_NAMESPACES[name]),
+  ]);
+  const own: OwnClient[] = [];
+  const others: ApiClient[] = [];
+  for (const client of await listApiClients(api, signal)) {
+    const resource = WORKLOAD_KINDS.find(({ kind }) => kind === client.kind);
+    const spec = resource && (await find(api, resource, { ...client, signal }))?.spec;
+    const isRolling = spec !== undefined && !spec.paused && spec.updateStrategy.type !== "OnDelete";
+    const isOwn = isRolling && (namespaces.has(client.namespace) || isNetworkAgent(spec.template.spec));
+    if (isOwn && resource !== undefined) own.push({ ...client, resource });
+    else others.push(client);
+  }
+  return { own, others };
+}
+
+/**
+ * Restarts castle's own API clients by rolling updates. Those on the nodes' network go first: until kube-proxy and
+ * MetalLB follow the API again, a new pod gets no traffic.
+ * @throws CastleError lifecycle/timed-out if one of those does not come back
+ */
+export async function restartApiClients(run: CastleRun, api: Api, certificate: string): Promise<void> {
+  const { report } = run;
+  await runStep(report, { id: "ca-pods", title: "System pods restarted with the new CA" }, async () => {
+    await waitUntilRotated(run, "kubernetes", () => findUnpublished(run, api, certificate));
+    const { own } = await withApiRetry(run, () => groupApiClients(run, api));
+    const restart = (clients: readonly OwnClient[]) => restartWorkloads(run, api, clients, certificate);
+    await restart(own.filter(({ hostNetwork }) => hostNetwork));
+    // A workload that cannot start for its own reasons must not keep a leaked CA trusted.
+    const rest = restart(own.filter(({ hostNetwork }) => !hostNetwork));
+    const isComplete = await rest.then(() => true, ignoreFailure);
+    if (isComplete) return { detail: `${own.length} workloads` };
+    report({
+      type: "warning",
+      message: "Not all system pods have come back after their restart",
+      hint: "castle doctor",
+    });
+    return { detail: "not all are ready", incomplete: true };
+  });
+}
+
+async function findUnpublished({ signal }: CastleRun, api: Api, certificate: string) {
+  const published = await list(api, ConfigMaps, { fieldSelector: `metadata.name=${ROOT_CA}`, signal });
+  const namespaces = await list(api, Namespaces, { signal });
+  const ending = new Set(namespaces.filter(isTerminating).map(({ metadata }) => metadata.name));
+  const outdated = published.find(
+    ({ metadata, data }) => !ending.has(metadata.namespace) && data["ca.crt"]?.trim() !== certificate.trim(),
+  );
+  return outdated && `ConfigMap ${formatId(outdated)} still has the old CA`;
+}
+
+async function restartWorkloads(
+  run: CastleRun,
+  api: Api,
+  clients: readonly OwnClient[],
+  certificate: string,
+): Promise<void> {
+  const { signal, report } = run;
+  const body = {
+    spec: { template: { metadata: { annotations: { [ROTATED]: sha256(certificate).slice(0, 12) } } } },
+  };
+  for (const client of clients) {
+    const path = `${objectPath(client.resource, client)}?fieldManager=${FIELD_MANAGER}`;
+    const call = {
+      method: "PATCH",
+      path,
+      contentType: "application/merge-patch+json",
+      body,
+      signal,
+    } as const;
+    await withApiRetry(run, () => changeIfExists(api, call));
+  }
+  const waiting = [...clients];
+  await waitUntilRotated(run, "kubernetes", async () => {
+    for (const client of waiting.toReversed()) {
+      const workload = await find(api, client.resource, { ...client, signal });
+      if (workload !== undefined && !isRolledOut(workload))
+        return `${formatClient(client)}: ${assessRollout(workload).message}`;
+      waiting.pop();
+      report({ type: "progress", id: "ca-pods", message: formatClient(client) });
+    }
+    return undefined;
+  });
+}

@@ -1,0 +1,26 @@
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { CastleContext } from "../../context/context.ts";
+
+export interface RotationPlan {
+  /** An earlier run was interrupted, and this one finishes it. */
+  readonly resumes: boolean;
+  /** Each completes "This will …". Empty: there is nothing to do, as the notes explain. */
+  readonly steps: readonly string[];
+  /** What the user has to know or do, such as what the old credential still opens. */
+  readonly notes: readonly string[];
+}
+
+/** Replaces one credential: trusts the new one, uses it, and drops the old one. */
+export interface Rotation {
+  /** It changes the GitOps repository or what Flux runs with, and needs `run.platform`. */
+  readonly changesPlatform?: true;
+  /** It changes every node, so none may be in maintenance. */
+  readonly needsAllNodes?: true;
+  /** Only reads. @param run undefined if the cluster's lab is not running */
+  plan(context: CastleContext, run: CastleRun | undefined): Promise<RotationPlan>;
+  /**
+   * Runs with the cluster's lock. It saves the new secret before it uses it, and resumes after a kill at any moment.
+   * @returns notes for the user
+   */
+  apply(context: CastleContext, run: CastleRun): Promise<readonly string[]>;
+}

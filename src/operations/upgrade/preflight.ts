@@ -1,0 +1,165 @@
+import type { Finding } from "../../doctor/finding.ts";
+import type { CheckResult } from "../../doctor/health.ts";
+import { assessStep } from "../../quorum/plan.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { isContainer } from "../../spec/driver.ts";
+import { minorOf } from "../../spec/versions.ts";
+import { formatBytes } from "../../support/format.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { ignoresKernelArgs } from "../../talos/config-text.ts";
+import { readDiskSpace } from "../../talos/free-space.ts";
+import { hasSecureBoot } from "../../talos/extensions.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { ClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { findMember, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
+import { findBarePods } from "./bare-pods.ts";
+import { findRemovedApis } from "./deprecated-apis.ts";
+import { findBlockingBudgets } from "../../lifecycle/drain/disruption-budgets.ts";
+import { findRequiredProblems } from "./health.ts";
+import type { UpgradeStep } from "./path.ts";
+import { findUnsupportedSettings } from "./removals.ts";
+import { hasSplitUpgrade } from "./talos-installer.ts";
+import { requireApi } from "./running-versions.ts";
+import { isSingleNode } from "../../spec/workload-nodes.ts";
+
+/** Required free space in /var: one version's unpacked images, in addition to the current ones. */
+const MIN_FREE_BYTES = 2 * 1024 ** 3;
+const VAR = "/var";
+
+type Access = Pick<ClusterAccess, "clients" | "api">;
+
+export interface Preflight {
+  readonly steps: readonly UpgradeStep[];
+  /** Whether a spare worker is added before the first step. */
+  readonly surge: boolean;
+  /** The checks of `castle health` that fail now. */
+  readonly failing: readonly CheckResult[];
+}
+
+/**
+ * Everything that would stop an upgrade halfway, found before anything is touched. Reads only.
+ * @throws CastleError if the cluster does not respond
+ */
+export async function findObstacles(
+  run: CastleRun,
+  access: Access,
+  { steps, surge, failing }: Preflight,
+): Promise<readonly Finding[]> {
+  if (steps.length === 0) return [];
+  const kubernetes = steps.flatMap(({ product, to }) => (product === "kubernetes" ? [to] : []));
+  const findings = await Promise.all([
+    findQuorumProblems(run, access),
+    findFullDisks(run, access),
+    findRemovedSettings(run, access, steps),
+    kubernetes.length === 0 ? [] : findRemovedApis(run, Math.max(...kubernetes.map(minorOf))),
+    findIgnoredKernelArgs(run, access, steps),
+    findSecureBootChanges(run, access, steps),
+    findDrainProblems(run, access, { steps, surge }),
+  ]);
+  return [...findRequiredProblems(failing), ...findings.flat()];
+}
+
+/** Each control plane restarts, so etcd must keep quorum without any one of them. */
+async function findQuorumProblems(run: CastleRun, { clients }: Access): Promise<readonly Finding[]> {
+  const membership = await readEtcdMembership(run, clients);
+  if (membership === undefined) {
+    const message = "no control plane reports its members";
+    return [{ severity: "critical", object: "etcd", message, fix: "castle status" }];
+  }
+  return controlPlanes(run.castle).flatMap((node): Finding[] => {
+    const member = findMember(membership, node);
+    if (member === undefined) return [];
+    const { verdict, reason } = assessStep(membership.electorate, { kind: "interrupt", member: member.id });
+    if (verdict !== "refused") return [];
+    return [{ severity: "critical", object: node.name, message: reason, fix: "castle status" }];
+  });
+}
+
+async function findFullDisks(run: CastleRun, { clients }: Access): Promise<readonly Finding[]> {
+  const { castle, signal } = run;
+  const found = await Promise.all(
+    castle.nodes.map(async (node): Promise<readonly Finding[]> => {
+      const free = (await readDiskSpace(await clients.trusted(node), VAR, { signal }))?.free;
+      if (free === undefined || free >= MIN_FREE_BYTES) return [];
+      return [
+        {
+          severity: "critical",
+          object: node.name,
+          message: `${VAR} has ${formatBytes(free)} free, but an upgrade needs ${formatBytes(MIN_FREE_BYTES)} for new images`,
+          fix: "give the node a larger disk in castle.yaml, then: castle up",
+        },
+      ];
+    }),
+  );
+  return found.flat();
+}
+
+/** The nodes' settings must fit every step, and castle.yaml must stay valid with the last one. */
+async function findRemovedSettings(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const found = await Promise.all(
+    castle.nodes.map(async (node) => {
+      const config = await activeConfig(await clients.trusted(node), { signal });
+      return findUnsupportedSettings(castle, node, config ?? "", steps);
+    }),
+  );
+  return found.flat();
+}
+
+/** The upgrade calls of Talos 1.13 and newer write the boot loader of an older configuration without these. */
+async function findIgnoredKernelArgs(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  if (!steps.some(({ product, from }) => product === "talos" && from.some(hasSplitUpgrade))) return [];
+  const found = await Promise.all(
+    castle.nodes.map(async (node): Promise<readonly Finding[]> => {
+      const config = await activeConfig(await clients.trusted(node), { signal });
+      if (!ignoresKernelArgs(config ?? "", castle.talos.kernelArgs)) return [];
+      const message =
+        "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
+      const fix = "move them to talos.kernelArgs, then: castle up";
+      return [{ severity: "critical", object: node.name, message, fix }];
+    }),
+  );
+  return found.flat();
+}
+
+/** The firmware would refuse an installer's unsigned kernel, and the TPM would not release its keys. */
+async function findSecureBootChanges(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const installed = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  const unsigned = castle.nodes.filter(
+    (node) => installed.has(node.name) && !node.secureBoot && !isContainer(castle, node),
+  );
+  const found = await Promise.all(
+    unsigned.map(async (node): Promise<readonly Finding[]> => {
+      if (!(await hasSecureBoot(await clients.trusted(node), { signal }))) return [];
+      const message =
+        "it runs with secure boot, so it would not boot the unsigned Talos that castle.yaml selects";
+      return [{ severity: "critical", object: node.name, message, fix: "set secureBoot: true for its pool" }];
+    }),
+  );
+  return found.flat();
+}
+
+async function findDrainProblems(
+  { castle, signal, ignoredBudgets: ignored = [] }: CastleRun,
+  access: Access,
+  { steps, surge }: Omit<Preflight, "failing">,
+): Promise<readonly Finding[]> {
+  const drained = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  if (drained.size === 0) return [];
+  const api = requireApi(castle.name, access.api);
+  return [
+    ...(isSingleNode(castle) ? [] : await findBlockingBudgets(api, { drained, surge, ignored, signal })),
+    ...(await findBarePods(api, signal)),
+  ];
+}

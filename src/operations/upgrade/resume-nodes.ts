@@ -1,0 +1,75 @@
+import { ignoreFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { waitsForAgentDevice } from "../../talos/guest-agent.ts";
+import { readBootId } from "../../talos/upgrade.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { listCordoned, uncordonNode } from "../../lifecycle/drain/cordon.ts";
+import type { ClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-guard.ts";
+import { createInstaller } from "./lab-installer.ts";
+import { listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
+import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
+import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
+
+type Access = ClusterAccess & { readonly api: KubernetesApi };
+
+/**
+ * Completes the restarts of an interrupted run, and uncordons its nodes. Afterward every node runs the system in its
+ * default boot slot. Installation and rollback depend on that: both flip from the default slot, not from the one that
+ * runs.
+ */
+export async function resumeNodes(run: CastleRun, access: Access): Promise<void> {
+  const { castle, report, signal } = run;
+  const { api, clients } = access;
+  const [cordoned, previous] = await Promise.all([
+    listCordoned(api, signal),
+    listPreviousSystems(api, signal),
+  ]);
+  for (const node of castle.nodes) {
+    const { name } = node;
+    if (cordoned.includes(name))
+      await runStep(report, { id: `release-${name}`, title: `${name}: running after an interruption` }, () =>
+        waitForNode(run, access, node),
+      );
+    const system = previous.find((one) => one.node === name);
+    if (
+      system !== undefined &&
+      system.bootId === (await readBootId(await clients.trusted(node), { signal }))
+    ) {
+      const step = { id: `resume-${name}`, title: `${name}: restart after an interrupted installation` };
+      await runStep(report, step, () => bootDefaultSlot(run, access, node, system));
+    } else if (cordoned.includes(name)) await uncordonNode(api, name, signal);
+  }
+}
+
+/** The node may be restarting, or off for a change of the guest agent's device. */
+async function waitForNode(run: CastleRun, { clients, power }: Access, node: CastleNode): Promise<undefined> {
+  const lacksDevice = await waitsForAgentDevice(await clients.trusted(node), { signal: run.signal }).catch(
+    ignoreFailure,
+  );
+  if (lacksDevice === true) return;
+  const isSilent = lacksDevice === undefined;
+  if (isSilent && (await power.state(node).catch(ignoreFailure)) === "stopped") await power.on(node);
+  await waitForSystem({ run, clients }, node, { before: undefined, to: undefined });
+}
+
+/** Talos does not report which slot is the default, so only a restart shows whether the installation was completed. */
+async function bootDefaultSlot(
+  run: CastleRun,
+  { api, clients, power }: Access,
+  node: CastleNode,
+  { before }: PreviousSystem,
+): Promise<undefined> {
+  const installer = createInstaller(run, clients);
+  const context = { run, clients, api, powerCycle: () => powerCycle(power, node) };
+  const assertAllowed = async () => {
+    await assertInterruptible(run, clients, node, `Restarting ${node.name}`);
+  };
+  await installer.waitUntilIdle(node, before);
+  await assertAllowed();
+  await withSilencedAlerts(context, node, () =>
+    restartNode(context, node, { to: undefined, assertAllowed, begin: () => installer.reboot(node) }),
+  );
+}

@@ -1,0 +1,73 @@
+import type { BuildSystem } from "./lab-installer.ts";
+import { withVersions } from "./versions-edit.ts";
+import type { Versions } from "../../spec/versions.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { assertLabVersions } from "../../context/lab.ts";
+import { openParts } from "../../context/parts.ts";
+import { loadPlatformInputs } from "../../context/platform-inputs.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { assertNoExtraDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import { registerSchematics } from "../../talos/image-factory.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
+import { replaceNode } from "../../lifecycle/nodes/replace.ts";
+import { resumeCommand } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { describeScale, findRemovedNodes, scaleCastle } from "../../lifecycle/nodes/scale.ts";
+import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
+import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
+import { findFailingChecks } from "./health.ts";
+import { renderImages, renderInstallers } from "./rendered-images.ts";
+import type { UpgradeTools } from "./upgrade.ts";
+import { ensureCastleParts } from "../../context/prerequisites.ts";
+
+export function createUpgradeTools(context: CastleContext, backups: UpgradeTools["backups"]): UpgradeTools {
+  return {
+    backups,
+    findFailingChecks: (run, clients) => findFailingChecks(run, clients, context.env),
+    renderImages,
+    renderInstallers,
+    registerExtensions: async ({ castle, infrastructure, signal }) => {
+      if (infrastructure.provideImages === undefined) await registerSchematics(castle, { signal });
+    },
+    updateImage,
+    syncGuestAgent,
+    replaceNode: async (run, node) => {
+      await assertNoExtraDisks(run, node);
+      return replaceNode(await withPlatform(context, run), node);
+    },
+    scale: async (run, edit) => {
+      for (const node of findRemovedNodes(run, edit))
+        await assertNoExtraDisks(run, node, resumeCommand(describeScale(run, edit)), { isSpare: true });
+      const scaling = await withPlatform(context, run);
+      await assertNoHandEdits(scaling);
+      return scaleCastle(scaling, edit);
+    },
+    buildSystem: (versions) => buildSystem(context, versions),
+  };
+}
+
+/**
+ * For operations that end with `castle up`. A machine that never installed the platform lacks its parts, but the nodes
+ * still get their pods.
+ */
+async function withPlatform(context: CastleContext, run: CastleRun): Promise<CastleRun> {
+  if (context.castle.gitops === undefined) return run;
+  return { ...run, platform: await loadPlatformInputs(context, false).catch(ignoreFailure) };
+}
+
+/**
+ * The lab's parts of these versions. Missing ones are built first, as by `castle up`.
+ * @throws CastleError lab/version, parts/…
+ */
+async function buildSystem(context: CastleContext, versions: Versions): ReturnType<BuildSystem> {
+  const wanted = withVersions(context.castle, versions);
+  assertLabVersions(wanted);
+  await ensureCastleParts({ ...context, castle: wanted }, false);
+  const parts = openParts(context, versions);
+  const [path, nodeImages, images] = await Promise.all([
+    parts.resolve("node-rootfs"),
+    parts.resolveOptional("node-images"),
+    parts.images(),
+  ]);
+  return { system: { version: parts.part("node-rootfs").version, path, nodeImages }, images };
+}

@@ -1,0 +1,174 @@
+import type { BackupContents } from "../../backup/contents.ts";
+import { type Difference, compareRestored } from "../../backup/snapshot/difference.ts";
+import { runStep } from "../../journal/step.ts";
+import { isSecretName, type SecretValues } from "../../secrets/store.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import type { Secret } from "../../support/secret.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { PhysicalInstaller } from "../../lifecycle/infrastructure/physical/installer.ts";
+import { bootstrapOnce } from "../../lifecycle/up/bootstrap.ts";
+import { configureNode } from "../../lifecycle/up/configure-node.ts";
+import { JoinQueue } from "../../lifecycle/up/join-queue.ts";
+import { getNodeConfig, ensureIdentity } from "../../lifecycle/up/identity.ts";
+import { localKubeconfig } from "../../lifecycle/infrastructure/client-config.ts";
+import { waitForApi, fetchKubeconfig } from "../../lifecycle/up/kubernetes.ts";
+import { ensureMachines } from "../../lifecycle/infrastructure/machines.ts";
+import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import { waitForVoters } from "../../lifecycle/up/etcd-voters.ts";
+import { LAB_HOSTS } from "../../spec/defaults.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { macAddresses, nodeName, vmId } from "../../spec/identity.ts";
+import type { VolumesProof } from "./verify-volumes.ts";
+import { parseHistory, readEtcd } from "../../lifecycle/backup/read-etcd.ts";
+import { throwawayHypervisor } from "../../lifecycle/throwaway-hypervisor.ts";
+import { type ServedObjects, listServedObjects } from "./served-objects.ts";
+
+export interface Proof {
+  /** The difference between etcd's keys in the backup and after the restore. */
+  readonly difference: Difference;
+  /** The objects that the API serves from them. */
+  readonly served: ServedObjects;
+  readonly volumes?: VolumesProof | undefined;
+}
+
+/**
+ * Restores a backup into the run's throwaway cluster, from nothing but the backup itself, and compares the two. The
+ * nodes need not be Ready for that, because the API server alone serves the objects.
+ */
+export async function proveBackup(original: CastleRun, backup: BackupContents): Promise<Proof> {
+  const run = { ...original, snapshot: backup.snapshot };
+  const { castle, report, store } = run;
+  await store.put(toSecretValues(backup.secrets));
+  const { clients, access } = await startControlPlane(run);
+  try {
+    const before = parseHistory(backup.snapshot, castle.name);
+    const difference = await runStep(
+      report,
+      { id: "compare", title: "Objects compared with the backup" },
+      async () => {
+        const { history } = await readEtcd(castle, clients, run.signal);
+        const found = compareRestored(before, history);
+        const differing = found.missing.length + found.changed.length + found.added.length;
+        return {
+          ...found,
+          detail: `${found.same} identical, ${differing} different`,
+          incomplete: differing > 0,
+        };
+      },
+    );
+    const served = await runStep(report, { id: "served", title: "Objects served by the API" }, async () => {
+      const { history } = await readEtcd(castle, clients, run.signal);
+      const listed = await listServedObjects(access, history.keysAt(), run.signal);
+      // An object that was deleted while the lists were read is not missing.
+      const current =
+        listed.unseen.length === 0
+          ? undefined
+          : (await readEtcd(castle, clients, run.signal)).history.keysAt();
+      const found = { ...listed, unseen: listed.unseen.filter((key) => current?.has(key) ?? true) };
+      return {
+        ...found,
+        detail: `${found.objects} objects of ${found.kinds} kinds`,
+        incomplete: found.refused.length + found.unseen.length > 0,
+      };
+    });
+    return { difference, served };
+  } finally {
+    clients.close();
+  }
+}
+
+async function startControlPlane(run: CastleRun): Promise<{ clients: NodeClients; access: Secret }> {
+  const { castle, report } = run;
+  const identity = ensureIdentity(run);
+  await runStep(report, { id: "machines", title: "Temporary cluster" }, () => ensureMachines(run, identity));
+  const { configs, credentials } = await identity;
+  const clients = new NodeClients(run, credentials);
+  try {
+    await runStep(report, { id: "recover", title: "etcd restored from the snapshot" }, async () => {
+      const joinQueue = new JoinQueue(run, clients);
+      for (const node of controlPlanes(castle)) {
+        await configureNode(
+          { run, clients, installer: new PhysicalInstaller(run), joinQueue },
+          node,
+          getNodeConfig({ configs }, node),
+        );
+      }
+      await bootstrapOnce(run, clients, true);
+      return waitForVoters(run, clients);
+    });
+    await runStep(report, { id: "api", title: "Kubernetes API on the restored etcd" }, async () => {
+      await waitForApi(run);
+      return undefined;
+    });
+    const access = await localKubeconfig(run, await fetchKubeconfig(run, clients));
+    return { clients, access };
+  } catch (error) {
+    clients.close();
+    throw error;
+  }
+}
+
+export function toSecretValues(secrets: BackupContents["secrets"]): SecretValues {
+  return Object.fromEntries([...secrets].filter(([name]) => isSecretName(name)));
+}
+
+/**
+ * The cluster on which a backup is verified: one control plane in a separate lab. It uses the original addresses,
+ * because certificates and endpoints contain them. One node is enough: a real restore also recovers the snapshot on one
+ * control plane, and the others join afterward.
+ */
+export function createThrowawaySpec(castle: Castle): Castle {
+  const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });
+  const name = hypervisor.lab;
+  const [first] = controlPlanes(castle);
+  if (first === undefined) throw new Error("expected at least one control plane");
+  const { cidr, prefix, gateway, vip, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
+  return {
+    name,
+    network: {
+      cidr,
+      prefix,
+      gateway,
+      dns,
+      ntp,
+      kubeProxy,
+      coreDns,
+      ...(vip === undefined ? {} : { vip }),
+      ...(vlan === undefined ? {} : { vlan }),
+      // The API server needs no pod network, so neither Cilium's parts nor a bootstrap chart.
+      cni: cni === "flannel" ? cni : "none",
+    },
+    nodes: [createThrowawayNode(name, first)],
+    hypervisor,
+    // Patches and extensions are for machines that a lab does not have.
+    talos: { version: castle.talos.version, patches: [], extensions: [], kernelArgs: [] },
+    kubernetes: castle.kubernetes,
+    secrets: { kind: "file" },
+    sites: [],
+  };
+}
+
+function createThrowawayNode(castle: string, first: CastleNode): CastleNode {
+  const name = nodeName(castle, "controlplane", 0);
+  return {
+    name,
+    role: "controlplane",
+    address: first.address,
+    mac: macAddresses(castle, [name]).get(name) ?? first.mac,
+    vmid: vmId(castle, { role: "controlplane", index: 0 }),
+    host: LAB_HOSTS[0] ?? "pve1",
+    cores: 2,
+    memory: 2048,
+    disk: 10,
+    pool: first.pool,
+    workloads: false,
+    disks: [],
+    nics: [],
+    pci: [],
+    usb: [],
+    labels: {},
+    taints: [],
+    extensions: [],
+    patches: [],
+  };
+}
