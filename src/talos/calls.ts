@@ -262,6 +262,9 @@ export const calls = {
   etcdForfeitLeadership: machine<Nothing, NodeResponse & { readonly member: string }>(
     "EtcdForfeitLeadership",
   ),
+  etcdDowngradeCancel: machine<Nothing, NodeResponse>("EtcdDowngradeCancel"),
+  etcdDowngradeEnable: machine<{ readonly version: string }, NodeResponse>("EtcdDowngradeEnable"),
+  etcdDowngradeValidate: machine<{ readonly version: string }, NodeResponse>("EtcdDowngradeValidate"),
   etcdLeaveCluster: machine<Nothing, NodeResponse>("EtcdLeaveCluster"),
   etcdMemberList: machine<{ readonly queryLocal: boolean }, EtcdMembersResponse>("EtcdMemberList"),
   etcdRecover: machine<{ readonly bytes: Uint8Array }, NodeResponse>("EtcdRecover"),

@@ -21,6 +21,8 @@ export interface EtcdStatus {
   readonly leader: string | undefined;
   readonly learner: boolean;
   readonly version: string;
+  /** The oldest etcd that can open its data, such as 3.6.0. Talos 1.10 does not report it. */
+  readonly storageVersion?: string;
   /** Bytes on disk, and how many of them hold data. */
   readonly size: number;
   readonly sizeInUse: number;
@@ -84,6 +86,7 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
     leader: leader === "0" ? undefined : memberId(leader),
     learner: isLearner,
     version: memberStatus.protocolVersion,
+    ...(memberStatus.storageVersion === "" ? {} : { storageVersion: memberStatus.storageVersion }),
     size: Number(dbSize),
     sizeInUse: Number(dbSizeInUse),
     raftIndex: BigInt(raftIndex),
@@ -137,6 +140,41 @@ export async function etcdAlarms(client: TalosClient, settings: CallSettings = {
   return answer.memberAlarms.flatMap(({ memberId: member, alarm }) =>
     alarm === "NONE" ? [] : [{ member: memberId(member), alarm }],
   );
+}
+
+/** Checks that etcd would accept `etcdEnableDowngrade`, and changes nothing. @throws CastleError talos/… */
+export async function etcdValidateDowngrade(
+  client: TalosClient,
+  version: string,
+  settings: CallSettings,
+): Promise<void> {
+  singleResponse(
+    client,
+    "EtcdDowngradeValidate",
+    await client.call(calls.etcdDowngradeValidate, { version }, settings),
+  );
+}
+
+/**
+ * Makes all members convert their data for the previous minor version, such as 3.6. They do so after this returns. The
+ * downgrade ends by itself once all of them run that version.
+ * @throws CastleError talos/…
+ */
+export async function etcdEnableDowngrade(
+  client: TalosClient,
+  version: string,
+  settings: CallSettings,
+): Promise<void> {
+  singleResponse(
+    client,
+    "EtcdDowngradeEnable",
+    await client.call(calls.etcdDowngradeEnable, { version }, settings),
+  );
+}
+
+/** Does nothing if no downgrade is in progress. @throws CastleError talos/… */
+export async function etcdCancelDowngrade(client: TalosClient, settings: CallSettings): Promise<void> {
+  singleResponse(client, "EtcdDowngradeCancel", await client.call(calls.etcdDowngradeCancel, {}, settings));
 }
 
 function memberId(decimal: string): string {

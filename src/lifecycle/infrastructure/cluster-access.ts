@@ -42,6 +42,15 @@ export async function withClusterAccess<T>(
   }
 }
 
+/** @throws CastleError lifecycle/not-raised */
+export function requireApi(castle: string, api: KubernetesApi | undefined): KubernetesApi {
+  if (api !== undefined) return api;
+  throw new CastleError("lifecycle/not-raised", {
+    message: `Cluster ${castle} has no kubeconfig yet: it has not been created`,
+    hint: "castle up",
+  });
+}
+
 /** Milliseconds for a cluster that may be gone. */
 const QUERY_TIMEOUT_MS = 8_000;
 

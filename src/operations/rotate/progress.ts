@@ -5,8 +5,7 @@ import { PROGRESS_PREFIX, type SecretStore, type SecretValues } from "../../secr
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { requireApi } from "../upgrade/running-versions.ts";
+import { requireApi, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 type Store = Pick<SecretStore, "get" | "put" | "sync">;
 
 /** What an interrupted rotation has saved. The secret store has it, so that any machine can resume. */

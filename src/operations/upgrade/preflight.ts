@@ -10,7 +10,7 @@ import { ignoresKernelArgs } from "../../talos/config-text.ts";
 import { readDiskSpace } from "../../talos/free-space.ts";
 import { hasSecureBoot } from "../../talos/extensions.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import type { ClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { type ClusterAccess, requireApi } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
 import { findBarePods } from "./bare-pods.ts";
 import { findRemovedApis } from "./deprecated-apis.ts";
@@ -19,7 +19,6 @@ import { findRequiredProblems } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
-import { requireApi } from "./running-versions.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
 
 /** Required free space in /var: one version's unpacked images, in addition to the current ones. */

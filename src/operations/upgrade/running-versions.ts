@@ -1,4 +1,3 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
@@ -6,7 +5,7 @@ import { list } from "../../kubernetes/model/read.ts";
 import { versionOfImage } from "../../talos/component-images.ts";
 import { getVersion } from "../../talos/machine.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import type { ClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { type ClusterAccess, requireApi } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { findVipHolder, interruptionOrder } from "../../lifecycle/infrastructure/vip-holder.ts";
 import { CONTROL_PLANE_COMPONENTS, type RunningNode } from "./components.ts";
 
@@ -36,14 +35,7 @@ export async function readRunningNodes(
   return interruptionOrder(nodes, holder?.name);
 }
 
-/** @throws CastleError lifecycle/not-raised */
-export function requireApi(castle: string, api: KubernetesApi | undefined): KubernetesApi {
-  if (api !== undefined) return api;
-  throw new CastleError("lifecycle/not-raised", {
-    message: `Cluster ${castle} has no kubeconfig yet: it has not been created`,
-    hint: "castle up",
-  });
-}
+export { requireApi };
 
 async function readKubernetes(
   api: KubernetesApi,

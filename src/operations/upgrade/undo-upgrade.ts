@@ -7,7 +7,11 @@ import { runsGuestAgent } from "../../talos/guest-agent.ts";
 import { selectImageArgs } from "../../talos/install-config.ts";
 import { ignoreLostAnswer } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type ClusterAccess, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import {
+  type ClusterAccess,
+  requireApi,
+  withClusterAccess,
+} from "../../lifecycle/infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-guard.ts";
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import type { SpecSource } from "../../lifecycle/nodes/spec-edit.ts";
@@ -18,7 +22,7 @@ import { assertNotPaused, forgetPause } from "./pause.ts";
 import { forgetPreviousSystem, listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
 import { powerCycle, restartNode } from "./restart-node.ts";
 import { resumeNodes } from "./resume-nodes.ts";
-import { readRunningNodes, requireApi } from "./running-versions.ts";
+import { readRunningNodes } from "./running-versions.ts";
 import { readRunningSchematic, type SchematicContext } from "./schematics.ts";
 import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
 import type { UpgradeTools } from "./upgrade.ts";

@@ -7,7 +7,11 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { minorOf, type Versions } from "../../spec/versions.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type ClusterAccess, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import {
+  type ClusterAccess,
+  requireApi,
+  withClusterAccess,
+} from "../../lifecycle/infrastructure/cluster-access.ts";
 import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import type { SpecSource } from "../../lifecycle/nodes/spec-edit.ts";
@@ -21,7 +25,7 @@ import { findObstacles, type Preflight } from "./preflight.ts";
 import type { NodeImages } from "./rendered-images.ts";
 import { powerCycle } from "./restart-node.ts";
 import { resumeNodes } from "./resume-nodes.ts";
-import { readRunningNodes, requireApi } from "./running-versions.ts";
+import { readRunningNodes } from "./running-versions.ts";
 import {
   addSpare,
   isRemoval,
