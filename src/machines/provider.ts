@@ -76,7 +76,7 @@ export interface PowerSwitch {
   on(node: CastleNode, signal: AbortSignal): Promise<void>;
   /** Shuts the machine down gracefully. @returns false if its power had to be cut */
   off(node: CastleNode, options: ShutdownOptions): Promise<boolean>;
-  /** The machines that are marked as in maintenance, under the names of their nodes. Their host may be off. */
+  /** The machines that are marked as in maintenance, each with the name of its node and the host on which it was marked. */
   listMaintenance(query: MachineQuery): Promise<readonly Machine[]>;
   /**
    * Sets or removes that mark. A marked machine does not start with its host.
@@ -110,6 +110,16 @@ export interface MachineManager {
   assertAccess(query: MachineQuery): Promise<void>;
   /** Checks that it can delete the leaving machines, and then create those of the spec. */
   assertReady(run: MachineRun, leaving: readonly CastleNode[]): Promise<void>;
+  /**
+   * Checks that it can delete these machines, and that the spec's settings allow creating them again later.
+   * @throws CastleError infra/host-offline, infra/preflight
+   */
+  assertDeletable(query: MachineQuery, machines: readonly Pick<Machine, "name" | "vmid">[]): Promise<void>;
+  /**
+   * Checks that these nodes come back without a configuration after a wipe of STATE.
+   * @throws CastleError infra/host-offline, infra/preflight
+   */
+  assertWipeable(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
   /** The differences from the spec that only a new machine removes. */
   findConflicts(query: MachineQuery): Promise<readonly string[]>;
   plan(run: MachineRun): Promise<MachinePlan>;

@@ -1,7 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { Machine } from "../provider.ts";
-import { readStorage } from "./option-parts.ts";
+import { parseParts, readStorage } from "./option-parts.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
 
@@ -62,4 +62,9 @@ export function readCloudInitAddress({ name, vmid, host }: Machine, options: Mac
     message: `The address of ${name} is unknown: VM ${vmid} on ${host} has none in ipconfig0`,
     hint: `add ${name} back to castle.yaml, then remove it with castle scale`,
   });
+}
+
+/** The snippet in the option `cicustom` that Talos loads as its machine configuration if it has none. */
+export function findCustomUserData(cicustom: string): string | undefined {
+  return parseParts(cicustom).get("user");
 }

@@ -1,4 +1,3 @@
-import { ignoreFailure } from "../../errors/failure.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { SECURE_BOOT_MINOR } from "../../spec/resolve-secure-boot.ts";
 import { minorOf } from "../../spec/versions.ts";
@@ -58,18 +57,32 @@ export async function findDeletionFaults(
   leaving: readonly Guest[],
   signal: AbortSignal | undefined,
 ): Promise<readonly PreflightFault[]> {
-  const faults = leaving.map(async ({ name, vmid, host, lock }) => {
-    if (lock === "backup") {
-      const message = `${name} cannot be deleted while Proxmox backs up VM ${vmid} on ${host}`;
-      return { message, hint: "wait until that task has ended" };
-    }
-    // Other checks report a host that does not respond.
-    const options = await client.options({ host, vmid }, "next", signal).catch(ignoreFailure);
-    if (options?.["protection"] !== "1") return [];
-    const message = `${name} cannot be deleted: VM ${vmid} on ${host} is protected`;
-    return { message, hint: `to allow it, run on ${host}: qm set ${vmid} --protection 0` };
+  const faults = leaving.map(async (guest) => {
+    const { name, vmid, host, lock = "" } = guest;
+    // An interrupted run leaves these locks, which the deletion waits for or completes.
+    if (/^(create|destroy|destroyed)$/.test(lock)) return [];
+    const { protection } = await client.options(guest, "next", signal);
+    const protectionFault = {
+      message: `${name} cannot be deleted: VM ${vmid} on ${host} is protected`,
+      hint: `to allow it, run on ${host}: qm set ${vmid} --protection 0`,
+    };
+    return [...findLockFaults(guest, "deleted"), ...(protection === "1" ? [protectionFault] : [])];
   });
   return (await Promise.all(faults)).flat();
+}
+
+/** Proxmox neither starts, stops, changes nor deletes a locked machine. */
+export function findLockFaults(guest: Guest, action: "deleted" | "wiped"): readonly PreflightFault[] {
+  const { name, vmid, host, lock } = guest;
+  if (lock === undefined) return [];
+  const cause =
+    lock === "backup" ? `backs up VM ${vmid} on ${host}` : `has locked VM ${vmid} on ${host} (${lock})`;
+  return [{ message: `${name} cannot be ${action} while Proxmox ${cause}`, hint: adviseUnlocking(guest) }];
+}
+
+export function adviseUnlocking({ vmid, host, lock }: Pick<Guest, "vmid" | "host" | "lock">): string {
+  if (lock === "suspended") return `it is hibernated; to resume it, run on ${host}: qm start ${vmid}`;
+  return `wait until that task has ended; if Proxmox shows none, run on ${host}: qm unlock ${vmid}`;
 }
 
 /** castle.yaml accepts this for an adopted machine, which has its keys already. */
@@ -79,6 +92,6 @@ export function findSecureBootFaults({ nodes, talos: { version } }: Castle): rea
     .filter(({ secureBoot, adopted }) => secureBoot && !adopted)
     .map(({ name }) => ({
       message: `a new machine for ${name} needs secure boot, which the disk image of Talos ${version} cannot turn on`,
-      hint: `first upgrade to Talos 1.${SECURE_BOOT_MINOR} or later`,
+      hint: `while the cluster runs, upgrade it to Talos 1.${SECURE_BOOT_MINOR} or later with castle upgrade; or, to do without secure boot, remove secureBoot and any TPM key from castle.yaml`,
     }));
 }

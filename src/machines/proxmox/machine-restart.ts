@@ -4,7 +4,10 @@ import { poll } from "../../support/poll.ts";
 import type { ShutdownOptions } from "../provider.ts";
 import { findSizeFaults } from "./capacity.ts";
 import { readMachine, readOwnMachine, startOrRevert, updateStoppedMachine } from "./machine-changes.ts";
+import { adviseUnlocking } from "./machine-faults.ts";
 import { cutPower, shutDown } from "./machine-power.ts";
+import { assertHostsOnline } from "./offline-hosts.ts";
+import { findOptionFaults } from "./option-faults.ts";
 import { assertNoFaults } from "./preflight.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
@@ -14,24 +17,28 @@ const OBSTACLE_TIMEOUT_MS = 3_600_000;
 
 /**
  * Checks that the machine could be started again with its spec.
- * @throws CastleError infra/machine-locked, infra/preflight
+ * @throws CastleError infra/host-offline, infra/machine-locked, infra/preflight
  */
 export async function assertRestartable(
   client: ProxmoxClient,
-  { castle, node }: MachineSpec,
+  { castle, node, connection }: MachineSpec,
   signal?: AbortSignal,
 ): Promise<void> {
+  await assertHostsOnline(client, { ...castle, nodes: [] }, { leaving: [node], signal });
   const machine = await readMachine(client, node.vmid, signal);
   if (machine === undefined) return;
   const { vmid, host, next } = machine;
   if (next["lock"] !== undefined) {
     throw new CastleError("infra/machine-locked", {
       message: `${node.name} was not restarted: Proxmox has locked VM ${vmid} on ${host} (${next["lock"]})`,
-      hint: "wait until that task has ended in Proxmox, then run the same command again",
+      hint: `${adviseUnlocking({ vmid, host, lock: next["lock"] })}; then run the same command again`,
       details: { vmid, host, lock: next["lock"] },
     });
   }
-  assertNoFaults(await findSizeFaults(client, castle, [{ ...node, host }], signal));
+  assertNoFaults([
+    ...(await findSizeFaults(client, castle, [{ ...node, host }], signal)),
+    ...(await findOptionFaults({ client, connection, signal }, [{ node, options: next }])),
+  ]);
 }
 
 interface RestartOptions extends ShutdownOptions {

@@ -105,7 +105,10 @@ function defineMemory({ memory }: CastleNode): Setting {
 const HARMLESS = new Set(["description", "onboot", "protection", "startup"]);
 
 /** The key `proxmox`. A part of a disk or a card applies once the machine has that device. */
-function defineFurtherOptions({ proxmox = {} }: CastleNode, options: MachineOptions): readonly Setting[] {
+export function defineFurtherOptions(
+  { proxmox = {} }: CastleNode,
+  options: MachineOptions,
+): readonly Setting[] {
   return Object.entries(proxmox).flatMap(([key, value]): readonly Setting[] => {
     if (key === "tags" || (/^(scsi|virtio|sata|ide|net)\d+$/.test(key) && !(key in options))) return [];
     const harmless = HARMLESS.has(key) && { isHarmless: true as const };
@@ -124,9 +127,12 @@ function sortParts(option: string): string {
   return option.trim().split(",").sort().join();
 }
 
-function defineTags({ proxmox }: CastleNode, options: MachineOptions, own: readonly string[]): Setting {
-  const stated = typeof proxmox?.["tags"] === "string" ? parseTags(proxmox["tags"]) : [];
-  const wanted = joinTags([...dropStaleTags(options), ...own, ...stated]);
+export function listStatedTags({ proxmox }: CastleNode): readonly string[] {
+  return typeof proxmox?.["tags"] === "string" ? parseTags(proxmox["tags"]) : [];
+}
+
+function defineTags(node: CastleNode, options: MachineOptions, own: readonly string[]): Setting {
+  const wanted = joinTags([...dropStaleTags(options), ...own, ...listStatedTags(node)]);
   return { ...defineOption("tags", "tags", wanted), read: (option) => joinTags(parseTags(option)) };
 }
 

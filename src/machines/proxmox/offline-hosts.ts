@@ -13,7 +13,7 @@ interface NodeChange {
 
 /** A node that cannot be changed because a host is off. */
 interface Stranded {
-  readonly node: CastleNode;
+  readonly node: Pick<CastleNode, "name" | "vmid"> & Partial<Pick<CastleNode, "role">>;
   readonly host: string;
   /** False if the machine does not exist yet and castle.yaml places it on this host. */
   readonly exists: boolean;
@@ -33,6 +33,22 @@ export async function assertHostsOnline(
   const [hosts, guests] = await Promise.all([client.hosts(signal), client.guests(signal)]);
   const fault = findOfflineHosts(castle, leaving, { hosts, guests });
   if (fault !== undefined) throw fault;
+}
+
+/** Like `assertHostsOnline`, for a command that needs only these existing machines. @throws CastleError infra/host-offline */
+export function assertMachinesReachable(hosts: Hosts, machines: readonly Machine[]): void {
+  const lost = machines.filter(({ host }) => hosts.get(host) !== "online");
+  if (lost.length === 0) return;
+  const names = [...new Set(lost.map(({ host }) => host))];
+  const stranded = lost.map((node) => ({ node, host: node.host, exists: true }));
+  throw new CastleError("infra/host-offline", {
+    message: names.map((host) => describe(host, { hosts, stranded })).join("\n"),
+    hint: [
+      `power on ${names.join(", ")} and run the same command again; if it is permanently lost, first run as root on another host:`,
+      ...forgetLines(hosts, lost),
+    ].join("\n"),
+    details: { hosts: names, nodes: lost.map(({ name }) => name) },
+  });
 }
 
 /** Cluster-wide Proxmox data, which is available even if some hosts are offline. */

@@ -8,6 +8,7 @@ import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
 import { findDeletionFaults, findOwnershipFaults, findSecureBootFaults } from "./machine-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
+import { findOptionFaults, type OptionTarget } from "./option-faults.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
   bridgePath,
@@ -15,10 +16,11 @@ import {
   holdsAny,
   missingPrivileges,
   pveumLines,
+  readTokenId,
   type Requirement,
   requirements,
 } from "./privileges.ts";
-import type { ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
+import type { Guest, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { Permissions } from "./proxmox-responses.ts";
 import { findPoolFaults, listUntagged } from "./resource-pool.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
@@ -62,10 +64,12 @@ export async function preflight(
   const known = [...members.keys()];
   const isLeaving = (id: number) => leaving?.some(({ vmid }) => vmid === id) === true;
   const tag = ownershipTag(castle.name);
+  const own = machines.filter(({ kind, tags }) => kind === "machine" && tags.includes(tag));
+  const staying = own.filter(({ vmid }) => !isLeaving(vmid));
   const check = { castle, connection, permissions, thickPools, client, signal };
   const inventory = await readDiskInventory(check, { hosts: members, guests: machines });
   const nodes = castle.nodes.map((node): CheckedNode => {
-    const isNew = !machines.some(({ vmid, tags }) => vmid === node.vmid && tags.includes(tag));
+    const isNew = !own.some(({ vmid }) => vmid === node.vmid);
     // A lab has whatever datastore, bridge or mapping a node names.
     const unchecked =
       castle.hypervisor.kind === "lab"
@@ -108,12 +112,26 @@ export async function preflight(
     ...findOwnershipFaults(castle, machines, isLeaving),
     ...(await findDeletionFaults(
       client,
-      machines.filter(({ vmid }) => isLeaving(vmid)),
+      own.filter(({ vmid }) => isLeaving(vmid)),
       signal,
     )),
+    ...(await findOptionFaults(check, await listOptionTargets(check, staying))),
     ...findSecureBootFaults(castle),
     ...(await findStorageFaults(check, inventory, leaving)),
   ];
+}
+
+function listOptionTargets(
+  { castle, client, signal }: ProxmoxQuery,
+  staying: readonly Guest[],
+): Promise<readonly OptionTarget[]> {
+  const targets = castle.nodes
+    .filter(({ proxmox }) => proxmox !== undefined)
+    .map(async (node) => {
+      const machine = staying.find(({ vmid }) => vmid === node.vmid);
+      return { node, options: machine && (await client.options(machine, "next", signal)) };
+    });
+  return Promise.all(targets);
 }
 
 type CheckedNode = CastleNode & { readonly isNew: boolean; readonly newDisk: Disk | undefined };
@@ -217,7 +235,7 @@ export function describeMissingPrivileges(
   missing: readonly Requirement[],
 ): readonly PreflightFault[] {
   if (missing.length === 0) return [];
-  const tokenId = token.reveal().replace(/=.*$/s, "");
+  const tokenId = readTokenId(token);
   const privileges = [...new Set(missing.flatMap((requirement) => requirement.privileges))].sort();
   const lacks =
     Object.keys(permissions).length === 0 ? "has no privileges yet" : `lacks ${privileges.join(", ")}`;

@@ -1,5 +1,6 @@
 import type { Castle } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
+import type { Secret } from "../../support/secret.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import type { Permissions } from "./proxmox-responses.ts";
 import { specifyHolder, specifyStorageDisk } from "./storage/disk.ts";
@@ -192,7 +193,7 @@ export function pveumLines(
     if (pool !== undefined) return ['# the commands under "Limit the token to a pool" in docs/proxmox.md'];
     return [...OWN_USER_LINES.toSpliced(-1, 0, ...mappingLines), ...OWN_TOKEN_LINES];
   }
-  const who = `${user === "root@pam" ? "" : `--users ${user} `}--tokens '${tokenId}'`;
+  const who = formatGrantee(tokenId);
   const paths =
     pool === undefined ? grantPaths(permissions, missing) : new Set(missing.map(({ path }) => path).sort());
   return [
@@ -200,6 +201,27 @@ export function pveumLines(
     ...mappingLines,
     ...[...paths].map((path) => `pveum acl modify ${path} ${who} --roles ${ROLE}`),
   ];
+}
+
+/** Commands that grant one privilege on exactly one path. It gets a role of its own, so the role Castle stays as it is. */
+export function formatGrant(token: Secret, path: string, privilege: string): readonly string[] {
+  const role = `${ROLE}${privilege.replaceAll(".", "")}`;
+  // A grant below `/` replaces the inherited one.
+  const roles = path === "/" ? role : `${ROLE},${role}`;
+  return [
+    `pveum role add ${role} --privs ${privilege} 2>/dev/null || true`,
+    `pveum acl modify ${path} ${formatGrantee(readTokenId(token))} --roles ${roles} --propagate 0`,
+  ];
+}
+
+/** user@realm!name */
+export function readTokenId(token: Secret): string {
+  return token.reveal().replace(/=.*$/s, "");
+}
+
+function formatGrantee(tokenId: string): string {
+  const user = tokenId.replace(/!.*$/s, "");
+  return `${user === "root@pam" ? "" : `--users ${user} `}--tokens '${tokenId}'`;
 }
 
 /** The one resource pool that a token may create machines in, if it may not create them anywhere else. */

@@ -14,6 +14,7 @@ import {
 import { findExtraDisks } from "./foreign-devices.ts";
 import { listReplaced, listTagged, releaseMachines, tagAdopted } from "./handover.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
+import { assertDeletable, assertWipeable } from "./machine-guards.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
@@ -85,6 +86,8 @@ function createManager(
       if (getLab(castle) === undefined) await assertPrivileges(castle, connection, { client, signal });
     },
     assertReady: (run, leaving) => assertReady(connect(run), leaving),
+    assertDeletable: (query, machines) => assertDeletable(connect(query), machines),
+    assertWipeable: (query, nodes) => assertWipeable(connect(query), nodes),
     findConflicts: async ({ castle, signal }) => {
       const conflicts = [];
       for (const node of castle.nodes) {

@@ -2,7 +2,7 @@ import { platform } from "node:process";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Response } from "undici";
 import type { ProxmoxConnection } from "./connection.ts";
-import { pveumLines } from "./privileges.ts";
+import { formatGrant, pveumLines, readTokenId, ROLE_PRIVILEGES } from "./privileges.ts";
 
 const CERTIFICATE_CODES = new Set([
   "DEPTH_ZERO_SELF_SIGNED_CERT",
@@ -100,14 +100,23 @@ export async function responseFailure(
   const details = { path, status: response.status };
   if (response.status === 403) {
     const message = `the API token is not allowed to call ${path} on ${endpoint}: ${response.statusText}`;
-    const tokenId = token.reveal().replace(/=.*$/s, "");
-    const hint =
-      pool === undefined
-        ? ["as root on a Proxmox host:", ...pveumLines(tokenId, {}, [])].join("\n")
-        : "castle plan shows what the token lacks";
+    const hint = adviseGrant({ token, pool }, response.statusText);
     return new CastleError("infra/permission-denied", { message, hint, details });
   }
   const message =
     `${endpoint} responded to ${path} with ${response.status} ${response.statusText} ${text}`.trimEnd();
   return new CastleError("infra/api-failed", { message, details });
+}
+
+/** @param reason for example "Permission check failed (/, Sys.Modify)" */
+function adviseGrant({ token, pool }: Pick<ProxmoxConnection, "token" | "pool">, reason: string): string {
+  const [, path, privilege] = /\((\/[-\w./]*), ([\w.]+)/.exec(reason) ?? [];
+  const asRoot = "as root on a Proxmox host:";
+  if (path !== undefined && privilege !== undefined && !ROLE_PRIVILEGES.includes(privilege))
+    return [`to grant ${privilege} on ${path}, run ${asRoot}`, ...formatGrant(token, path, privilege)].join(
+      "\n",
+    );
+  return pool === undefined
+    ? [asRoot, ...pveumLines(readTokenId(token), {}, [])].join("\n")
+    : "castle plan shows what the token lacks";
 }

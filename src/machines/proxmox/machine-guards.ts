@@ -1,0 +1,81 @@
+import { withNewMachines } from "../../spec/adoption.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import type { PreflightFault } from "../plan.ts";
+import type { Machine } from "../provider.ts";
+import { findCustomUserData, isCloudInitDrive } from "./cloud-init.ts";
+import { findDeletionFaults, findLockFaults, findSecureBootFaults } from "./machine-faults.ts";
+import { assertMachinesReachable } from "./offline-hosts.ts";
+import { findOptionFaults } from "./option-faults.ts";
+import { formatParts, parseParts } from "./option-parts.ts";
+import { ownershipTag } from "./ownership.ts";
+import { assertNoFaults } from "./preflight.ts";
+import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
+
+/* Read-only checks for what would stop a deletion or a wipe halfway. */
+
+/** @throws CastleError infra/host-offline, infra/preflight */
+export async function assertDeletable(
+  query: ProxmoxQuery,
+  machines: readonly Pick<Machine, "name" | "vmid">[],
+): Promise<void> {
+  const { castle, client, signal } = query;
+  const guests = await locateMachines(query, machines);
+  const nodes = castle.nodes.filter((node) => guests.some(({ vmid }) => vmid === node.vmid));
+  const recreated = withNewMachines(
+    { ...castle, nodes },
+    nodes.map(({ name }) => name),
+  );
+  assertNoFaults([
+    ...(await findDeletionFaults(client, guests, signal)),
+    ...findSecureBootFaults(recreated),
+    ...(await findOptionFaults(
+      query,
+      recreated.nodes.map((node) => ({ node })),
+    )),
+  ]);
+}
+
+/** @throws CastleError infra/host-offline, infra/preflight */
+export async function assertWipeable(query: ProxmoxQuery, nodes: readonly CastleNode[]): Promise<void> {
+  const faults = (await locateMachines(query, nodes)).map(async (guest) => {
+    const options = await query.client.options(guest, "current", query.signal);
+    const { platform = "nocloud" } = nodes.find(({ vmid }) => vmid === guest.vmid)?.adopted ?? {};
+    return [
+      ...findLockFaults(guest, "wiped"),
+      ...(platform === "nocloud" ? findUserDataFaults(guest, options) : []),
+    ];
+  });
+  assertNoFaults((await Promise.all(faults)).flat());
+}
+
+/** Those that exist, on their current hosts and under the given names. @throws CastleError infra/host-offline */
+async function locateMachines(
+  { castle, client, signal }: ProxmoxQuery,
+  machines: readonly Pick<Machine, "name" | "vmid">[],
+): Promise<readonly Guest[]> {
+  if (machines.length === 0) return [];
+  const [hosts, guests] = await Promise.all([client.hosts(signal), client.guests(signal)]);
+  const found = machines.flatMap(({ name, vmid }) => {
+    const guest = guests.find((one) => one.vmid === vmid && one.tags.includes(ownershipTag(castle.name)));
+    return guest === undefined ? [] : { ...guest, name };
+  });
+  assertMachinesReachable(hosts, found);
+  return found;
+}
+
+function findUserDataFaults(
+  { name, vmid, host }: Machine,
+  options: MachineOptions,
+): readonly PreflightFault[] {
+  const { cicustom = "" } = options;
+  const snippet = findCustomUserData(cicustom);
+  if (snippet === undefined || !Object.values(options).some(isCloudInitDrive)) return [];
+  const others = formatParts(new Map([...parseParts(cicustom)].filter(([part]) => part !== "user")));
+  const edit = others === "" ? "--delete cicustom" : `--cicustom ${others}`;
+  return [
+    {
+      message: `${name} cannot be wiped: it would load its configuration again from ${snippet} (cicustom of VM ${vmid})`,
+      hint: `the running node does not need it. Run on ${host}: qm set ${vmid} ${edit} && qm cloudinit update ${vmid}`,
+    },
+  ];
+}
