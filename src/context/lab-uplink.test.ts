@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { fakeTerminal } from "../../test/fixtures/cli-context.ts";
 import { throwawayHypervisor } from "../lifecycle/throwaway-hypervisor.ts";
 import type { HostContext } from "./context.ts";
-import { isolateRestoredRack, resolveUplink } from "./lab-uplink.ts";
+import { isolateRestoredLab, resolveUplink } from "./lab-uplink.ts";
 
 const LAB = { kind: "lab", lab: "a", hosts: [], datastore: "", imageDatastore: "", bridge: "" } as const;
 let cwd: string;
@@ -36,11 +36,19 @@ it.each([
 );
 
 it("a lab restored from a rack's backup can only pull images, unless the spec allows more", async () => {
-  await isolateRestoredRack(context, LAB, "hypervisor: lab");
+  await isolateRestoredLab(context, LAB, "hypervisor: lab");
   expect(await resolveUplink(context, LAB)).toMatchObject({ internet: true });
-  await isolateRestoredRack(context, LAB, "hypervisor: { proxmox: { node: pve } }");
+  await isolateRestoredLab(context, LAB, "hypervisor: { proxmox: { node: pve } }");
   expect(await resolveUplink(context, LAB)).toMatchObject({ internet: "images" });
   expect(await resolveUplink(context, { ...LAB, internet: true })).toMatchObject({ internet: true });
+});
+
+it("a lab that restores a backup of physical machines only pulls images", async () => {
+  const lab = { ...LAB, lab: "physical" };
+  await isolateRestoredLab(context, lab, "hypervisor: { lab: { internet: true } }");
+  expect(await resolveUplink(context, lab)).toMatchObject({ internet: true });
+  await isolateRestoredLab(context, lab, "hypervisor: none");
+  expect(await resolveUplink(context, lab)).toMatchObject({ internet: "images" });
 });
 
 it("a different proxy changes the uplink settings, which do not contain its password", async () => {

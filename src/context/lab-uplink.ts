@@ -35,24 +35,24 @@ export async function resolveUplink(
   };
 }
 
-const rackShape = z.object({ hypervisor: z.object({ proxmox: z.object({}) }) });
+const labShape = z.object({ hypervisor: z.union([z.literal("lab"), z.strictObject({ lab: z.unknown() })]) });
 
 /**
- * The workloads in a rack's backup hold its credentials, so a lab that restores one defaults to images only.
+ * The workloads in a real cluster's backup hold its credentials, so a lab that restores one defaults to images only.
  * @param spec the castle.yaml in the backup
  */
-export async function isolateRestoredRack(
+export async function isolateRestoredLab(
   context: HostContext,
   hypervisor: Castle["hypervisor"],
   spec: string,
 ): Promise<void> {
-  if (hypervisor.kind !== "lab" || !rackShape.safeParse(parse(spec, { merge: true })).success) return;
+  if (hypervisor.kind !== "lab" || labShape.safeParse(parse(spec, { merge: true })).success) return;
   await writeFileAtomic(labFoldersFor(context, hypervisor.lab).restoredRack, "");
   if (hypervisor.internet !== undefined) return;
   context.report({
     type: "warning",
     message:
-      "The backup is from a Proxmox cluster. The lab's internet access is limited to pulling images, so that it cannot write to that cluster's backups or DNS",
+      "The backup is not from a lab. The lab's internet access is limited to pulling images, so that it cannot write to that cluster's backups or DNS",
     hint: "for full access, set hypervisor.lab.internet: true and run castle up",
   });
 }

@@ -7,7 +7,7 @@ import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
-import { isolateRestoredRack } from "../../context/lab-uplink.ts";
+import { isolateRestoredLab } from "../../context/lab-uplink.ts";
 import { openRestore, writeMissingFiles } from "../../operations/restore/open-backup.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
@@ -100,7 +100,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   await writeMissingFiles(missing);
   const { installTools, overwrite, timeout } = flags;
   await (await ensurePrerequisites(castleContext, installTools)).platform;
-  await isolateRestoredRack({ ...castleContext, report }, castle.hypervisor, contents.spec);
+  await isolateRestoredLab({ ...castleContext, report }, castle.hypervisor, contents.spec);
   const results = await changeCastle(
     { ...castleContext, report },
     { verb: "restore", overwrite, timeout },
