@@ -1,4 +1,5 @@
 import { boltBucket } from "./bolt.ts";
+import { Message } from "./protobuf.ts";
 
 /** Where Kubernetes keeps its objects in etcd. */
 export const REGISTRY = "/registry/";
@@ -56,8 +57,8 @@ interface Write {
 const TOMBSTONE_LENGTH = 18;
 
 function parseWrite(id: Buffer, record: Buffer): Write {
-  const fields = parseFields(record);
-  const key = (fields.bytes.get(FIELD.key) ?? Buffer.alloc(0)).toString("utf8");
+  const fields = new Message(record);
+  const key = fields.text(FIELD.key);
   const deleted = id.byteLength === TOMBSTONE_LENGTH;
   return {
     revision: id.readBigUInt64BE(0),
@@ -65,43 +66,12 @@ function parseWrite(id: Buffer, record: Buffer): Write {
     state: deleted
       ? undefined
       : {
-          value: fields.bytes.get(FIELD.value) ?? Buffer.alloc(0),
-          created: fields.numbers.get(FIELD.created) ?? 0n,
-          modified: fields.numbers.get(FIELD.modified) ?? 0n,
+          value: fields.bytes(FIELD.value),
+          created: fields.number(FIELD.created),
+          modified: fields.number(FIELD.modified),
         },
   };
 }
 
 /** The field numbers of mvccpb.KeyValue. */
 const FIELD = { key: 1, created: 2, modified: 3, value: 5 } as const;
-const VARINT = 0;
-const BYTES = 2;
-
-function parseFields(record: Buffer) {
-  const numbers = new Map<number, bigint>();
-  const bytes = new Map<number, Buffer>();
-  let at = 0;
-  const varint = () => {
-    let value = 0n;
-    for (let shift = 0n; ; shift += 7n) {
-      const byte = record.readUInt8(at);
-      at += 1;
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return value;
-    }
-  };
-  while (at < record.byteLength) {
-    const tag = Number(varint());
-    const [field, kind] = [tag >> 3, tag & 7];
-    if (kind === VARINT) {
-      numbers.set(field, varint());
-    } else if (kind === BYTES) {
-      const length = Number(varint());
-      bytes.set(field, record.subarray(at, at + length));
-      at += length;
-    } else {
-      throw new RangeError(`an etcd record has a field of an unknown type (${kind})`);
-    }
-  }
-  return { numbers, bytes };
-}

@@ -7,7 +7,7 @@ import { etcdRecover } from "../../talos/etcd-snapshot.ts";
 import { bootstrap } from "../../talos/machine.ts";
 import { getService } from "../../talos/services.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
+import { assertNothingUnfinished, markRestoreProgress } from "../infrastructure/ledger/unfinished.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { TalosClient } from "../../talos/client.ts";
@@ -72,9 +72,11 @@ export async function bootstrapOnce(
     });
   }
   const explain = watchVolumes(run, first, client);
-  return retryWhileStarting(run, first.name, () =>
+  const outcome = await retryWhileStarting(run, first.name, () =>
     bootstrap(client, { recover: snapshot !== undefined, signal }).catch(explain),
   );
+  if (snapshot !== undefined) await markRestoreProgress(run, "etcd");
+  return outcome;
 }
 
 const VOLUME_CHECK_INTERVAL_MS = 5_000;
@@ -99,11 +101,11 @@ function watchVolumes({ report, signal }: CastleRun, { name }: CastleNode, clien
   };
 }
 
-/** Happens only if another operator created the cluster during the restore. */
+/** Happens if a control plane has joined the former etcd, or was bootstrapped, during the restore. */
 function etcdHasDataError({ castle }: CastleRun): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `Cannot restore the backup: etcd of cluster ${castle.name} already has data`,
-    hint: "castle restore wipes every node first: run it again",
+    hint: "castle restore removes etcd's data first: run it again",
   });
 }
 

@@ -101,10 +101,12 @@ export class NodeConfiguration {
     const nodes = run.castle.nodes.filter((node) => node.role === role);
     const outcomes = await Promise.all(
       nodes.map(async (node) => {
+        if (run.isRestore === true && run.absentNodes?.has(node.name) === true) return "absent";
         if (node.metal !== undefined) {
           // No disk is erased while the creation of the other machines can still be refused.
           await Promise.all([this.#machines, before]);
-          if (await markIfAbsent(run, clients, node)) return "absent";
+          // A restore has just restarted it.
+          if (run.isRestore !== true && (await markIfAbsent(run, clients, node))) return "absent";
         }
         const outcome = await configureNode(context, node, getNodeConfig(identity, node));
         startup.markConfigured(node.name);

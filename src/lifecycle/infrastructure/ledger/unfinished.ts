@@ -14,12 +14,15 @@ import {
 } from "./ledger.ts";
 
 /**
- * All nodes are wiped, and etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose
- * its data.
+ * etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose its data.
  */
 export interface InterruptedRestore {
   readonly verb: "restore";
   readonly backup: string;
+  /** etcd has not been started from the snapshot yet. Data that a control plane still has may be removed at any moment. */
+  readonly etcd?: boolean | undefined;
+  /** NAMESPACE/NAME of the claims that start empty, which a later run could no longer tell. */
+  readonly emptyClaims?: readonly string[] | undefined;
   /** The data disks do not have all of the backup's volumes yet. */
   readonly volumes?: boolean | undefined;
 }
@@ -44,7 +47,12 @@ export function resumeCommand(unfinished: UnfinishedOperation | InterruptedResto
   }
 }
 
-const noteShape = z.object({ backup: z.string(), volumes: z.boolean().optional() });
+const noteShape = z.object({
+  backup: z.string(),
+  etcd: z.boolean().optional(),
+  emptyClaims: z.array(z.string()).optional(),
+  volumes: z.boolean().optional(),
+});
 
 /**
  * The interrupted restore; undefined: there is none. It is recorded in the secret store and not in the ledger, because
@@ -59,15 +67,26 @@ export async function readInterruptedRestore({
 }
 
 /**
- * Called before the first node is wiped, and again when the volumes are in place.
+ * Called just before the first data is removed.
  * @param backup the arguments of `castle restore` that repeat it
  */
 export async function markRestoreStarted(
   { store }: Pick<CastleRun, "store">,
   backup: string,
-  pending: Pick<InterruptedRestore, "volumes"> = {},
+  pending: Omit<InterruptedRestore, "verb" | "backup"> = {},
 ): Promise<void> {
   await store.put({ "begun-restore": new Secret(JSON.stringify({ backup, ...pending })) });
+}
+
+/** Records that this part of the restore is in place, if one is under way. */
+export async function markRestoreProgress(
+  run: Pick<CastleRun, "store">,
+  part: "etcd" | "volumes",
+): Promise<void> {
+  const interrupted = await readInterruptedRestore(run);
+  if (interrupted === undefined) return;
+  const { verb: _, backup, ...pending } = interrupted;
+  await markRestoreStarted(run, backup, { ...pending, [part]: undefined });
 }
 
 /**
@@ -84,7 +103,7 @@ const UNFINISHED_REASONS = {
   replace: HALF_REMOVED,
   scale: HALF_REMOVED,
   ghosts: HALF_REMOVED,
-  restore: "its etcd was wiped, and the backup is not restored yet",
+  restore: "the backup is not completely restored yet",
 } as const;
 
 /** Stops other operations while one is half done. @throws CastleError lifecycle/unfinished */
@@ -114,7 +133,8 @@ export function assertUpMayResume(
 ): Promise<void> {
   return assertNothingUnfinished(
     run,
-    (one) => one.verb === "restore" && (run.isRestore === true || one.volumes !== true),
+    (one) =>
+      one.verb === "restore" && (run.isRestore === true || (one.etcd !== true && one.volumes !== true)),
   );
 }
 
