@@ -20,6 +20,8 @@ import type { UpgradeStep } from "./path.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
+import { findOutdatedEtcd } from "./etcd-versions.ts";
+import { findTupprUpgrades } from "./tuppr.ts";
 
 /** Required free space in /var: one version's unpacked images, in addition to the current ones. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
@@ -48,6 +50,8 @@ export async function findObstacles(
   const kubernetes = steps.flatMap(({ product, to }) => (product === "kubernetes" ? [to] : []));
   const findings = await Promise.all([
     findQuorumProblems(run, access),
+    findOutdatedEtcd(run, access.clients, steps),
+    findTupprUpgrades(requireApi(run.castle.name, access.api), run.signal),
     findFullDisks(run, access),
     findRemovedSettings(run, access, steps),
     kubernetes.length === 0 ? [] : findRemovedApis(run, Math.max(...kubernetes.map(minorOf))),

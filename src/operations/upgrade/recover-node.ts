@@ -6,6 +6,8 @@ import { readBootId } from "../../talos/upgrade.ts";
 import { listLostVolumes } from "../../volumes/foreign.ts";
 import { PHYSICAL_HINT, type RestartContext, waitForSystem } from "./restart-node.ts";
 import type { TalosInstaller } from "./talos-installer.ts";
+import { assertDowngradable, downgradeEtcd, planEtcdDowngrade } from "./etcd-downgrade.ts";
+import { describeStranded, findStrandedNodes } from "./stranded-nodes.ts";
 
 export interface RecoveryContext extends RestartContext {
   readonly api: KubernetesApi;
@@ -37,10 +39,19 @@ export async function recoverNode(
   const { name } = node;
   const { from, to, reason } = lost;
   const warn = (message: string) => run.report({ type: "warning", message });
+  await prepareEtcd(context, node, lost);
   warn(`${reason}. Rolling back to Talos ${from} in its other boot slot`);
   const failure = await rollBack(context, node, from);
   if (failure === undefined)
     throw endError(node, `${name} did not work with Talos ${to} and was rolled back to ${from}`);
+  const stranded = (await findStrandedNodes(run, context.clients)).find((one) => one.node.name === name);
+  if (stranded !== undefined) {
+    throw new CastleError("lifecycle/upgrade-failed", {
+      message: `${reason}. After the rollback, ${describeStranded(stranded)}`,
+      hint: "castle upgrade returns it to the newer Talos; the data is intact",
+      details: { node: name },
+    });
+  }
   if (node.metal !== undefined) {
     throw new CastleError("lifecycle/upgrade-failed", {
       message: `${name} is still unreachable, and castle cannot restart a physical machine: ${failure}`,
@@ -62,6 +73,30 @@ export async function recoverNode(
     node,
     `${name} did not come back with Talos ${to} and was replaced with a new machine running ${from}`,
   );
+}
+
+/** @throws CastleError lifecycle/upgrade-failed if the older etcd would refuse the data, on this machine or a new one */
+async function prepareEtcd(
+  { run, clients }: RecoveryContext,
+  { name }: CastleNode,
+  { from, to, reason }: LostNode,
+): Promise<void> {
+  const downgrade = await planEtcdDowngrade(run, clients, [{ name, from: to, to: from }]);
+  if (downgrade === undefined) return;
+  // The others convert nothing while this member is down. If it is the only one, just the older etcd can tell whether
+  // it has, and that leaves newer data untouched.
+  if (!downgrade.isConverted && downgrade.unreachable.includes(name)) return;
+  try {
+    await assertDowngradable(run, clients, downgrade);
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    throw new CastleError("lifecycle/upgrade-failed", {
+      message: `${reason}. It was not rolled back. ${error.message}`,
+      hint: `check its console, then run castle upgrade again; if the machine is lost, set talos.version to ${to} in castle.yaml, and castle replace ${name} recreates it with an empty system disk`,
+      details: { node: name },
+    });
+  }
+  await downgradeEtcd(run, clients, downgrade);
 }
 
 /** @returns why the node does not run its old Talos; undefined: it does */

@@ -6,12 +6,13 @@ import { waitsForAgentDevice } from "../../talos/guest-agent.ts";
 import { readBootId } from "../../talos/upgrade.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { listCordoned, uncordonNode } from "../../lifecycle/drain/cordon.ts";
-import type { ClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { type ClusterAccess, withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-guard.ts";
 import { createInstaller } from "./lab-installer.ts";
 import { listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
 import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
 import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
+import { bootNewerTalos, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
 
@@ -23,6 +24,7 @@ type Access = ClusterAccess & { readonly api: KubernetesApi };
 export async function resumeNodes(run: CastleRun, access: Access): Promise<void> {
   const { castle, report, signal } = run;
   const { api, clients } = access;
+  await recoverStranded(run, access);
   const [cordoned, previous] = await Promise.all([
     listCordoned(api, signal),
     listPreviousSystems(api, signal),
@@ -41,6 +43,27 @@ export async function resumeNodes(run: CastleRun, access: Access): Promise<void>
       const step = { id: `resume-${name}`, title: `${name}: restart after an interrupted installation` };
       await runStep(report, step, () => bootDefaultSlot(run, access, node, system));
     } else if (cordoned.includes(name)) await uncordonNode(api, name, signal);
+  }
+}
+
+async function recoverStranded(run: CastleRun, { api, clients, power }: Access): Promise<void> {
+  const stranded = await findStrandedNodes(run, clients);
+  if (stranded.length === 0) return;
+  const readNodes = () => listCordoned(api, run.signal);
+  if ((await readNodes().catch(ignoreFailure)) === undefined) {
+    await restoreQuorum(run, clients, stranded);
+    await withApiRetry(run, readNodes);
+    return;
+  }
+  for (const one of stranded) {
+    const { node } = one;
+    const context = { run, clients, powerCycle: () => powerCycle(power, node) };
+    const step = { id: `etcd-recovery-${node.name}`, title: `${node.name}: return to the newer Talos` };
+    await runStep(run.report, step, async () => {
+      const begin = () => bootNewerTalos(run, clients, one);
+      await restartNode(context, node, { to: undefined, assertAllowed: () => Promise.resolve(), begin });
+      return undefined;
+    });
   }
 }
 

@@ -28,6 +28,7 @@ import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
 import type { UpgradeTools } from "./upgrade.ts";
 import { editConfig, recordInstallers, type TalosContext } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
+import { assertDowngradable, downgradeEtcd, planEtcdDowngrade } from "./etcd-downgrade.ts";
 
 /** A node that is rolled back to the Talos version in its other boot slot. */
 export interface UndoneNode {
@@ -110,6 +111,8 @@ export async function undoUpgrade(
     const api = requireApi(castle.name, access.api);
     await resumeNodes(run, { ...access, api });
     const nodes = await planUndo(run, access);
+    const etcd = await planEtcdDowngrade(run, clients, nodes);
+    if (etcd !== undefined) await assertDowngradable(run, clients, etcd);
     const findFailing = () => tools.findFailingChecks(run, clients);
     const before = new Set((await findFailing()).map(({ id }) => id));
     const context: UndoContext = {
@@ -123,6 +126,7 @@ export async function undoUpgrade(
       assertHealthy: () => assertStillHealthy(run, findFailing, before),
     };
     const previous = await listPreviousSystems(api, signal);
+    if (etcd !== undefined) await downgradeEtcd(run, clients, etcd);
     for (const { name, from, to, extensions = false } of nodes) {
       const node = castle.nodes.find((one) => one.name === name);
       const kept = previous.find((one) => one.node === name);

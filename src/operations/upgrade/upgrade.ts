@@ -40,6 +40,8 @@ import { syncManifests } from "./sync-manifests.ts";
 import { pullImages, type UpgradeContext, upgradeKubernetes } from "./upgrade-kubernetes.ts";
 import { pullInstallers, type TalosContext, upgradeTalos } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
+import { cancelAbandonedDowngrade } from "./etcd-downgrade.ts";
+import { findNoexecVolumes } from "./breakages.ts";
 
 export interface UpgradeOptions {
   readonly wanted: Partial<Versions>;
@@ -130,6 +132,7 @@ export async function upgradeCastle(run: CastleRun, options: UpgradeOptions): Pr
       await warnOfSpare(start.run);
       throw error;
     }
+    await cancelAbandonedDowngrade(run, clients);
     const end = await removeSpare({ ...current, scale });
     await tools.updateImage(runWithVersions(end.run, current.running));
     return plan;
@@ -217,6 +220,7 @@ async function prepare(
     if (obstacles.length > 0) throw blockedError(obstacles);
     return { failing, detail: "healthy, with enough space for the new images" };
   });
+  for (const warning of await findNoexecVolumes(run, clients, steps)) report({ type: "warning", ...warning });
   const versions = listVersions(plan).slice(0, steps.length);
   if (lab !== undefined) await addSystems(lab, tools.buildSystem, versions);
   for (const pair of versions) await runWithVersions(run, pair).infrastructure.provideImages?.();

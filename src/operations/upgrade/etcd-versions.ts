@@ -1,0 +1,104 @@
+import type { Finding } from "../../doctor/finding.ts";
+import { type MembershipRun, readMemberStatus } from "../../lifecycle/infrastructure/etcd/membership.ts";
+import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { minorOf } from "../../spec/versions.ts";
+import { isOlder } from "../../support/version.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
+import type { UpgradeStep } from "./path.ts";
+import { releasesFor } from "./releases.ts";
+
+export interface EtcdChange {
+  /** The minor version of Talos that brings it. */
+  readonly talos: number;
+  /** Minor versions of etcd. */
+  readonly older: string;
+  readonly newer: string;
+  /** What every member must run first, according to etcd's upgrade guide. */
+  readonly minimum: string;
+}
+
+const ETCD_CHANGES: readonly EtcdChange[] = [
+  { talos: 11, older: "3.5", newer: "3.6", minimum: "3.5.26" },
+  { talos: 14, older: "3.6", newer: "3.7", minimum: "3.6.11" },
+];
+
+/** Undefined: both versions of Talos have the same minor version of etcd. */
+export function findEtcdChange(older: string, newer: string): EtcdChange | undefined {
+  return ETCD_CHANGES.find(({ talos }) => minorOf(older) < talos && talos <= minorOf(newer));
+}
+
+/** Whether the node's configuration names etcd's image, which then does not follow Talos. @throws CastleError talos/… */
+export async function pinsEtcd(
+  { signal }: MembershipRun,
+  clients: NodeClients,
+  node: CastleNode,
+): Promise<boolean> {
+  const config = await activeConfig(await clients.trusted(node), { signal });
+  return splitDocuments(config ?? "").some((document) => Boolean(getAt(document, "cluster.etcd.image")));
+}
+
+interface MemberVersions {
+  readonly node: CastleNode;
+  readonly version: string;
+  readonly storage: string;
+}
+
+/** The versions of etcd and its data on the control planes, and the names of those whose etcd does not respond. */
+export async function readEtcdVersions(
+  { castle, signal }: MembershipRun,
+  clients: NodeClients,
+): Promise<{ readonly members: readonly MemberVersions[]; readonly unreachable: readonly string[] }> {
+  const found = await Promise.all(
+    controlPlanes(castle).map(async (node) => ({
+      node,
+      status: await readMemberStatus(clients, node, signal),
+    })),
+  );
+  return {
+    members: found.flatMap(({ node, status }) =>
+      status === undefined
+        ? []
+        : { node, version: status.version, storage: status.storageVersion ?? status.version },
+    ),
+    unreachable: found.flatMap(({ node, status }) => (status === undefined ? node.name : [])),
+  };
+}
+
+/** Members that are too old for the first Talos step. Later steps start from a release that castle has chosen. */
+export async function findOutdatedEtcd(
+  run: MembershipRun,
+  clients: NodeClients,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const { castle } = run;
+  const step = steps.find(({ product }) => product === "talos");
+  const change = step && findEtcdChange(step.from[0] ?? step.to, step.to);
+  if (change === undefined) return [];
+  const { members, unreachable } = await readEtcdVersions(run, clients);
+  // Once a member runs the newer etcd, finishing the step is the only way to the same version everywhere.
+  if (members.some(({ version }) => !isOlder(version, change.newer))) return [];
+  const talos = releasesFor(castle.hypervisor).talos.get(change.talos - 1);
+  const kubernetes = steps.find(({ product }) => product === "kubernetes")?.from.at(-1);
+  const findings = unreachable.map(
+    (object): Finding => ({
+      severity: "critical",
+      object,
+      message: "its etcd does not report its version",
+      fix: "castle status",
+    }),
+  );
+  for (const { node, version } of members) {
+    if (!isOlder(version, change.minimum) || (await pinsEtcd(run, clients, node))) continue;
+    findings.push({
+      severity: "critical",
+      object: node.name,
+      message: `it runs etcd ${version}, but etcd ${change.newer} in Talos 1.${change.talos} requires ${change.minimum} or later first`,
+      fix: `castle upgrade --talos ${talos}${kubernetes === undefined ? "" : ` --kubernetes ${kubernetes}`}`,
+    });
+  }
+  return findings;
+}
