@@ -24,10 +24,14 @@ export function createConfirmation(context: Context, yes: boolean): (what: strin
   };
 }
 
+export function canAsk({ interactive, process }: Context): boolean {
+  return interactive && process.stdin.isTTY === true;
+}
+
 /** Asks a question on the terminal; without a terminal, the answer is no. */
 export async function askYesNo(context: Context, question: string): Promise<boolean> {
   const { stdin, stderr } = context.process;
-  if (!context.interactive || stdin.isTTY !== true) return false;
+  if (!canAsk(context)) return false;
   const { pauseProgress, ...plain } = context;
   if (pauseProgress !== undefined) return pauseProgress(() => askYesNo(plain, question));
   const prompt = createInterface({ input: stdin, output: toWritable(stderr) });

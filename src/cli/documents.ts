@@ -5,11 +5,12 @@ import { appDocuments } from "./documents/apps.ts";
 import { backupDocuments } from "./documents/backup.ts";
 import { dashboardDocuments } from "./documents/dashboard.ts";
 import { doctorDocuments } from "./documents/doctor.ts";
+import { downDocuments } from "./documents/down.ts";
 import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
-import { downDocuments } from "./documents/down.ts";
 import { nodeChangeDocuments } from "./documents/moves.ts";
 import { hostsInMaintenance, operateDocuments } from "./documents/operate.ts";
+import { changePlan, CHANGE_KINDS } from "./documents/plan.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { secretDocuments } from "./documents/secrets.ts";
@@ -299,6 +300,11 @@ export function documentShape(kind: DocumentKind) {
   const shape: z.ZodObject = documents[kind];
   const { description } = shape.meta() ?? {};
   return z
-    .strictObject({ apiVersion: z.literal(API_VERSION), kind: z.literal(kind), ...shape.shape })
+    .strictObject({
+      apiVersion: z.literal(API_VERSION),
+      kind: z.literal(kind),
+      ...shape.shape,
+      ...(CHANGE_KINDS.has(kind) && { plan: changePlan }),
+    })
     .meta({ title: kind, description });
 }

@@ -1,6 +1,7 @@
 import { CastleError } from "../errors/castle-error.ts";
 import type { ExitCode } from "../errors/exit-code.ts";
 import type { Report, StepEvent } from "../journal/step.ts";
+import { type ShownPlan, formatShownPlan } from "../lifecycle/effects.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
 import { askYesNo } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
@@ -40,17 +41,48 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     const hosts = "insecureRegistry" in flags ? flags.insecureRegistry : undefined;
     const insecureRegistries = typeof hosts === "string" ? hosts.split(",").map((host) => host.trim()) : [];
     const progress = openProgress(this, output);
+    let plan: ShownPlan | undefined;
+    const showPlan = ({ effects, refusals, notes }: ShownPlan) => {
+      plan = {
+        effects,
+        refusals: refusals.map(({ code, message, hint }) => ({ code, message, hint })),
+        notes,
+      };
+    };
+    const isDryRun = "dryRun" in flags && flags.dryRun === true;
     try {
-      const context = { ...this, insecureRegistries, report: progress.report, pauseProgress: progress.pause };
+      const context = {
+        ...this,
+        showPlan,
+        insecureRegistries,
+        report: progress.report,
+        pauseProgress: progress.pause,
+      };
       const ask = (question: string) => askYesNo(context, question);
       const result = await work({ ...context, ask }, flags, ...args);
       progress.stop();
-      if (result.kind !== "Passed") printResult(this, output, result);
+      if (result.kind !== "Passed") printResult(this, output, addPlan(result, plan, isDryRun));
     } catch (thrown) {
       progress.stop();
-      printError(this, output, toCastleError(thrown, this.signal));
+      const error = toCastleError(thrown, this.signal);
+      if (output === "text" && plan?.refusals[0]?.message === error.message) {
+        const lines = formatShownPlan({ ...plan, refusals: plan.refusals.slice(1) });
+        this.process.stderr.write(this.addFileFlag(["Refused plan:", ...lines, ""].join("\n")));
+      }
+      printError(this, output, error, plan);
     }
   };
+}
+
+function addPlan<K extends DocumentKind>(
+  result: ResultOf<K>,
+  plan: ShownPlan | undefined,
+  isDryRun: boolean,
+): ResultOf<K> {
+  if (plan === undefined) return result;
+  const lines = isDryRun ? formatShownPlan(plan) : [];
+  const text = lines.length === 0 ? result.text : [result.text.trimEnd(), "Plan:", ...lines].join("\n");
+  return { ...result, data: { ...result.data, plan }, text };
 }
 
 function openProgress(
@@ -85,8 +117,14 @@ function printResult<K extends DocumentKind>(
   context.process.exitCode = exit;
 }
 
-export function printError(context: CommandLine, output: OutputFormat, error: CastleError): void {
-  const { code, message, hint, details, exitCode } = error;
+export function printError(
+  context: CommandLine,
+  output: OutputFormat,
+  error: CastleError,
+  plan?: ShownPlan,
+): void {
+  const { code, message, hint, exitCode } = error;
+  const details = { ...error.details, plan };
   if (output === "json") {
     printDocument(context, "Error", { code, message, ...(hint === undefined ? {} : { hint }), details });
   } else {

@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Report } from "../journal/step.ts";
 import { type LabFolders, labFolders } from "../lab/folders.ts";
+import type { ShownPlan } from "../lifecycle/effects.ts";
 import type { Castle } from "../spec/castle.ts";
 import { sha256 } from "../support/sha256.ts";
 
@@ -22,6 +23,8 @@ export interface HostContext {
   readonly insecureRegistries?: readonly string[];
   /** Asks the user a yes-or-no question; without a terminal, the answer is no. */
   readonly ask?: (question: string) => Promise<boolean>;
+  /** Receives each plan of a change; the last one belongs in the output. */
+  readonly showPlan?: (plan: ShownPlan) => void;
   /** Receives the progress and the warnings of the command. */
   readonly report: Report;
 }

@@ -8,7 +8,7 @@ import type { CastleContext } from "./context.ts";
 import { openSecretStore } from "./secret-store.ts";
 
 /** @throws CastleError volume/no-storage */
-function assertHasStorage(castle: Castle): void {
+export function assertHasStorage(castle: Castle): void {
   if (listStorageNodes(castle).length > 0) return;
   throw new CastleError("volume/no-storage", {
     message: `Cluster ${castle.name} has no data disks`,

@@ -1,12 +1,13 @@
+import type { RegistryClient } from "../image/registry-client.ts";
 import type { Report } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { MachineRun } from "../machines/provider.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
-import type { RegistryClient } from "../image/registry-client.ts";
 import type { Secret } from "../support/secret.ts";
-import type { Infrastructure } from "./infrastructure.ts";
+import type { Effect } from "./effects.ts";
 import type { CastleHome } from "./home.ts";
+import type { Infrastructure } from "./infrastructure.ts";
 
 /** Everything that an operation on a cluster needs; created once, by the command line. */
 export interface CastleRun {
@@ -34,6 +35,12 @@ export interface CastleRun {
   readonly listBackedUpVolumes?:
     | (() => Promise<readonly { readonly claim: string; readonly node: string }[]>)
     | undefined;
+  /** The command, for messages. */
+  readonly verb?: string;
+  /** The effects that were checked and agreed to. Undefined: a temporary cluster, which has nothing to lose. */
+  readonly effects?: readonly Effect[];
+  /** Checks further effects that the operation has found to be necessary, asks for them, and adds them to the plan. */
+  readonly extendPlan?: (effects: readonly Effect[]) => Promise<void>;
   /** Shows a change that completes "This will …", and returns whether the user agrees. Absent: nobody can. */
   readonly confirm?: ((what: string) => Promise<boolean>) | undefined;
   /** The same for the disk of a physical machine, which the agreement to another change does not cover. */

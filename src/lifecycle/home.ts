@@ -1,7 +1,8 @@
 import { mkdir, copyFile, readdir, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { openScratch } from "../support/scratch-folder.ts";
+import { exists } from "../support/exists.ts";
 import { ignoreInGit } from "../support/git-ignore.ts";
+import { openScratch } from "../support/scratch-folder.ts";
 
 /**
  * The cluster's local files: `.castle/NAME/` next to the spec, mode 0700. They are a cache of the secret store and the
@@ -21,6 +22,8 @@ export interface CastleHome {
   readonly lock: string;
   /** The current and former names, addresses, MACs and VM IDs of the nodes. */
   readonly ledger: string;
+  /** Where the persistent volumes were when the API last responded. */
+  readonly volumes: string;
   /** Encrypted: the last known content of a remote secret store. */
   readonly secretsCopy: string;
   /** Encrypted: secrets that the remote store does not have yet. */
@@ -48,6 +51,7 @@ export function homeOf(specFolder: string, name: string): CastleHome {
     talosconfig: join(folder, "talosconfig"),
     lock: join(folder, "lock"),
     ledger: join(folder, "ledger.json"),
+    volumes: join(folder, "volumes.json"),
     secretsCopy: join(folder, "secrets-copy.age"),
     secretsWaiting: join(folder, "secrets-waiting.age"),
   };
@@ -59,15 +63,25 @@ const STATE = ["terraform.tfstate", ".terraform.lock.hcl"] as const;
  * Runs read-only work in a temporary home: a copy of Terraform's current state, a link to its provider, and a separate
  * copy of the GitOps repository. So the work needs no lock and does not wait for other commands.
  */
-export async function withScratchHome<T>(
+export function withScratchHome<T>(home: CastleHome, work: (home: CastleHome) => Promise<T>): Promise<T> {
+  return withScratchLedger(home, async (scratch) => {
+    const folder = dirname(scratch.ledger);
+    const terraform = join(folder, "terraform");
+    await copyTerraform(home.terraform, terraform);
+    return work({ ...scratch, terraform, gitops: join(folder, "gitops") });
+  });
+}
+
+/** Runs checks on a copy of the ledger, because some of them drop the entries that they find outdated. */
+export async function withScratchLedger<T>(
   home: CastleHome,
   work: (home: CastleHome) => Promise<T>,
 ): Promise<T> {
   const scratch = await openScratch("look", home.folder);
   try {
-    const terraform = join(scratch.path, "terraform");
-    await copyTerraform(home.terraform, terraform);
-    return await work({ ...home, terraform, gitops: join(scratch.path, "gitops") });
+    const ledger = join(scratch.path, "ledger.json");
+    if (await exists(home.ledger)) await copyFile(home.ledger, ledger);
+    return await work({ ...home, ledger });
   } finally {
     await scratch.remove();
   }

@@ -1,13 +1,10 @@
 import { z } from "zod";
-import { defineKind } from "../kubernetes/model/kind.ts";
-import { text } from "../kubernetes/model/meta.ts";
 import { Services } from "../kubernetes/model/network.ts";
-import { type Api, list, listIfServed } from "../kubernetes/model/read.ts";
+import { type Api, list } from "../kubernetes/model/read.ts";
 import { PersistentVolumes, volumeSpecShape } from "../kubernetes/model/storage.ts";
 import { STORAGE_CLASS } from "./layout.ts";
 
 export const PROXMOX_DRIVER = "csi.proxmox.sinextra.dev";
-const LONGHORN_DRIVER = "driver.longhorn.io";
 
 /** On a PersistentVolume, "true" or "false": whether its data is outside the nodes. */
 const EXTERNAL = "castle.dev/external";
@@ -44,14 +41,21 @@ export interface ForeignVolume {
 
 /** @throws CastleError kubernetes/… */
 export async function listForeignVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
-  return (await list(api, { ...PersistentVolumes, shape: volumeShape }, { signal }))
-    .filter(({ spec }) => spec.storageClassName !== STORAGE_CLASS || !("local" in spec))
-    .map((object) => ({
-      name: object.metadata.name,
-      claim: formatClaimRef(object) ?? "unclaimed",
-      storageClass: object.spec.storageClassName ?? "",
-      object,
-    }));
+  return (await listAllVolumes(api, signal)).filter((volume) => !isOnDataDisk(volume));
+}
+
+export function isOnDataDisk({ object: { spec } }: ForeignVolume): boolean {
+  return spec.storageClassName === STORAGE_CLASS && "local" in spec;
+}
+
+/** The same with those on the data disks. */
+export async function listAllVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
+  return (await list(api, { ...PersistentVolumes, shape: volumeShape }, { signal })).map((object) => ({
+    name: object.metadata.name,
+    claim: formatClaimRef(object) ?? "unclaimed",
+    storageClass: object.spec.storageClassName ?? "",
+    object,
+  }));
 }
 
 export function formatClaimRef({ spec: { claimRef } }: VolumeObject): string | undefined {
@@ -82,42 +86,6 @@ function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
   return /[^/:]+/.exec(nfs?.server ?? iscsi?.targetPortal ?? server ?? source ?? "")?.[0] ?? "";
 }
 
-/**
- * The volumes that are lost when nodes are wiped: "pvc-1 (blog/data)".
- * @param nodes undefined: all nodes, and etcd with them
- * @throws CastleError kubernetes/…
- */
-export async function listLostVolumes(
-  api: Api,
-  signal: AbortSignal,
-  nodes?: readonly string[],
-): Promise<readonly string[]> {
-  const volumes = await listForeignVolumes(api, signal);
-  const external = await selectExternal(api, volumes, signal);
-  const hasLonghorn = volumes.some(({ object }) => object.spec.csi?.driver === LONGHORN_DRIVER);
-  const replicas = nodes !== undefined && hasLonghorn ? await listHealthyReplicas(api, signal) : [];
-  const isLost = ({ csi, nodeAffinity }: VolumeObject["spec"]) => {
-    if (nodes === undefined) return true;
-    const holders = replicas
-      .filter(({ volumeName }) => volumeName === csi?.volumeHandle)
-      .map(({ nodeID }) => nodeID);
-    const pins =
-      nodeAffinity?.required.nodeSelectorTerms.flatMap((term) => term.matchExpressions ?? []) ?? [];
-    return [holders, ...pins.map(({ values = [] }) => values)].some(
-      (names) => names.length > 0 && names.every((name) => nodes.includes(name)),
-    );
-  };
-  return volumes
-    .filter((volume) => !external.includes(volume) && isLost(volume.object.spec))
-    .map(({ name, claim }) => `${name} (${claim})`);
-}
-
-const LonghornReplicas = defineKind("longhorn.io/v1beta2", "Replica", {
-  spec: z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text }),
-});
-
-async function listHealthyReplicas(api: Api, signal: AbortSignal) {
-  return ((await listIfServed(api, LonghornReplicas, { signal })) ?? [])
-    .map((item) => item.spec)
-    .filter(({ healthyAt, failedAt }) => healthyAt !== "" && failedAt === "");
+export async function listLostVolumes(api: Api, signal: AbortSignal, nodes: readonly string[] = []) {
+  return (await import("./locations.ts")).listLostVolumes(api, signal, nodes);
 }

@@ -1,7 +1,7 @@
 import { copyFile, cp, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { addScheduleUpdate } from "../../src/operations/change/backup-schedule.ts";
+import { updateScheduleAfter } from "../../src/operations/change/backup-schedule.ts";
 import { openBackupStorage } from "../../src/context/backups.ts";
 import {
   CLIENT_ID,
@@ -120,8 +120,14 @@ describe("the rotation of the age identity", { timeout: 120_000 }, () => {
     await copyFile(`${file}.before`, file);
     cluster.env["CASTLE_AGE_IDENTITY"] = old.reveal();
     await expect(cluster.plan("volume-backup-key")).rejects.toThrow("has replaced");
-    const up = await addScheduleUpdate(cluster.context, "up", async () => undefined);
-    await expect(up({ ...cluster.openRun(), confirm: async () => true })).rejects.toThrow("has replaced");
+    const run = {
+      ...cluster.openRun(),
+      confirm: async () => true,
+      effects: [{ kind: "reconcile" as const }],
+    };
+    await expect(updateScheduleAfter(cluster.context, run, { access: undefined })).rejects.toThrow(
+      "has replaced",
+    );
   });
 
   it("keeps other rotations waiting until it has finished", async () => {

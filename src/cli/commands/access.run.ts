@@ -1,9 +1,9 @@
 import { prepareAccessFile } from "../../context/access.ts";
-import { changeCastle } from "../../operations/change/change-castle.ts";
-import { type AccessRequest, issueAccess, planAccess } from "../../operations/access/issue-access.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { type AccessRequest, issueAccess, planAccess } from "../../operations/access/issue-access.ts";
+import { runChange } from "../../operations/change/run-change.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -60,11 +60,20 @@ async function printAdmin(context: Context, file: keyof typeof KINDS, flags: Acc
 async function printIssued(context: Context, { file, dryRun }: AccessFlags<string>, request: AccessRequest) {
   const castleContext = await loadCastle(context, file);
   const { file: credential, role, user, lan } = request;
-  // Also before the lock, so that a cluster that does not exist gets no lab.
-  const planned = await planAccess({ ...castleContext, store: openSecretStore(castleContext) }, request);
-  const issued = dryRun
-    ? undefined
-    : await changeCastle(castleContext, { verb: credential }, (run) => issueAccess(run, request));
+  const plan = async () => ({
+    ...(await planAccess({ ...castleContext, store: openSecretStore(castleContext) }, request)),
+    effects: [{ kind: "issue-credential" } as const],
+  });
+  const { plan: planned, result: issued } = await runChange(
+    castleContext,
+    { dryRun },
+    {
+      verb: credential,
+      plan,
+      planWithoutLab: plan,
+      apply: (run) => issueAccess(run, request),
+    },
+  );
   const expires = (issued ?? planned).expires.toISOString();
   const castle = castleContext.castle.name;
   return {

@@ -1,22 +1,22 @@
 import { createReadStream } from "node:fs";
 import { homedir } from "node:os";
+import { dirname, join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { parseDocument } from "yaml";
-import { dirname, join, resolve } from "node:path";
+import { ensureTerraform } from "../../context/prerequisites.ts";
+import { loadCastle } from "../../context/spec-file.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 import {
   type AdoptionPlan,
   isAdoptionOf,
   planAdoption,
   writeAdoption,
 } from "../../operations/adopt/adopt.ts";
-import { changeCastle } from "../../operations/change/change-castle.ts";
-import { ensureTerraform } from "../../context/prerequisites.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { decodeText } from "../../support/decode-text.ts";
-import { CastleError } from "../../errors/castle-error.ts";
 import { takeOver } from "../../operations/adopt/take-over.ts";
+import { runChange } from "../../operations/change/run-change.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt, getMapping } from "../../spec/config-tree.ts";
+import { decodeText } from "../../support/decode-text.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { readCredentials, readTargets } from "../../talos/talosconfig.ts";
@@ -65,7 +65,16 @@ export const adoptCluster = createCommand(async (context, flags: AdoptFlags) => 
       hint: "use an empty folder, or -f FOLDER/castle.yaml",
     });
   }
-  await changeCastle(castleContext, { verb: "adopt" }, takeOver);
+  await runChange(
+    castleContext,
+    { dryRun },
+    {
+      verb: "adopt",
+      effects: [{ kind: "take-over" }],
+      plan: () => Promise.resolve({ effects: [] }),
+      apply: takeOver,
+    },
+  );
   return formatAdoption(castleContext.castle, { file, done: true }, plan);
 });
 

@@ -1,5 +1,7 @@
 import { buildCommand } from "@stricli/core";
 import {
+  aliasesWithYes,
+  yesFlag,
   aliases,
   dryRunFlag,
   fileFlag,
@@ -62,13 +64,14 @@ export const leaveCommand = buildCommand({
   docs: {
     brief: "Hand over the cluster's secrets and configurations, and stop managing it",
     fullDescription:
-      "Writes talosconfig, kubeconfig, the secrets bundle and every node's machine configuration to a folder with mode 0700, and removes castle's tags from the machines. The cluster keeps running unchanged.",
+      "Writes talosconfig, kubeconfig, the secrets bundle and every node's machine configuration to a folder with mode 0700, and removes castle's tags from the machines. The cluster keeps running unchanged. On a terminal, it asks first. castle adopt in the same folder undoes it.",
   },
   parameters: {
     flags: {
       ...fileFlag,
       ...outputFlag,
       ...dryRunFlag,
+      ...yesFlag,
       to: {
         kind: "parsed",
         parse: String,
@@ -77,7 +80,7 @@ export const leaveCommand = buildCommand({
         default: "handover",
       },
     },
-    aliases,
+    aliases: aliasesWithYes,
   },
   loader: async () => (await import("./leave.run.ts")).leaveCluster,
 });

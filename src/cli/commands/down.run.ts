@@ -1,21 +1,16 @@
-import { changeCastle } from "../../operations/change/change-castle.ts";
 import { type CastleContext, labFoldersFor } from "../../context/context.ts";
-import { findInfrastructure } from "../../context/infrastructure.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
-import { findExtraDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
-import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
-import { deleteVolumes, down } from "../../lifecycle/reset/down.ts";
-import type { Castle } from "../../spec/castle.ts";
+import { affectNodes, listDiskDeletions, type Effect, listDeletedDisks } from "../../lifecycle/effects.ts";
+import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import { deleteVolumes, down, listOwnMachines } from "../../lifecycle/reset/down.ts";
+import { runChange } from "../../operations/change/run-change.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";
-import { confirmDeletion, describeDeletion } from "../confirm-deletion.ts";
-import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
-import { addLostVolumes, findLostVolumes, findOwnVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { homeOf } from "../../lifecycle/home.ts";
 
 type Disk = ResultOf<"CastleGone">["data"]["keptDisks"][number];
 
@@ -40,77 +35,73 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   if (lab !== undefined && !(await labExists(context, lab)))
     return formatResult(castleContext, nothing, " already");
   const isDown = lab !== undefined && (await hasOnlyKeptData(context, lab));
+  const readKept = () => readKeptDisks(labFoldersFor(context, lab ?? castle.name), castle.name);
   if (isDown) {
-    const { dataDisks } = await listDisks(castleContext);
-    if (!flags.deleteVolumes || dataDisks.length === 0)
-      return formatResult(castleContext, { ...nothing, keptDisks: dataDisks }, " already");
+    const keptDisks = await readKept();
+    if (!flags.deleteVolumes || keptDisks.length === 0)
+      return formatResult(castleContext, { ...nothing, keptDisks }, " already");
   }
-  const { question, ...found } = await confirmDown({ ...context, ...castleContext }, flags, isDown);
-  const { extraDisks, dataDisks } = found;
-  if (flags.dryRun) {
-    const disks = { [flags.deleteVolumes ? "deletedDisks" : "keptDisks"]: dataDisks.map(toDiskData) };
-    const machines = found.machines.map(({ name }) => name);
-    const data = { ...nothing, ...disks, machines, ...listKept(castle), extraDisks, dryRun: true } as const;
-    return { kind: "CastleGone", data, text: `This would ${describeDeletion(question, extraDisks)}` };
+  const { plan, review, result } = await runChange(castleContext, flags, {
+    verb: "down",
+    plan: async (run) => {
+      const [doomed, disks] = await Promise.all([listOwnMachines(run), listDataDisks(run)]);
+      return { ...planDown(castle, doomed, disks, flags), doomed };
+    },
+    planWithoutLab: async () => {
+      const virtual = castle.nodes.filter((node) => !listPhysical(castle).includes(node));
+      return planDown(castle, isDown ? [] : virtual, await readKept(), flags);
+    },
+    apply: async (run) => ({
+      machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
+      deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],
+    }),
+  });
+  const extraDisks = listDeletedDisks(review.effects);
+  if (result === undefined) {
+    const disks = { [flags.deleteVolumes ? "deletedDisks" : "keptDisks"]: plan.disks.map(toDiskData) };
+    const data = {
+      ...nothing,
+      ...disks,
+      machines: plan.names,
+      ...listKept(castle),
+      extraDisks,
+      dryRun: true,
+    } as const;
+    return { kind: "CastleGone", data, text: `This would ${plan.question}` };
   }
-  const deleted = await changeCastle(castleContext, { verb: "down" }, async (run) => ({
-    machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
-    deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],
-  }));
   if (lab !== undefined) await closeEmptyLab(context, lab);
-  const { machines } = deleted;
+  const { machines } = result;
   return formatResult(
     castleContext,
-    { ...nothing, ...deleted, extraDisks, keptDisks: flags.deleteVolumes ? [] : dataDisks },
+    { ...nothing, ...result, extraDisks, keptDisks: flags.deleteVolumes ? [] : plan.disks },
     machines.length === 0 ? ": it had no machines" : `: ${machines.join(", ")} deleted`,
   );
 });
 
-/** Starts no lab. */
-async function listDisks(context: CastleContext) {
-  const { name } = context.castle;
-  const infrastructure = await findInfrastructure(context);
-  if (infrastructure === undefined) {
-    const lab = getLab(context.castle)?.lab ?? name;
-    const folders = labFoldersFor(context, lab);
-    return { machines: [], extraDisks: [], dataDisks: await readKeptDisks(folders, name) };
-  }
-  const sources = { ...context, infrastructure };
-  const home = homeOf(context.folder, name);
-  const own = await askProviders(sources, ({ manager }, query) => manager?.listOwn(query, home));
-  const [extraDisks, dataDisks] = await Promise.all([findExtraDisks(sources, own), listDataDisks(sources)]);
-  return { machines: own, extraDisks, dataDisks };
-}
-
-async function confirmDown(context: Context & CastleContext, flags: DownFlags, isDown: boolean) {
-  const listing = listDisks(context);
-  // A missing --yes is reported before a hypervisor that does not respond. Either one ends the command.
-  const { machines, extraDisks, dataDisks } = await listing.catch(() => ({
-    machines: [],
-    extraDisks: [],
-    dataDisks: [],
-  }));
-  const hasVolumes = dataDisks.length > 0;
+function planDown(
+  castle: Castle,
+  machines: readonly Pick<CastleNode, "name" | "vmid" | "host">[],
+  disks: readonly Disk[],
+  flags: Pick<DownFlags, "deleteVolumes">,
+) {
   const listed = machines.map(({ name, vmid, host }) => `${name}: VM ${vmid} on ${host}`).join(", ");
-  const deletion = `delete the machines of cluster ${context.castle.name}${listed && ` (${listed})`} with all data on their ${hasVolumes ? "system " : ""}disks`;
-  const what = isDown ? [] : [deletion];
-  const yes = flags.yes && !flags.dryRun;
-  const [lost, claims = []] = await Promise.all([
-    isDown ? [] : findLostVolumes(context),
-    isDown || !flags.deleteVolumes ? [] : findOwnVolumes(context),
-  ]);
-  if (hasVolumes) {
-    const names = claims.length === 0 ? "" : ` (${claims.join(", ")})`;
-    const volumes = `${flags.deleteVolumes ? "delete" : "keep"} all volumes${names} on ${describeDisks(dataDisks)}`;
-    if (flags.deleteVolumes && yes) context.report({ type: "warning", message: `This will ${volumes}` });
-    what.push(volumes);
-  }
-  const physical = listKept(context.castle).keptMachines?.join(", ");
-  if (physical !== undefined)
-    what.push(`leave ${physical} running with all data (to wipe physical machines, run castle reset first)`);
-  const question = addLostVolumes(context, yes, what.join(", and "), lost);
-  if (!flags.dryRun) await confirmDeletion(context, yes, question, extraDisks);
-  return { ...(await listing), question };
+  const physical = listKept(castle).keptMachines?.join(", ");
+  const parts = [
+    `delete the machines of cluster ${castle.name} (${listed || "none exist"}) with all data on their ${disks.length > 0 ? "system " : ""}disks`,
+    disks.length > 0 && `${flags.deleteVolumes ? "delete" : "keep"} all volumes on ${describeDisks(disks)}`,
+    physical && `leave ${physical} running with all data (to wipe physical machines, run castle reset first)`,
+  ];
+  const effects: readonly Effect[] = [
+    ...affectNodes("delete-machine", machines),
+    ...(machines.length === 0 ? [] : [{ kind: "delete-etcd" } as const]),
+    ...listDiskDeletions(flags.deleteVolumes ? disks : []),
+  ];
+  return {
+    effects,
+    question: parts.filter(Boolean).join(", and "),
+    disks,
+    names: machines.map(({ name }) => name),
+  };
 }
 
 async function formatResult(

@@ -1,7 +1,7 @@
 import { findNewestBackup } from "../../context/backups.ts";
-import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { openStatusSources } from "../../context/examination.ts";
+import { collectProblems } from "../../context/preflight.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -10,21 +10,20 @@ import { formatCure } from "../../ghosts/cure-text.ts";
 import type { AssessedGhost } from "../../ghosts/ghost.ts";
 import { findNonVoters } from "../../ghosts/non-voters.ts";
 import type { Quorum } from "../../ghosts/quorum.ts";
-import { cureGhosts, type GhostCure } from "../../lifecycle/ghosts/cure.ts";
+import { cureGhosts, type GhostCure, assertCurePossible, planCure } from "../../lifecycle/ghosts/cure.ts";
 import type { ReportSources } from "../../lifecycle/ghosts/membership-report.ts";
 import { type GhostScan, scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { readLedger } from "../../lifecycle/infrastructure/ledger/ledger.ts";
 import { assertNoMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
 import { readSourcesMaintenance } from "../../lifecycle/nodes/status.ts";
+import { runChange } from "../../operations/change/run-change.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
-import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
-import { addLostVolumes, findLostVolumes } from "../lost-volumes.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 
 interface GhostsFlags extends FileFlags, OutputFlags, YesFlags {
@@ -39,7 +38,10 @@ export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {
   const sources = await openReportSources(castleContext);
   const [scan, maintenance] = await Promise.all([scanForGhosts(sources), readSourcesMaintenance(sources)]);
   if (flags.cure) assertNoMaintenance(maintenance, "ghosts --cure");
-  if (flags.cure && !flags.dryRun) return cureCastleGhosts(castleContext, flags, { sources, scan });
+  if (flags.cure) {
+    const cured = await cureCastleGhosts(castleContext, flags, { sources, scan });
+    if (!flags.dryRun) return cured;
+  }
   const result = toGhostsResult(castleContext.castle, scan);
   const note =
     maintenance.size === 0 ? "" : `\n${describeMaintenance(groupByHost(maintenance))}, so no ghost is cured`;
@@ -77,7 +79,7 @@ function exitCodeFor({ ghosts, quorum }: GhostScan): ExitCode {
 /** Only the repair takes the lock; the scan and the prompt do not need it. */
 async function cureCastleGhosts(
   context: Context & CastleContext,
-  { yes, timeout }: GhostsFlags,
+  flags: GhostsFlags,
   { sources, scan }: { readonly sources: ReportSources; readonly scan: GhostScan },
 ): Promise<ResultOf<"GhostsCured">> {
   const { castle, folder } = context;
@@ -86,18 +88,23 @@ async function cureCastleGhosts(
   const { unfinished, missing } = await readLedger(home);
   const isInterrupted = unfinished !== undefined || missing.length > 0;
   const needed = isInterrupted || scan.ghosts.length > 0 || scan.quorum.state !== "holds";
-  if (needed) {
-    // A cure may wipe a node and configure it again.
-    await assertConfigsValid(context);
-    const wiped = scan.ghosts
-      .flatMap(({ curable, cures }) => (curable ? cures : []))
-      .flatMap((cure) => (cure.kind === "wipe-etcd" || cure.kind === "reprovision" ? cure.node : []));
-    const lost = await findLostVolumes(context, wiped);
-    await confirm(context, yes, addLostVolumes(context, yes, describeCures(scan), lost));
-  }
-  const { cured, left, waiting } = needed
-    ? await changeCastle(context, { verb: "ghosts", timeout }, (run) => cureGhosts(run, sources))
-    : { cured: [], left: [], waiting: [] };
+  // A repair may wipe a node and configure it again.
+  if (needed) await assertConfigsValid(context);
+  const outcome = needed
+    ? await runChange(context, flags, {
+        verb: "ghosts",
+        effects: [{ kind: "repair-members" }],
+        reports: ({ code }) => code === "lifecycle/quorum",
+        plan: async (run) => ({
+          ...(await planCure(run, scan)),
+          question: describeCures(scan),
+          refusals: await collectProblems(() => assertCurePossible(run, scan)),
+        }),
+        apply: (run) => cureGhosts(run, sources),
+      })
+    : undefined;
+  if (!needed) context.showPlan?.({ effects: [], refusals: [], notes: [] });
+  const { cured = [], left = [], waiting = [] } = outcome?.result ?? {};
   const milliseconds = {
     verdict: scan.milliseconds,
     cure: needed ? Math.round(performance.now() - start) : 0,

@@ -1,18 +1,19 @@
 import { chmod, mkdir, readdir, readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { changeCastle, inspectCastle } from "../../operations/change/change-castle.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { collectHandover, listRemains, releaseCluster } from "../../operations/adopt/leave.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { known } from "../../spec/known.ts";
+import { listOwnMachines } from "../../lifecycle/reset/down.ts";
+import { collectHandover, listRemains, releaseCluster } from "../../operations/adopt/leave.ts";
+import { runChange } from "../../operations/change/run-change.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
+import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
+import { canAsk } from "../confirm.ts";
+import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
-interface LeaveFlags extends FileFlags, OutputFlags {
+interface LeaveFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;
   readonly to: string;
 }
@@ -21,7 +22,7 @@ interface LeaveFlags extends FileFlags, OutputFlags {
 const MARK = ".castle-handover";
 
 /** @throws CastleError command/usage, lifecycle/not-raised, infra/host-offline */
-export const leaveCluster = createCommand(async (context, { file, to, dryRun }: LeaveFlags) => {
+export const leaveCluster = createCommand(async (context, { file, to, dryRun, yes }: LeaveFlags) => {
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
   const folder = resolve(context.cwd, to);
@@ -32,23 +33,32 @@ export const leaveCluster = createCommand(async (context, { file, to, dryRun }: 
       hint: "choose an empty or new folder: castle leave --to FOLDER",
     });
   }
-  await requireInfrastructure(castleContext);
-  const leave = async (run: CastleRun) => {
-    const contents = await collectHandover(run);
-    const files = [...contents.keys()];
-    if (dryRun)
-      return { files, machines: castle.nodes.filter(({ metal }) => !metal).map(({ name }) => name) };
+  const leave = async (run: CastleRun, contents: ReadonlyMap<string, Secret>) => {
     await mkdir(folder, { recursive: true });
     await chmod(folder, 0o700);
     await writeFileAtomic(join(folder, MARK), castle.name);
     await ignoreInGit(folder);
     await mkdir(join(folder, "nodes"), { recursive: true, mode: 0o700 });
     for (const [name, content] of contents) await writeFileAtomic(join(folder, name), content.reveal());
-    return { files, machines: await releaseCluster(run) };
+    return releaseCluster(run);
   };
-  const { files, machines } = dryRun
-    ? await inspectCastle(castleContext, {}, (run) => leave(known(run)))
-    : await changeCastle(castleContext, { verb: "leave" }, leave);
+  // Scripts need no --yes: nothing is destroyed, and castle adopt undoes it.
+  const { plan, result } = await runChange(
+    castleContext,
+    { dryRun, yes: yes || !canAsk(context) },
+    {
+      verb: "leave",
+      effects: [{ kind: "hand-over" }],
+      plan: async (run) => ({
+        effects: [],
+        question: `write the secrets of cluster ${castle.name} to ${to}, and stop managing it`,
+        machines: (await listOwnMachines(run)).map(({ name }) => name),
+        contents: await collectHandover(run),
+      }),
+      apply: (run, { contents }) => leave(run, contents),
+    },
+  );
+  const [files, machines] = [[...plan.contents.keys()], result ?? plan.machines];
   const notes = listRemains(castle);
   const tags = machines.length === 0 ? "" : ` castle's tags from ${machines.join(", ")}`;
   return {

@@ -1,9 +1,7 @@
 import { prepareAccessFile } from "../../context/access.ts";
-import { changeCastle, changeCastleUrgently, inspectCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { affectNodes } from "../../lifecycle/effects.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { listMachines } from "../../lifecycle/infrastructure/machines.ts";
 import { findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
@@ -14,19 +12,19 @@ import {
   startMaintenance,
 } from "../../lifecycle/maintenance/host-maintenance.ts";
 import { planReboot, rebootNodes } from "../../lifecycle/maintenance/reboot.ts";
-import { assertAllOff, type NodeShutdown } from "../../lifecycle/maintenance/shut-down-node.ts";
+import { assertAllOff } from "../../lifecycle/maintenance/shut-down-node.ts";
 import { startNodes } from "../../lifecycle/maintenance/start-nodes.ts";
 import { STOP_SHARES, stopCluster } from "../../lifecycle/maintenance/stop.ts";
+import { type ChangeFlags, runChange } from "../../operations/change/run-change.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import { known } from "../../spec/known.ts";
+import type { CastleNode, Castle } from "../../spec/castle.ts";
 import {
   adviseEndingMaintenance,
   describeMaintenance,
   groupByHost,
   type Maintenance,
 } from "../../spec/maintenance.ts";
-import { confirm } from "../confirm.ts";
+import { listPhysical } from "../../spec/metal.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
 
@@ -36,15 +34,14 @@ interface OperateFlags extends FileFlags, OutputFlags, YesFlags {
   readonly timeout?: number;
 }
 
-/** Plans without a lock. It starts no lab. @throws CastleError lifecycle/not-raised, lab/not-running */
-async function inspect<T>(context: CastleContext, plan: (run: CastleRun) => Promise<T>): Promise<T> {
-  await requireInfrastructure(context);
-  return inspectCastle(context, {}, (run) => withClusterAccess(known(run), () => plan(known(run))));
-}
-
 /** For the commands that start a lab, which may have stopped with its host. @throws CastleError lifecycle/not-raised */
 async function assertCreated(context: CastleContext): Promise<void> {
   await prepareAccessFile(context, "kubeconfig", { lan: true });
+}
+
+/** These commands destroy nothing, so they plan only once, under the lock. */
+function withoutQuestion(flags: OperateFlags & BudgetFlags): ChangeFlags {
+  return { ...flags, yes: undefined };
 }
 
 function listNames(nodes: readonly Pick<CastleNode, "name">[]): string[] {
@@ -58,18 +55,24 @@ function formatList(lines: readonly string[]): string {
 export const startHostMaintenance = createCommand(
   async (context, flags: OperateFlags & BudgetFlags, name: string) => {
     const castleContext = await loadCastle(context, flags.file);
-    const plan = await inspect(castleContext, (run) => planMaintenance(run, name));
-    const { host, quorum, outages } = plan;
-    const nodes = listNames(plan.nodes);
-    const stopping = formatList(outages.map(({ workload, reason }) => `${workload}: ${reason}`));
-    const done = !flags.dryRun && nodes.length > 0;
-    if (done) {
-      if (outages.length > 0)
-        await confirm(context, flags.yes, `stop these workloads:${stopping}\nuntil ${host} is back`);
-      await changeCastle(castleContext, { verb: "maintenance start", timeout: flags.timeout }, async (run) =>
-        startMaintenance({ ...run, ignoredBudgets: flags.ignoreBudgets }, await planMaintenance(run, name)),
-      );
-    }
+    const outcome = await runChange(castleContext, flags, {
+      verb: "maintenance start",
+      plan: async (run) => {
+        const plan = await planMaintenance(run, name);
+        const stopping = formatList(plan.outages.map(({ workload, reason }) => `${workload}: ${reason}`));
+        return {
+          ...plan,
+          stopping,
+          effects: [...affectNodes("drain", plan.nodes), ...affectNodes("shut-down", plan.nodes)],
+          question:
+            stopping === "" ? undefined : `stop these workloads:${stopping}\nuntil ${plan.host} is back`,
+        };
+      },
+      apply: async (run, plan) => plan.nodes.length > 0 && startMaintenance(run, plan),
+    });
+    const { host, quorum, outages, stopping } = outcome.plan;
+    const nodes = listNames(outcome.plan.nodes);
+    const done = outcome.done && nodes.length > 0;
     const lines = [
       done
         ? `${host} is in maintenance: ${nodes.join(", ")} shut down`
@@ -91,17 +94,22 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
   const castleContext = await loadCastle(context, flags.file);
   const { report, warnings } = collectWarnings(context.report);
   await assertCreated(castleContext);
-  const { host, nodes: found } = flags.dryRun
-    ? await inspect(castleContext, (run) => findHost(run, name))
-    : await changeCastle(
-        { ...castleContext, report },
-        { verb: "maintenance end", timeout: flags.timeout },
-        async (run) => {
-          const plan = await findHost(run, name);
-          if (plan.nodes.length > 0) await endMaintenance(run, plan, context.env);
-          return plan;
-        },
+  const {
+    plan: { host, nodes: found },
+  } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
+    verb: "maintenance end",
+    plan: async (run) => {
+      const plan = await findHost(run, name);
+      return { ...plan, effects: affectNodes("start", plan.nodes) };
+    },
+    planWithoutLab: () => {
+      const nodes = castleContext.castle.nodes.filter(
+        (node) => node.host.toLowerCase() === name.toLowerCase(),
       );
+      return { host: name, nodes, isInMaintenance: true, effects: affectNodes("start", nodes) };
+    },
+    apply: async (run, plan) => plan.nodes.length > 0 && endMaintenance(run, plan, context.env),
+  });
   const [castle, nodes] = [castleContext.castle.name, listNames(found)];
   const outcome = flags.dryRun
     ? `This would start and uncordon ${nodes.join(", ")} on ${host}`
@@ -119,23 +127,27 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
 export const rebootCastle = createCommand(
   async (context, flags: OperateFlags & BudgetFlags, ...names: string[]) => {
     const castleContext = await loadCastle(context, flags.file);
-    const { notes, ...plan } = await inspect(castleContext, (run) => planReboot(run, names));
-    if (!flags.dryRun) for (const message of notes) context.report({ type: "warning", message });
-    const nodes = listNames(
-      flags.dryRun
-        ? plan.nodes
-        : await changeCastle(castleContext, { verb: "reboot", timeout: flags.timeout }, async (run) =>
-            rebootNodes(
-              { ...run, ignoredBudgets: flags.ignoreBudgets },
-              (await planReboot(run, names)).nodes,
-            ),
-          ),
-    );
+    const outcome = await runChange(castleContext, withoutQuestion(flags), {
+      verb: "reboot",
+      plan: async (run) => {
+        const plan = await planReboot(run, names);
+        return {
+          ...plan,
+          effects: [...affectNodes("drain", plan.nodes), ...affectNodes("restart", plan.nodes)],
+        };
+      },
+      apply: (run, plan) => {
+        for (const message of plan.notes) run.report({ type: "warning", message });
+        return rebootNodes(run, plan.nodes);
+      },
+    });
+    const { notes } = outcome.plan;
+    const nodes = listNames(outcome.result ?? outcome.plan.nodes);
     return {
       kind: "NodesRebooted",
       data: { castle: castleContext.castle.name, done: !flags.dryRun, nodes, notes },
       text: flags.dryRun
-        ? `This would drain and restart, one at a time: ${nodes.join(", ")}${formatList(notes)}`
+        ? `This would drain and restart, one at a time: ${nodes.join(", ")}`
         : `Restarted ${nodes.join(", ")}`,
     };
   },
@@ -149,56 +161,69 @@ export const stopCastle = createCommand(
       all.toSorted((one, other) => Number(other.role === "worker") - Number(one.role === "worker")),
     );
     const what = `stop all applications of cluster ${castle}, and shut down ${order.join(", ")}`;
-    if (flags.dryRun) {
-      // The same access that a real run needs, so that a UPS hook can be tested.
-      await inspect(castleContext, listMachines);
+    // performance.now() counts from the start of the process.
+    const until = (share: number) => Math.max(0, share * (deadline ?? 0) - performance.now());
+    const isUrgent = deadline !== undefined;
+    const { result: nodes } = await runChange(
+      castleContext,
+      { ...flags, yes: flags.yes || isUrgent },
+      {
+        verb: "stop",
+        urgency: {
+          limits: isUrgent ? { lock: until(STOP_SHARES.lock), total: until(STOP_SHARES.end) } : undefined,
+        },
+        plan: async (run) => {
+          // So that a UPS hook can be tested. A real run uses whatever still responds.
+          if (flags.dryRun) await withClusterAccess(run, () => listMachines(run));
+          return { effects: affectNodes("shut-down", all), question: what };
+        },
+        apply: (run) =>
+          stopCluster(run, (phase) => {
+            if (isUrgent) return until(STOP_SHARES[phase]);
+            return phase === "end" ? Infinity : run.timeout;
+          }),
+      },
+    );
+    if (nodes === undefined) {
       return {
         kind: "CastleStopped",
         data: { castle, done: false, nodes: order.map((name) => ({ name })) },
         text: `This would ${what}`,
       };
     }
-    await requireInfrastructure(castleContext);
-    let nodes: readonly NodeShutdown[];
-    if (deadline === undefined) {
-      await confirm(context, flags.yes, what);
-      nodes = await changeCastle(castleContext, { verb: "stop", timeout: flags.timeout }, (run) =>
-        stopCluster(run, (phase) => (phase === "end" ? Infinity : run.timeout)),
-      );
-    } else {
-      // performance.now() counts from the start of the process.
-      const until = (share: number) => Math.max(0, share * deadline - performance.now());
-      const limits = { lock: until(STOP_SHARES.lock), total: until(STOP_SHARES.end) };
-      nodes = await changeCastleUrgently(castleContext, "stop", limits, (run) =>
-        stopCluster(run, (phase) => until(STOP_SHARES[phase])),
-      );
-    }
     assertAllOff(nodes);
+    const physical = listNames(listPhysical(castleContext.castle));
+    const isConfirmed = nodes.every(
+      ({ name, outcome }) => outcome !== "unconfirmed" || physical.includes(name),
+    );
     const notes = nodes.flatMap(({ name, outcome, reason }) =>
       outcome === "forced off" || reason !== undefined ? `${name}: ${reason ?? outcome}` : [],
     );
     return {
       kind: "CastleStopped",
       data: { castle, done: true, nodes },
-      text: `Cluster ${castle} is stopped${formatList(notes)}\nNext: castle start`,
+      text: `Cluster ${castle} ${isConfirmed ? "is stopped" : "was shut down, but castle could not confirm that every machine is off"}${formatList(notes)}\nNext: castle start`,
     };
   },
 );
+
+function planStart(castle: Castle, held: Maintenance) {
+  const nodes = castle.nodes.filter(({ name }) => !held.has(name));
+  return { nodes, maintenance: groupByHost(held), effects: affectNodes("start", nodes) };
+}
 
 export const startCastle = createCommand(async (context, flags: OperateFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const castle = castleContext.castle.name;
   const { report, warnings } = collectWarnings(context.report);
   await assertCreated(castleContext);
-  const start = async (run: CastleRun | undefined) => {
-    const held: Maintenance = run === undefined ? new Map() : await findMaintenance(run);
-    const nodes = (run ?? castleContext).castle.nodes.filter(({ name }) => !held.has(name));
-    if (!flags.dryRun) await startNodes(known(run), nodes, context.env);
-    return { nodes: listNames(nodes), maintenance: groupByHost(held) };
-  };
-  const { nodes, maintenance } = flags.dryRun
-    ? await inspectCastle(castleContext, {}, start)
-    : await changeCastle({ ...castleContext, report }, { verb: "start", timeout: flags.timeout }, start);
+  const { plan } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
+    verb: "start",
+    plan: async (run) => planStart(run.castle, await findMaintenance(run)),
+    planWithoutLab: () => planStart(castleContext.castle, new Map()),
+    apply: (run, { nodes }) => startNodes(run, nodes, context.env),
+  });
+  const [nodes, { maintenance }] = [listNames(plan.nodes), plan];
   return {
     kind: "CastleStarted",
     data: { castle, done: !flags.dryRun, nodes, maintenance, warnings },

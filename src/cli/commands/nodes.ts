@@ -1,5 +1,6 @@
 import { buildCommand } from "@stricli/core";
 import {
+  ignoreBudgetsFlag,
   aliasesWithYes,
   dryRunFlag,
   fileFlag,
@@ -31,6 +32,7 @@ export const scaleCommand = buildCommand({
     },
     flags: {
       ...nodeChangeFlags,
+      ...ignoreBudgetsFlag,
       controlPlanes: {
         kind: "parsed",
         parse: parseWholeNumber,
@@ -114,7 +116,7 @@ export const replaceCommand = buildCommand({
       kind: "tuple",
       parameters: [{ brief: "The node's name", parse: String, placeholder: "NODE" }],
     },
-    flags: { ...nodeChangeFlags },
+    flags: { ...nodeChangeFlags, ...ignoreBudgetsFlag },
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./nodes.run.ts")).replaceOneNode,

@@ -1,5 +1,5 @@
-import { inspectCastle } from "../../operations/change/change-castle.ts";
-import { labFoldersFor } from "../../context/context.ts";
+import { labFoldersFor, type CastleContext } from "../../context/context.ts";
+import { ensureTerraform } from "../../context/prerequisites.ts";
 import { needsTerraform } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import {
@@ -7,11 +7,15 @@ import {
   assertNoMistakes,
   validateConfigsIfPossible,
 } from "../../context/validate-configs.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { assertNoCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
 import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
 import { omitMissingImages } from "../../lifecycle/platform/missing-images.ts";
+import { listCreations, planUp } from "../../lifecycle/up/effects.ts";
 import {
   type CastlePlan,
   hasChanges,
@@ -20,25 +24,26 @@ import {
   planNewCastle,
 } from "../../lifecycle/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../machines/plan.ts";
+import { inspectCastle } from "../../operations/change/change-castle.ts";
+import { reviewPlan } from "../../operations/change/review.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { notes } from "../../spec/notes.ts";
 import { type SpecWarning, warnings } from "../../spec/warnings.ts";
-import type { FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
-import { createCommand, type ResultOf } from "../output.ts";
 import type { Context } from "../context.ts";
-import { ensureTerraform } from "../../context/prerequisites.ts";
+import type { FileFlags, OutputFlags, RegistryFlags, BudgetFlags } from "../flags.ts";
+import { createCommand, type ResultOf } from "../output.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
 }
 
-export const showPlan = createCommand(describePlan);
+export const showPlan = createCommand((context, flags: PlanFlags) => describePlan(context, flags));
 
 export async function describePlan(
   context: Context,
-  { file, installTools }: PlanFlags,
+  { file, installTools, ignoreBudgets }: PlanFlags & BudgetFlags,
 ): Promise<ResultOf<"CastlePlan">> {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
@@ -53,16 +58,38 @@ export async function describePlan(
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
     if (opened === undefined) {
       const kept = lab === undefined ? [] : await readKeptDisks(labFoldersFor(context, lab), castle.name);
+      context.showPlan?.({ effects: [...listCreations(castle.nodes), RECONCILE], refusals: [], notes: [] });
       return formatPlan(castle, planNewCastle(castle, kept), true, unchecked);
     }
     const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Configuration compared with hypervisor and nodes" };
     const { plan } = await runStep(report, step, async () => {
-      const plan = await planCastle(run);
+      const [refusal] = await reviewUp(castleContext, { ...opened, ignoredBudgets: ignoreBudgets });
+      // Until the rotation has finished, the nodes cannot be compared with the stored CAs.
+      if (refusal?.code === "lifecycle/unfinished") await assertNoCaRotation(run);
+      const plan = addRefusal(await planCastle(run), refusal);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
     });
     return formatPlan(run.castle, plan, false, unchecked);
   });
+}
+
+const RECONCILE = { kind: "reconcile" } as const;
+
+/** The same plan and guards as in `castle up`. @returns the refusals */
+async function reviewUp(context: CastleContext, run: CastleRun): Promise<readonly CastleError[]> {
+  const plan = await planUp(run);
+  const review = await reviewPlan(context, run, { ...plan, effects: [...plan.effects, RECONCILE] });
+  context.showPlan?.(review);
+  return review.refusals;
+}
+
+/** Adds a guard's refusal, unless the comparison already explains why `up` would stop. */
+function addRefusal(plan: CastlePlan, refusal: CastleError | undefined): CastlePlan {
+  const { machines, faults } = plan;
+  if (refusal === undefined || machines.refusal !== undefined || faults.length > 0) return plan;
+  const reason = [refusal.message, refusal.hint ?? []].flat().join("; ");
+  return { ...plan, machines: { ...machines, refusal: reason, clean: false } };
 }
 
 function formatPlan(

@@ -1,11 +1,22 @@
-import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
+import { ensurePrerequisites } from "../../context/prerequisites.ts";
 import { assertSecretsUsable } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { assertNoMistakes } from "../../context/validate-configs.ts";
 import { assertAbsentHaveJoined } from "../../lifecycle/infrastructure/physical/absent-nodes.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { planUp, listCreations } from "../../lifecycle/up/effects.ts";
 import { up, type UpResult } from "../../lifecycle/up/up.ts";
+import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
+import {
+  type ChangeFlags,
+  type GuardedChange,
+  type Reviewed,
+  runChange,
+} from "../../operations/change/run-change.ts";
 import { ingressAddress } from "../../platform/pool.ts";
+import { apiAddress } from "../../spec/control-planes.ts";
+import { known } from "../../spec/known.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { warnings as specWarnings } from "../../spec/warnings.ts";
 import { formatElapsed } from "../../support/format.ts";
@@ -13,10 +24,7 @@ import { createConfirmation } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
-import { ensurePrerequisites } from "../../context/prerequisites.ts";
-import { apiAddress } from "../../spec/control-planes.ts";
 import { takeRecoveryList, warnOfTrackedKeys } from "../recovery-list.ts";
-import { assertNoMistakes } from "../../context/validate-configs.ts";
 
 /** Flags of every operation that creates a cluster. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
@@ -29,70 +37,69 @@ export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
 
 type UpFlags = Omit<RaiseFlags, "overwrite"> & YesFlags & BudgetFlags & { readonly dryRun: boolean };
 
-export const raiseCastle = createCommand(async (context, { yes, ignoreBudgets, ...flags }: UpFlags) => {
+export const raiseCastle = createCommand(async (context, { yes, ...flags }: UpFlags) => {
   if (flags.dryRun) return (await import("./plan.run.ts")).describePlan(context, flags);
   const castleContext = await loadCastle(context, flags.file);
   assertNoMistakes(castleContext);
-  const raise = (run: CastleRun) => up({ ...run, ignoredBudgets: ignoreBudgets });
-  return formatUpResult(
+  const { raised } = await runUp(
     castleContext,
-    await runUp(castleContext, "up", { ...flags, overwrite: yes, agrees: yes }, raise),
+    { ...flags, overwrite: yes, agrees: yes },
+    {
+      verb: "up",
+      plan: planUp,
+      planWithoutLab: () => ({ effects: listCreations(castleContext.castle.nodes) }),
+      needsSchedule: true,
+      apply: async (run) => up(await addBackedUpVolumes(castleContext, run)),
+    },
   );
+  return formatUpResult(castleContext, known(raised), await takeRecoveryList(castleContext));
 });
 
 interface RaisedCastle {
   readonly result: UpResult;
   readonly warnings: readonly Warning[];
-  readonly recovery: readonly string[];
   /** The physical workers that did not respond. */
   readonly absent: readonly string[];
 }
 
-/** Creates a cluster after a check of everything that the run needs. @param operation `up`, or one that ends with it */
-export async function runUp(
+/**
+ * Runs `up`, or a change that ends with it, after a check of everything that it needs on this machine.
+ * @param flags.agrees to the questions that come up while it runs
+ * @returns `raised`, unless this is a dry run
+ */
+export async function runUp<P extends ChangePlan>(
   context: Context & CastleContext,
-  verb: string,
-  {
-    overwrite,
-    installTools,
-    timeout,
-    agrees = false,
-    yes = agrees,
-  }: Omit<RaiseFlags, "file" | "output"> & Partial<YesFlags> & { readonly agrees?: boolean },
-  operation: (run: CastleRun) => Promise<UpResult>,
-): Promise<RaisedCastle> {
+  flags: Omit<RaiseFlags, "file" | "output"> & ChangeFlags & { readonly agrees?: boolean },
+  change: GuardedChange<P, UpResult>,
+): Promise<Reviewed<P> & { readonly raised: RaisedCastle | undefined }> {
+  const { overwrite, installTools, agrees = false, yes = agrees } = flags;
   const { report, warnings } = collectWarnings(context.report);
   const collecting = { ...context, report };
-  const { castle, now } = context;
-  const versions = { Talos: [castle.talos.version], Kubernetes: [castle.kubernetes.version] };
-  const ended = findEndedSupport(versions, now()).map(describeEndedSupport);
-  for (const { message, hint } of [...specWarnings(castle), ...ended]) {
-    report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
-  }
-  await Promise.all([assertSecretsUsable(collecting), warnOfTrackedKeys(collecting)]);
   const failed = new AbortController();
-  const signal = AbortSignal.any([context.signal, failed.signal]);
+  const absentNodes = new Set<string>();
   // The machines boot while the platform's parts are still being built.
-  const { platform } = await ensurePrerequisites({ ...collecting, signal }, installTools);
+  let platform = Promise.resolve();
   try {
-    const absentNodes = new Set<string>();
-    const result = await changeCastle(
-      collecting,
-      { verb, overwrite, timeout, confirm: createConfirmation(collecting, agrees) },
-      async (locked) => {
+    const { plan, review, result } = await runChange(collecting, flags, {
+      ...change,
+      effects: [{ kind: "reconcile" }],
+      overwrite,
+      confirm: createConfirmation(collecting, agrees),
+      prepare: async () => {
+        warnOfSpec(collecting);
+        await Promise.all([assertSecretsUsable(collecting), warnOfTrackedKeys(collecting)]);
+        const signal = AbortSignal.any([context.signal, failed.signal]);
+        ({ platform } = await ensurePrerequisites({ ...collecting, signal }, installTools));
+      },
+      apply: async (locked, planned) => {
         const run = { ...locked, absentNodes, confirmErase: createConfirmation(collecting, yes) };
-        const raised = await operation(run);
+        const raised = await change.apply(run, planned);
         await assertAbsentHaveJoined(run);
         return raised;
       },
-    );
+    });
     await platform;
-    return {
-      result,
-      warnings,
-      absent: [...absentNodes],
-      recovery: verb === "up" ? await takeRecoveryList(context) : [],
-    };
+    return { plan, review, raised: result && { result, warnings, absent: [...absentNodes] } };
   } catch (error) {
     failed.abort();
     await platform.catch(() => undefined);
@@ -100,9 +107,17 @@ export async function runUp(
   }
 }
 
+function warnOfSpec({ castle, now, report }: CastleContext): void {
+  const versions = { Talos: [castle.talos.version], Kubernetes: [castle.kubernetes.version] };
+  const ended = findEndedSupport(versions, now()).map(describeEndedSupport);
+  for (const { message, hint } of [...specWarnings(castle), ...ended])
+    report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
+}
+
 export function formatUpResult(
   { castle }: CastleContext,
-  { result, warnings, recovery, absent }: RaisedCastle,
+  { result, warnings, absent }: RaisedCastle,
+  recovery: readonly string[] = [],
 ): ResultOf<"CastleRaised"> {
   const { name, network, nodes, sites = [] } = castle;
   const { platform, ...milliseconds } = result;

@@ -1,25 +1,23 @@
 import type { HeldVolume } from "../../backup/contents.ts";
 import { openStoredBackup } from "../../backup/rotated-secrets.ts";
 import { type BackupLocation, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
-import { changeCastle } from "../../operations/change/change-castle.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { inspectVolumes } from "../../context/volumes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { planOneRestore, restoreOneVolume } from "../../lifecycle/volumes/restore-volumes.ts";
 import { listStoppablePods } from "../../lifecycle/volumes/stop-workloads.ts";
+import { changeVolumes } from "../../operations/change/change-volumes.ts";
+import { listOwnBackups } from "../../operations/change/lost-disks.ts";
 import { formatBytes } from "../../support/format.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
 import { resolveClaim } from "../../volumes/names.ts";
 import { listVolumes } from "../../volumes/overview.ts";
 import { parseHeldClaim } from "../../volumes/restore-plan.ts";
 import { findFullerCopies, openRestoreSource } from "../../volumes/restore-source.ts";
-import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand } from "../output.ts";
-import { listOwnBackups } from "../../operations/change/lost-disks.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags {
   readonly from?: string;
@@ -32,46 +30,53 @@ export const restoreVolume = createCommand(
     const loaded = await loadCastle(context, file);
     const { report, warnings } = collectWarnings(loaded.report);
     const castleContext = { ...loaded, report };
-    const { backup, planned, pods } = await inspectVolumes(castleContext, async (access, overview) => {
-      const found = await openSource(
-        castleContext,
-        name,
-        from,
-        listVolumes(overview).map(({ claim }) => claim),
-      );
-      const restore = planOneRestore(overview, found.source);
-      const consumers = await listStoppablePods(access, [restore.claim]);
-      return { backup: found, planned: restore, pods: [...new Set(consumers.map(({ pod }) => pod))] };
-    });
-    const { source, location, taken } = backup;
-    const { claim, bytes } = source;
-    const { node } = planned;
-    const replaced = planned.action === "replaced";
-    const state = `the backup taken at ${taken} (${formatBytes(bytes)})`;
-    const what = [
-      replaced
-        ? `replace the data of ${claim} on ${node} with ${state}`
-        : `restore ${claim} to ${node} from ${state}`,
-      ...(pods.length === 0 ? [] : [`restart ${pods.join(", ")}`]),
-    ].join(", and ");
-    if (!dryRun) {
-      if (replaced) await confirm(context, yes, what);
-      await changeCastle(castleContext, { verb: "volumes restore" }, async (run) => {
-        const { podEndpoint } = await openVolumeRepository(run, location.storage, backup.repository.key);
-        const repository = { ...backup.repository, podEndpoint };
-        const command = `castle volumes restore ${claim} --from ${location.storage.description}/${location.name}`;
-        // The disks may have changed before the lock was taken.
-        await inspectVolumes(
-          { ...loaded, report: run.report, signal: run.signal },
-          async (access, overview) => {
-            const restore = planOneRestore(overview, source);
-            if (!replaced && restore.action === "replaced")
-              await confirm(context, yes, `replace the new data of ${claim}`);
-            await restoreOneVolume({ ...access, repository, command, disks: overview.disks }, restore);
-          },
-        );
-      });
-    }
+    let opening: ReturnType<typeof openSource> | undefined;
+    const { plan } = await changeVolumes(
+      castleContext,
+      { dryRun, yes },
+      {
+        verb: "volumes restore",
+        plan: async (access, overview) => {
+          const present = listVolumes(overview).map(({ claim }) => claim);
+          // Once, so that a newer backup does not replace the one that the user has agreed to.
+          const backup = await (opening ??= openSource(castleContext, name, from, present));
+          const { claim, bytes } = backup.source;
+          const restore = planOneRestore(overview, backup.source);
+          const pods = [...new Set((await listStoppablePods(access, [restore.claim])).map(({ pod }) => pod))];
+          const replaced = restore.action === "replaced";
+          const state = `the backup taken at ${backup.taken} (${formatBytes(bytes)})`;
+          const what = [
+            replaced
+              ? `replace the data of ${claim} on ${restore.node} with ${state}`
+              : `restore ${claim} to ${restore.node} from ${state}`,
+            ...(pods.length === 0 ? [] : [`restart ${pods.join(", ")}`]),
+          ].join(", and ");
+          const effects = [{ kind: replaced ? "overwrite-volume" : "write-volume", claim } as const];
+          const question = replaced ? what : undefined;
+          return {
+            ...backup,
+            restore,
+            pods,
+            replaced,
+            state,
+            what,
+            effects,
+            question,
+            disks: overview.disks,
+          };
+        },
+        apply: async (access, { location, repository, source, restore, disks }, run) => {
+          const { podEndpoint } = await openVolumeRepository(run, location.storage, repository.key);
+          const command = `castle volumes restore ${source.claim} --from ${location.storage.description}/${location.name}`;
+          await restoreOneVolume(
+            { ...access, repository: { ...repository, podEndpoint }, command, disks },
+            restore,
+          );
+        },
+      },
+    );
+    const { location, taken, replaced, pods, state, what } = plan;
+    const [{ claim, bytes }, { node }] = [plan.source, plan.restore];
     return {
       kind: "VolumeRestored",
       data: {

@@ -1,50 +1,36 @@
-import { changeCastle } from "../../operations/change/change-castle.ts";
-import type { CastleContext } from "../../context/context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { inspectVolumes } from "../../context/volumes.ts";
 import { deleteVolume, planDeletion } from "../../lifecycle/volumes/delete-volume.ts";
 import { moveVolume, planMove } from "../../lifecycle/volumes/move-volume.ts";
 import { checkPlacement } from "../../lifecycle/volumes/placement.ts";
-import type { VolumeAccess } from "../../lifecycle/volumes/stop-workloads.ts";
+import { changeVolumes } from "../../operations/change/change-volumes.ts";
 import { formatBytes } from "../../support/format.ts";
 import { formatClaim } from "../../volumes/layout.ts";
-import type { Overview } from "../../volumes/overview.ts";
-import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
-interface ChangeFlags extends FileFlags, OutputFlags, YesFlags {
+interface VolumeFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;
 }
 
-/** Reads the volumes again under the cluster's lock: they may have changed while the user was asked. */
-function changeVolumes(
-  context: CastleContext,
-  verb: string,
-  work: (access: VolumeAccess, overview: Overview, homeFolder: string) => Promise<void>,
-): Promise<void> {
-  return changeCastle(context, { verb }, ({ report, signal, home }) =>
-    inspectVolumes({ ...context, report, signal }, (access, overview) => work(access, overview, home.folder)),
-  );
-}
-
 export const remove = createCommand(
-  async (context, flags: ChangeFlags & { readonly node?: string }, name: string) => {
-    const { file, yes, dryRun, node } = flags;
+  async (context, flags: VolumeFlags & { readonly node?: string }, name: string) => {
+    const { file, dryRun, node } = flags;
     const castleContext = await loadCastle(context, file);
-    const { volume, folders, nodes, keepsCopy } = await inspectVolumes(castleContext, async (_, overview) =>
-      planDeletion(overview, name, node),
-    );
-    const claim = formatClaim(volume.claim);
-    const bytes = folders.reduce((sum, folder) => sum + (folder.bytes ?? 0), 0);
-    const content = folders.length === 0 ? "no data" : `${formatBytes(bytes)} on ${nodes.join(", ")}`;
-    const what = `${keepsCopy ? "one copy of " : ""}the volume ${claim} (${content})`;
-    if (!dryRun) {
-      await confirm(context, yes, `delete ${what}`);
-      await changeVolumes(castleContext, "volumes delete", (access, overview) =>
-        deleteVolume(access, planDeletion(overview, claim, node)),
-      );
-    }
+    const { plan } = await changeVolumes(castleContext, flags, {
+      verb: "volumes delete",
+      plan: (_, overview) => {
+        const deletion = planDeletion(overview, name, node);
+        const { volume, folders, nodes, keepsCopy } = deletion;
+        const claim = formatClaim(volume.claim);
+        const bytes = folders.reduce((sum, folder) => sum + (folder.bytes ?? 0), 0);
+        const content = folders.length === 0 ? "no data" : `${formatBytes(bytes)} on ${nodes.join(", ")}`;
+        const what = `${keepsCopy ? "one copy of " : ""}the volume ${claim} (${content})`;
+        const effects = [{ kind: keepsCopy ? "lose-volume-copy" : "lose-volume", claim } as const];
+        return { ...deletion, claim, bytes, what, effects, question: `delete ${what}` };
+      },
+      apply: (access, deletion) => deleteVolume(access, deletion),
+    });
+    const { claim, bytes, nodes, what, keepsCopy } = plan;
     return {
       kind: "VolumeDeleted",
       data: { castle: castleContext.castle.name, claim, dryRun, bytes, nodes },
@@ -54,31 +40,34 @@ export const remove = createCommand(
 );
 
 export const move = createCommand(
-  async (context, flags: ChangeFlags & { readonly to: string }, name: string) => {
-    const { file, yes, dryRun, to } = flags;
+  async (context, flags: VolumeFlags & { readonly to: string }, name: string) => {
+    const { file, dryRun, to } = flags;
     const castleContext = await loadCastle(context, file);
-    const { volume, source, stopsPods } = await inspectVolumes(castleContext, async (access, overview) => {
-      const planned = planMove(overview, name, to);
-      if (planned.stopsPods)
-        await checkPlacement(access, overview, { claim: planned.volume.claim, node: to });
-      return planned;
+    const { plan } = await changeVolumes(castleContext, flags, {
+      verb: "volumes move",
+      plan: async (access, overview) => {
+        const planned = planMove(overview, name, to);
+        const { volume, source, stopsPods } = planned;
+        if (stopsPods) await checkPlacement(access, overview, { claim: volume.claim, node: to });
+        const claim = formatClaim(volume.claim);
+        const { node: from, bytes = 0 } = source;
+        const pods = stopsPods ? volume.pods : [];
+        const route =
+          from === to
+            ? `keep ${claim} on ${to}`
+            : `move ${claim} (${formatBytes(bytes)}) from ${from} to ${to}`;
+        const question =
+          pods.length === 0 ? undefined : `${route}, and stop ${pods.join(", ")} during the move`;
+        const effects = from === to ? [] : [{ kind: "write-volume", claim } as const];
+        return { planned, claim, bytes, from, pods, route, effects, question };
+      },
+      apply: (access, { planned }, { home }) => moveVolume(access, planned, home.folder),
     });
-    const claim = formatClaim(volume.claim);
-    const { node: from, bytes = 0 } = source;
-    const pods = stopsPods ? volume.pods : [];
-    const route =
-      from === to ? `keep ${claim} on ${to}` : `move ${claim} (${formatBytes(bytes)}) from ${from} to ${to}`;
-    const what = pods.length === 0 ? route : `${route}, and stop ${pods.join(", ")} during the move`;
-    if (!dryRun) {
-      if (pods.length > 0) await confirm(context, yes, what);
-      await changeVolumes(castleContext, "volumes move", (access, overview, folder) =>
-        moveVolume(access, planMove(overview, claim, to), folder),
-      );
-    }
+    const { claim, bytes, from, pods, route, question } = plan;
     return {
       kind: "VolumeMoved",
       data: { castle: castleContext.castle.name, claim, dryRun, bytes, from, to, pods },
-      text: dryRun ? `This would ${what}` : `${claim} (${formatBytes(bytes)}) is on ${to}`,
+      text: dryRun ? `This would ${question ?? route}` : `${claim} (${formatBytes(bytes)}) is on ${to}`,
     };
   },
 );

@@ -22,6 +22,10 @@ export const lifecycleErrors = {
   "lifecycle/not-started": { exit: 1, meaning: "A machine could not be started." },
   "lifecycle/not-raised": { exit: 1, meaning: "The cluster has not been created from this machine." },
   "lifecycle/needs-yes": { exit: 2, meaning: "The command would destroy something and needs --yes." },
+  "lifecycle/unplanned": {
+    exit: 1,
+    meaning: "The command was about to destroy something that its plan did not name.",
+  },
   "lifecycle/quorum": { exit: 1, meaning: "etcd would lose its quorum, or has lost it." },
   "lifecycle/unfinished": {
     exit: 1,
@@ -42,6 +46,10 @@ export const lifecycleErrors = {
   "lifecycle/drain-blocked": {
     exit: 4,
     meaning: "Pods could not be evicted from a node, so it was not restarted.",
+  },
+  "lifecycle/storage-at-risk": {
+    exit: 1,
+    meaning: "Taking the node down would endanger data in Ceph or Longhorn.",
   },
   "lifecycle/upgrade-failed": {
     exit: 4,

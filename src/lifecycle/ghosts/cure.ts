@@ -3,15 +3,21 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { AssessedGhost } from "../../ghosts/ghost.ts";
 import { findSilentNodes, findNonVoters } from "../../ghosts/non-voters.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { affectNodes, listWipes, type Effect } from "../effects.ts";
 import { withClusterAccess } from "../infrastructure/cluster-access.ts";
-import { readLedger } from "../infrastructure/ledger/ledger.ts";
-import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
+import { assertNoExtraDisks } from "../infrastructure/data-disks.ts";
+import { readLedger, findInterrupted } from "../infrastructure/ledger/ledger.ts";
+import { listRemovals } from "../nodes/change-plan.ts";
+import { getNode } from "../nodes/replace.ts";
+import type { ChangePlan } from "../up/change-plan.ts";
+import { listCreations } from "../up/effects.ts";
 import { up } from "../up/up.ts";
-import { type CureStep, nextCureStep } from "./next-cure-step.ts";
 import { resumeInterrupted, isCurable, applyCure } from "./apply-cure.ts";
-import { type GhostScan, scanForGhosts } from "./scan.ts";
 import type { ReportSources } from "./membership-report.ts";
+import { type CureStep, nextCureStep } from "./next-cure-step.ts";
+import { type GhostScan, scanForGhosts } from "./scan.ts";
 
 export interface CuredGhost {
   readonly ghost: AssessedGhost;
@@ -36,6 +42,45 @@ const ELECTION_TIMEOUT_MS = 10_000;
 /** How many times the same ghost is cured. If it returns a second time, the cause is unknown to castle. */
 const ATTEMPTS = 2;
 
+/** A repair may uncover further ghosts; `cureGhosts` adds their effects to the plan before it acts on them. */
+export async function planCure(run: CastleRun, { ghosts }: GhostScan): Promise<ChangePlan> {
+  const ledger = await readLedger(run.home);
+  const unfinished = findInterrupted(ledger, run.castle);
+  const resumed =
+    unfinished === undefined || unfinished.verb === "scale"
+      ? []
+      : listRenewal(getNode(run, unfinished.node), unfinished.verb === "replace");
+  return {
+    effects: [
+      ...resumed,
+      ...ghosts.flatMap((ghost) => (ghost.curable ? listCureEffects(run, ghost) : [])),
+      ...listCreations(run.castle.nodes.filter(({ name }) => ledger.missing.includes(name))),
+    ],
+    finishes: ({ verb }) => verb !== "restore",
+  };
+}
+
+function listCureEffects(run: CastleRun, { cures }: AssessedGhost): readonly Effect[] {
+  return cures.flatMap((cure) =>
+    cure.kind === "wipe-etcd" || cure.kind === "reprovision"
+      ? listRenewal(getNode(run, cure.node), cure.kind === "reprovision")
+      : [],
+  );
+}
+
+function listRenewal(node: CastleNode, isRecreated: boolean): readonly Effect[] {
+  return isRecreated
+    ? [...listRemovals([node]), ...listCreations([node])]
+    : [...listWipes([node]), ...affectNodes("join", [node])];
+}
+
+/** @throws CastleError lifecycle/quorum, infra/extra-disks */
+export async function assertCurePossible(run: CastleRun, scan: GhostScan): Promise<void> {
+  if (scan.quorum.state === "lost") assertLeader(scan);
+  for (const cure of scan.ghosts.flatMap(({ curable, cures }) => (curable ? cures : [])))
+    if (cure.kind === "reprovision") await assertNoExtraDisks(run, getNode(run, cure.node));
+}
+
 /**
  * Cures one ghost at a time and scans again after each, then waits until every control plane that responds is a voter.
  * An interrupted cure needs no record of its own: the next run finds what is left by scanning.
@@ -43,7 +88,6 @@ const ATTEMPTS = 2;
  */
 export async function cureGhosts(run: CastleRun, sources: ReportSources): Promise<GhostCure> {
   return withClusterAccess(run, async (access) => {
-    await assertNothingUnfinished(run, ({ verb }) => verb !== "restore");
     const attempts = new Map<string, number>();
     const cured = new Map<string, CuredGhost>();
     const deadline = performance.now() + run.timeout;
@@ -73,6 +117,7 @@ export async function cureGhosts(run: CastleRun, sources: ReportSources): Promis
         const key = ghostKey(ghost);
         attempts.set(key, (attempts.get(key) ?? 0) + 1);
         const start = performance.now();
+        await run.extendPlan?.(listCureEffects(run, ghost));
         await applyCure(run, access, ghost, scan.report);
         cured.set(key, { ghost, milliseconds: Math.round(performance.now() - start) });
       }

@@ -20,6 +20,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { assertPlanned } from "../effects.ts";
 import { planPhysical } from "./physical/installer.ts";
 import { askProviders, getShare, type MachineSources, selectNodes, unmanagedError } from "./providers.ts";
 
@@ -99,6 +100,7 @@ export function deleteMachines(
   step: string,
   nodes: readonly CastleNode[],
 ): Promise<readonly string[]> {
+  assertPlanned(run, "delete-machine", nodes);
   return askProviders(run, async (provider, own) => {
     const deleted = await selectNodes(run, provider, nodes);
     if (deleted[0] === undefined) return [];

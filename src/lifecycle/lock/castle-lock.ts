@@ -2,13 +2,14 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { pid } from "node:process";
+import { isFailure } from "../../errors/failure.ts";
 import type { LockBackend } from "../../support/lock-backend.ts";
 import { identify } from "../../support/process-identity.ts";
 import { userName } from "../../support/process-lock.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { repositoryFromSpec } from "../infrastructure.ts";
 import { askProviders, listShares } from "../infrastructure/providers.ts";
 import { readGitAccess } from "../platform/gitops/git-access.ts";
-import { repositoryFromSpec } from "../infrastructure.ts";
 import { openGitBackend } from "./lock-backends.ts";
 import type { LockRecord } from "./lock-record.ts";
 import { withOperatorsLock } from "./operators-lock.ts";
@@ -32,24 +33,21 @@ export async function withCastleLock<T>(
   work: (run: CastleRun) => Promise<T>,
 ): Promise<T> {
   const { report, now, signal } = run;
-  if (MACHINE_VERBS.has(verb)) await askProviders(run, ({ manager }, own) => manager?.assertAccess(own));
   const backends = await openBackends(run, environment);
   const record = await createLockRecord(run, verb);
-  return withOperatorsLock({ backends, record, report, now, signal }, (locked) =>
-    work({ ...run, signal: locked }),
-  );
+  let wasHeld = false;
+  try {
+    return await withOperatorsLock({ backends, record, report, now, signal }, (locked) => {
+      wasHeld = true;
+      return work({ ...run, signal: locked });
+    });
+  } catch (error) {
+    // A token that may not take the lock usually lacks more, and this lists all of it.
+    if (!wasHeld && isFailure(error) && error.code === "infra/permission-denied")
+      await askProviders(run, ({ manager }, own) => manager?.assertAccess(own));
+    throw error;
+  }
 }
-
-/** The commands that create or delete machines. */
-const MACHINE_VERBS: ReadonlySet<string> = new Set([
-  "up",
-  "down",
-  "replace",
-  "scale",
-  "rebuild",
-  "restore",
-  "prove",
-]);
 
 async function openBackends(
   run: CastleRun,

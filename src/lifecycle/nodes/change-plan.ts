@@ -1,25 +1,21 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { type AssessedStep, planSteps } from "../../quorum/plan.ts";
-import type { Step } from "../../quorum/step.ts";
+import type { CastleNode, Castle } from "../../spec/castle.ts";
 import { lineDifference } from "../../spec/edit/line-difference.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import { controlPlanes } from "../../spec/control-planes.ts";
-import type { CastleRun } from "../castle-run.ts";
 import { queryOwnership } from "../../talos/node-ownership.ts";
-import { type EtcdMembership, readEtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
-import {
-  type ClusterAccess,
-  queryRunningCluster,
-  withClusterAccess,
-} from "../infrastructure/cluster-access.ts";
-import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
-import { checkLeavingDisks } from "./data-guard.ts";
-import { findAddedNodes, findRemovedNodes, includePruned } from "./scale.ts";
-import { type OccupiedAddress, findOccupiedAddresses } from "./occupied-addresses.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { affectNodes, listDiskDeletions, listWipes, type Effect } from "../effects.ts";
+import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { listDataDisks } from "../infrastructure/data-disks.ts";
+import { resumeCommand } from "../infrastructure/ledger/unfinished.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
+import type { ChangePlan } from "../up/change-plan.ts";
+import { listCreations, planUpEffects } from "../up/effects.ts";
+import { checkLeavingDisks } from "./data-guard.ts";
+import { type OccupiedAddress, findOccupiedAddresses, refuseOccupied } from "./occupied-addresses.ts";
+import { findAddedNodes, findRemovedNodes, includePruned, describeScale } from "./scale.ts";
 import { assertMovable, changesNodeAddresses } from "./shift.ts";
-import type { SpecEdit } from "./spec-edit.ts";
-import { listLostVolumes } from "../../volumes/foreign.ts";
+import { type SpecEdit, runForCastle } from "./spec-edit.ts";
+import { planVotes, planVotesLost, type PlannedVote } from "./votes.ts";
 
 export interface PlannedMachine {
   readonly name: string;
@@ -29,57 +25,81 @@ export interface PlannedMachine {
   readonly from?: string;
 }
 
-export interface PlannedVote {
-  /** For messages: "fortress-cp-3 leaves etcd". */
-  readonly what: string;
-  readonly judged: AssessedStep;
-}
-
 /** What an operation will do, before it starts. */
-export interface NodeChangePlan {
+export interface NodeChangePlan extends ChangePlan {
   /** Lines of castle.yaml that are removed and added. */
   readonly edit: readonly string[];
   readonly machines: readonly PlannedMachine[];
   /** The steps that change the etcd voters, each assessed after the previous ones. */
   readonly votes: readonly PlannedVote[];
-  /** Persistent volumes whose data is lost. */
-  readonly lost: readonly string[];
   /** New addresses at which another host responds. */
   readonly occupied: readonly OccupiedAddress[];
   /** DNS records that the user has to change afterward, because castle runs no name server there. */
   readonly records: readonly ChangedRecord[];
-  readonly notes: readonly string[];
-  readonly allowed: boolean;
 }
 
-const NOTHING = { edit: [], lost: [], occupied: [], records: [], notes: [] } as const;
+const NOTHING = { edit: [], votes: [], occupied: [], records: [] } as const;
 
 export async function planReplace(run: CastleRun, node: CastleNode): Promise<NodeChangePlan> {
-  const votes = await planVotes(run, [
-    { node, kind: "remove" },
-    { node, kind: "add" },
-  ]);
-  const machines = [planMachine("made anew")(node)];
-  return { ...NOTHING, ...(await planVolumesLost(run, [node])), machines, votes, allowed: allowed(votes) };
+  const { name } = node;
+  const [votes, rest] = await Promise.all([planVotes(run, [node], [node]), planUpEffects(run, [node])]);
+  const machine = planMachine("made anew")(node);
+  return {
+    ...NOTHING,
+    effects: [...listRemovals([node]), ...listCreations([node]), ...rest.effects],
+    notes: rest.notes,
+    question:
+      machine.change === "wiped"
+        ? `wipe the system disk of ${name} and add it to the cluster again`
+        : `delete ${name} with its system disk and create it again`,
+    // A recreated node no longer needs an unfinished repair either.
+    finishes: (other) => "node" in other && other.node === name,
+    machines: [machine],
+    votes,
+  };
 }
 
 export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
   const run = includePruned(listed, edit);
   const [removed, added] = [findRemovedNodes(run, edit), findAddedNodes(run, edit)];
-  await assertAddressesAvailable(run, added);
-  await checkLeavingDisks(run, removed, edit.castle);
-  const votes = await planVotes(run, [
-    ...removed.map((node) => ({ node, kind: "remove" as const })),
-    ...added.map((node) => ({ node, kind: "add" as const })),
+  const emptied = await checkLeavingDisks(run, removed, edit.castle);
+  const [votes, rest, disks] = await Promise.all([
+    planVotes(run, removed, added),
+    planUpEffects(runForCastle(run, edit), added),
+    emptied.length === 0 ? [] : listDataDisks(run),
   ]);
+  const command = resumeCommand(describeScale(listed, edit));
+  const names = removed.map(({ name }) => name).join(", ");
   return {
     ...NOTHING,
-    ...(await planVolumesLost(run, removed)),
+    effects: [
+      ...listRemovals(removed),
+      ...listDiskDeletions(disks.filter(({ node }) => emptied.includes(node))),
+      ...listEdits(edit),
+      ...listCreations(added),
+      ...rest.effects,
+    ],
+    notes: rest.notes,
+    question: names === "" ? undefined : `remove ${names} from cluster ${run.castle.name}`,
+    before: run.castle,
+    after: edit.castle,
+    finishes: (other) => resumeCommand(other) === command,
     edit: lineDifference(edit.before, edit.text),
     machines: [...removed.map(planMachine("deleted")), ...added.map(planMachine("made"))],
     votes,
-    allowed: allowed(votes),
   };
+}
+
+/** A physical machine is wiped instead of deleted. */
+export function listRemovals(nodes: readonly CastleNode[]): readonly Effect[] {
+  return nodes.flatMap((node) => [
+    ...affectNodes("drain", [node]),
+    ...(node.metal ? listWipes([node]) : affectNodes("delete-machine", [node])),
+  ]);
+}
+
+function listEdits({ before, text }: SpecEdit): readonly Effect[] {
+  return before === text ? [] : [{ kind: "edit-spec" }];
 }
 
 function planMachine(change: PlannedMachine["change"]) {
@@ -91,150 +111,110 @@ function planMachine(change: PlannedMachine["change"]) {
   });
 }
 
-/** If the API does not respond, a note says that the volumes are unknown. */
 export async function planShift(run: CastleRun, edit: SpecEdit): Promise<NodeChangePlan> {
   const { castle } = run;
   const moves = changesNodeAddresses(run, edit);
   if (moves) assertMovable(castle);
-  const [occupied, { votes, lost, notes }] = await Promise.all([
+  const moved = moves ? castle.nodes : [];
+  const [occupied, rest] = await Promise.all([
     findOccupiedAddresses(run, edit.castle),
-    moves && (await hasCredentials(run))
-      ? withClusterAccess(run, (access) => planWipeLosses(run, access))
-      : { votes: [], lost: [], notes: [] },
+    moves ? planWipeIfCreated(run) : planUpEffects(run),
   ]);
-  const machines = castle.nodes.map(({ name, address }, index): PlannedMachine => {
+  const machines = moved.map(({ name, address }, index): PlannedMachine => {
     const to = edit.castle.nodes[index]?.address ?? address;
     return { name, address: to, change: "moved", from: address };
   });
+  const { effects, votes, notes = [], refusals = [] }: NodeChangePlan = { ...NOTHING, ...rest, machines };
   return {
+    effects: [
+      ...effects,
+      ...affectNodes("delete-machine", moved),
+      ...listEdits(edit),
+      ...listCreations(moved),
+    ],
+    question: moves ? `${describeWipe(castle)} and recreate it at ${machines[0]?.address}` : undefined,
+    refusals: [...(occupied.length === 0 ? [] : [refuseOccupied(occupied)]), ...refusals],
     edit: lineDifference(edit.before, edit.text),
-    machines: moves ? machines : [],
+    machines,
     votes,
-    lost,
     occupied,
     records: findChangedRecords(run, edit.castle),
     notes: [`New addresses were probed ${run.infrastructure.probes}.`, ...notes],
-    allowed: occupied.length === 0,
   };
+}
+
+/** The plan of `castle reset` for nodes that cannot be queried. */
+export function planFullWipe(castle: Castle): NodeChangePlan {
+  return {
+    ...NOTHING,
+    effects: [...listWipes(castle.nodes), { kind: "delete-etcd" }],
+    question: describeWipe(castle),
+    machines: castle.nodes.map(planMachine("wiped")),
+    notes: [
+      "All data in etcd and on the nodes' system disks is lost; secrets and certificates remain in the secret store.",
+    ],
+  };
+}
+
+function describeWipe({ name, nodes }: Castle): string {
+  return `wipe all ${nodes.length} nodes of cluster ${name}`;
 }
 
 /** The plan of `castle reset`. */
 export async function planReset(run: CastleRun): Promise<NodeChangePlan> {
+  const { castle } = run;
+  if ((await run.store.get("talosconfig")) === undefined) {
+    throw new CastleError("lifecycle/not-raised", {
+      message: `Cluster ${castle.name} has no credentials in ${run.store.description}, so its nodes cannot be reset`,
+      hint: "restore the secret store's file if it was lost; otherwise castle down deletes the machines with their system disks",
+    });
+  }
   return withClusterAccess(run, async (access) => {
-    const [machines, losses] = await Promise.all([
-      Promise.all(run.castle.nodes.map((node) => planWipe(run, access, node))),
-      planWipeLosses(run, access),
+    const [states, votes] = await Promise.all([
+      Promise.all(castle.nodes.map((node) => readState(run, access, node))),
+      planVotesLost(run, access),
     ]);
-    return { ...NOTHING, ...losses, machines: machines.flat(), allowed: true };
+    const select = (...wanted: typeof states) =>
+      castle.nodes.filter((_, index) => wanted.some((state) => state === states[index]));
+    const wiped = select("ours", "silent", "stopped", "stranger");
+    const full = planFullWipe(castle);
+    return {
+      ...full,
+      effects: [...affectNodes("start", select("stopped")), ...listWipes(wiped), { kind: "delete-etcd" }],
+      notes: [
+        ...(full.notes ?? []),
+        ...select("silent").map(({ name }) => `${name} does not respond; no node is wiped until it does.`),
+      ],
+      machines: select("ours", "silent", "stopped", "new").map((node) =>
+        planMachine(wiped.includes(node) ? "wiped" : "empty already")(node),
+      ),
+      votes,
+    };
   });
 }
 
-/** The plan of `castle rebuild`. A cluster that was never created has nothing to lose. */
-export async function planRebuild(run: CastleRun): Promise<NodeChangePlan> {
-  const losses = (await hasCredentials(run))
-    ? await withClusterAccess(run, (access) => planWipeLosses(run, access))
-    : {};
-  const machines = run.castle.nodes.map(planMachine("made anew"));
-  return { ...NOTHING, votes: [], ...losses, machines, allowed: true };
+/** A cluster that was never created has nothing to wipe. */
+export async function planWipeIfCreated(run: CastleRun): Promise<NodeChangePlan> {
+  if ((await run.store.get("talosconfig")) !== undefined) return planReset(run);
+  return { ...NOTHING, effects: [{ kind: "delete-etcd" }], machines: [] };
 }
 
-async function planWipe(
-  { signal }: CastleRun,
-  { clients, power }: ClusterAccess,
-  node: CastleNode,
-): Promise<readonly PlannedMachine[]> {
-  if ((await power.state(node)) === "missing") return [];
-  const { credentials } = clients;
-  const endpoint = await clients.endpoint(node);
-  const { kind } = await queryOwnership({ endpoint, name: node.name, credentials, signal });
-  return [planMachine(kind === "new" ? "empty already" : "wiped")(node)];
-}
-
-async function hasCredentials({ store }: CastleRun): Promise<boolean> {
-  return (await store.get("talosconfig")) !== undefined;
-}
-
-/** What is lost when all disks are wiped. */
-async function planWipeLosses(run: CastleRun, access: ClusterAccess) {
-  const [votes, { lost, notes }] = await Promise.all([planVotesLost(run, access), planVolumesLost(run)]);
-  const summary =
-    "All data in etcd and on the nodes' system disks is lost; secrets and certificates remain in the secret store.";
-  return { votes, lost, notes: [summary, ...notes] };
-}
-
-async function planVotesLost(run: CastleRun, { clients }: ClusterAccess): Promise<readonly PlannedVote[]> {
-  const membership = await readEtcdMembership(run, clients);
-  if (membership === undefined) return [];
-  const [judged] = planSteps(membership.electorate, [{ kind: "end" }]).steps;
-  return judged === undefined ? [] : [{ what: "every node is wiped", judged }];
-}
-
-/** @param nodes undefined: all */
-async function planVolumesLost(run: CastleRun, nodes?: readonly CastleNode[]) {
-  if (nodes?.length === 0 || (await run.store.get("kubeconfig")) === undefined)
-    return { lost: [], notes: [] };
-  const names = nodes?.map(({ name }) => name);
-  const lost = await queryRunningCluster(run, (api, signal) => listLostVolumes(api, signal, names));
-  if (lost !== undefined) return { lost, notes: [] };
+/** The plan of `castle rebuild`, which abandons any interrupted operation. */
+export function planRebuild(castle: Castle, wipe: NodeChangePlan, hasNewSecrets: boolean): NodeChangePlan {
+  const missing = castle.nodes.filter((node) => wipe.machines.every(({ name }) => name !== node.name));
   return {
-    lost: [],
-    notes: ["Persistent volumes could not be listed: the Kubernetes API does not respond."],
+    ...wipe,
+    effects: [...wipe.effects, ...listCreations(missing), ...affectNodes("join", castle.nodes)],
+    question: `${describeWipe(castle)} and recreate it${hasNewSecrets ? " with new secrets" : ""}`,
+    finishes: () => true,
+    machines: castle.nodes.map(planMachine("made anew")),
   };
 }
 
-interface MembershipChange {
-  readonly node: CastleNode;
-  readonly kind: "remove" | "add";
-}
-
-/** @throws CastleError lifecycle/quorum if no control plane reports etcd's members */
-async function planVotes(
-  run: CastleRun,
-  wanted: readonly MembershipChange[],
-): Promise<readonly PlannedVote[]> {
-  const voters = wanted.filter(({ node }) => node.role === "controlplane");
-  if (voters.length === 0) return [];
-  const membership = await withClusterAccess(run, ({ clients }) => readEtcdMembership(run, clients));
-  if (membership === undefined) {
-    throw new CastleError("lifecycle/quorum", {
-      message: `None of the ${controlPlanes(run.castle).length} control planes reports the etcd members: either quorum is lost or none is reachable`,
-      hint: "castle status shows which machines are off; castle up starts them, and castle ghosts shows why etcd does not respond",
-    });
-  }
-  const steps = voters.flatMap((vote) => membershipStep(membership, vote));
-  const { steps: judged } = planSteps(
-    membership.electorate,
-    steps.map(({ step }) => step),
-  );
-  return judged.map((verdict, index) => ({ what: steps[index]?.what ?? "", judged: verdict }));
-}
-
-function membershipStep(
-  membership: EtcdMembership,
-  { node, kind }: MembershipChange,
-): readonly { what: string; step: Step }[] {
-  if (kind === "add") {
-    return [
-      { what: `${node.name} joins as a learner and is promoted`, step: { kind, member: `new ${node.name}` } },
-    ];
-  }
-  const member = findMember(membership, node);
-  if (member === undefined) return [];
-  return [{ what: `${node.name} (member ${member.id}) leaves etcd`, step: { kind, member: member.id } }];
-}
-
-function allowed(votes: readonly PlannedVote[]): boolean {
-  return votes.every(({ judged }) => judged.verdict !== "refused");
-}
-
-/** Stops a refused plan before anything is touched. @throws CastleError lifecycle/quorum */
-export function assertAllowed({ votes }: NodeChangePlan): void {
-  const refused = votes.find(({ judged }) => judged.verdict === "refused");
-  if (refused === undefined) return;
-  const { what, judged } = refused;
-  throw new CastleError("lifecycle/quorum", {
-    message: `${what}: refused, ${judged.reason}`,
-    hint: "nothing was changed; first recover the control planes that do not respond: castle status",
-    details: { votes },
-  });
+async function readState({ signal }: CastleRun, { clients, power }: ClusterAccess, node: CastleNode) {
+  const state = await power.state(node);
+  if (state === "missing" || state === "stopped") return state;
+  const { credentials } = clients;
+  const endpoint = await clients.endpoint(node);
+  return (await queryOwnership({ endpoint, name: node.name, credentials, signal })).kind;
 }

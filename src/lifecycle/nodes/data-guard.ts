@@ -7,6 +7,7 @@ import { type VolumeLocation, formatClaim } from "../../volumes/layout.ts";
 import { uniqueClaims } from "../../volumes/names.ts";
 import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { assertPlanned } from "../effects.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { deleteDataDisks, listDataDisks } from "../infrastructure/data-disks.ts";
 import { changeLedger, readLedger, setUnfinished } from "../infrastructure/ledger/ledger.ts";
@@ -58,6 +59,7 @@ export async function deleteEmptyDisk(run: CastleRun, { api }: ClusterAccess, no
       hint: "castle up brings the node back; then move the volume, and scale again",
     });
   }
+  assertPlanned(run, "delete-data-disk", [{ name: node }]);
   await runStep(run.report, { id: `disk-${node}`, title: `${node}: data disk deleted` }, async () => {
     await deleteDataDisks(run, [node]);
     return { detail: "it had no volumes" };

@@ -1,8 +1,6 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { runStep } from "../../journal/step.ts";
 import { poolAddresses } from "../../platform/pool.ts";
 import type { Castle } from "../../spec/castle.ts";
-import type { CastleRun } from "../castle-run.ts";
 import type { Infrastructure } from "../infrastructure.ts";
 
 /** The context for address probes. */
@@ -39,19 +37,13 @@ export async function findOccupiedAddresses(
   return taken.filter(({ address }) => !own.has(address));
 }
 
-/** @throws CastleError lifecycle/address-taken */
-export async function assertAddressesFree(run: CastleRun, edited: Castle): Promise<void> {
-  const step = { id: "lan", title: `New addresses probed on the network (${run.infrastructure.probes})` };
-  await runStep(run.report, step, async () => {
-    const taken = await findOccupiedAddresses(run, edited);
-    if (taken.length === 0) return { detail: "none in use" };
-    throw new CastleError("lifecycle/address-taken", {
-      message: taken
-        .map(({ who, address, occupant }) => `${address}, intended for ${who}, is in use by ${occupant}`)
-        .join("; "),
-      hint: "nothing was changed; shift to other addresses, or disconnect the other machine",
-      details: { taken },
-    });
+export function refuseOccupied(taken: readonly OccupiedAddress[]): CastleError {
+  return new CastleError("lifecycle/address-taken", {
+    message: taken
+      .map(({ who, address, occupant }) => `${address}, intended for ${who}, is in use by ${occupant}`)
+      .join("; "),
+    hint: "nothing was changed; shift to other addresses, or disconnect the other machine",
+    details: { taken },
   });
 }
 

@@ -5,13 +5,11 @@ import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { changeLedger, releaseLeases } from "../infrastructure/ledger/ledger.ts";
-import { assertHypervisorReady, deleteMachines } from "../infrastructure/machines.ts";
+import { deleteMachines } from "../infrastructure/machines.ts";
 import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
 import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { reset } from "../reset/reset.ts";
 import { up, type UpResult } from "../up/up.ts";
-import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
-import { assertAddressesFree } from "./occupied-addresses.ts";
 import { runForCastle, type SpecEdit, writeSpec } from "./spec-edit.ts";
 
 /**
@@ -19,15 +17,9 @@ import { runForCastle, type SpecEdit, writeSpec } from "./spec-edit.ts";
  * recreated at the new one, and the cluster is created there with its former secrets and certificates. castle.yaml is
  * edited once nothing is left at the old addresses. If it is interrupted before the edit, the same command resumes at
  * the old addresses; after the edit, it is equivalent to `up`.
- * @throws CastleError lifecycle/address-taken, lifecycle/unfinished
  */
 export async function shiftCastle(run: CastleRun, edit: SpecEdit): Promise<UpResult> {
-  await assertNothingUnfinished(run);
-  // A changed pool is checked too. If the spec is already edited, an earlier shift did this.
-  if (edit.text !== edit.before) await assertAddressesFree(run, edit.castle);
   if (changesNodeAddresses(run, edit)) {
-    assertMovable(run.castle);
-    await assertHypervisorReady(run, run.castle.nodes, run.castle.nodes);
     if ((await run.store.get("talosconfig")) !== undefined) {
       await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
       await reset(run);

@@ -1,14 +1,19 @@
 import { rm } from "node:fs/promises";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { askProviders } from "../infrastructure/providers.ts";
-import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
-import { saveClusterKeys } from "../platform/sops-secret.ts";
-import { saveManifests } from "../platform/gitops/saved-manifests.ts";
-import { deleteDataDisks } from "../infrastructure/data-disks.ts";
+import { assertPlanned } from "../effects.ts";
+import { deleteDataDisks, listDataDisks } from "../infrastructure/data-disks.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
+import { askProviders } from "../infrastructure/providers.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
+import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
+import { saveManifests } from "../platform/gitops/saved-manifests.ts";
+import { saveClusterKeys } from "../platform/sops-secret.ts";
 import { saveVolumesBeforeWipe } from "../volumes/external-volumes.ts";
+
+export function listOwnMachines(run: CastleRun) {
+  return askProviders(run, ({ manager }, own) => manager?.listOwn(own, run.home));
+}
 
 /**
  * Deletes the cluster's machines. Secrets and data disks stay, so that the next `up`
@@ -22,7 +27,7 @@ export async function down(
   { keepsVolumes }: { readonly keepsVolumes: boolean },
 ): Promise<readonly string[]> {
   const { home, report } = run;
-  if (keepsVolumes) await askProviders(run, ({ disks }, own) => disks?.assertOutliveMachines(own));
+  assertPlanned(run, "delete-machine", await listOwnMachines(run));
   await Promise.all([
     saveCertificates(run),
     saveClusterKeys(run),
@@ -45,6 +50,12 @@ export async function down(
 
 /** Deletes the data disks of a cluster that has no machines. @returns the deleted disks */
 export async function deleteVolumes(run: CastleRun): ReturnType<typeof deleteDataDisks> {
+  const present = await listDataDisks(run);
+  assertPlanned(
+    run,
+    "delete-data-disk",
+    present.map(({ node }) => ({ name: node })),
+  );
   const { disks } = await runStep(run.report, { id: "data-disks", title: "Data disks deleted" }, async () => {
     const disks = await deleteDataDisks(run);
     return {

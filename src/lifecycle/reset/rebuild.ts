@@ -1,14 +1,13 @@
-import type { CastleRun } from "../castle-run.ts";
-import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
-import { saveClusterKeys } from "../platform/sops-secret.ts";
-import { markRestoreFinished } from "../infrastructure/ledger/unfinished.ts";
-import { assertMachinesReusable } from "../up/preconditions.ts";
-import { type UpResult, up } from "../up/up.ts";
 import { runStep } from "../../journal/step.ts";
 import { formerName } from "../../secrets/store.ts";
 import { renderConfigs } from "../../talos/config.ts";
 import { generateSecrets } from "../../talos/secrets.ts";
+import type { CastleRun } from "../castle-run.ts";
 import { lanTalosconfig } from "../infrastructure/client-config.ts";
+import { markRestoreFinished } from "../infrastructure/ledger/unfinished.ts";
+import { saveCertificates } from "../platform/certificates/saved-certificates.ts";
+import { saveClusterKeys } from "../platform/sops-secret.ts";
+import { type UpResult, up } from "../up/up.ts";
 import { reset } from "./reset.ts";
 
 /**
@@ -20,7 +19,6 @@ export async function rebuild(
   run: CastleRun,
   { newIdentity }: { readonly newIdentity: boolean } = { newIdentity: false },
 ): Promise<UpResult> {
-  await assertMachinesReusable(run);
   if ((await run.store.get("talosconfig")) !== undefined) {
     await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
     await reset(run);

@@ -1,3 +1,4 @@
+import { ignoreFailure } from "../../errors/failure.ts";
 import { machineAddress } from "../../machines/address.ts";
 import { EMPTY_PLAN, listResources, type ResourceChange, type ValueChange } from "../../machines/plan.ts";
 import type { MachinePlan } from "../../machines/provider.ts";
@@ -7,27 +8,25 @@ import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { renderConfigs } from "../../talos/config.ts";
-import { queryOwnershipWithRetry } from "../../talos/node-ownership.ts";
+import { queryOwnershipWithRetry, queryOwnership } from "../../talos/node-ownership.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import type { ScheduleChange } from "../../volumes/schedule/status.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
 import { planMachines } from "../infrastructure/machines.ts";
 import { explainMaintenance, findMaintenance } from "../infrastructure/maintenance.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
+import { planNewPlatform, planPlatform, type PlatformPlan } from "../platform/gitops/plan.ts";
 import { getNodeConfig } from "./identity.ts";
 import { planLabelsAndTaints } from "./labels-and-taints.ts";
 import { planNodeChange } from "./node-change.ts";
+import { planSchedule } from "./plan-schedule.ts";
 import { describeEntries, planBootstrapList } from "./pod-network/bootstrap-list.ts";
 import { findCniChange } from "./pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "./pod-network/plan.ts";
 import { readRunningConfigs } from "./preconditions.ts";
-import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
-import { planSchedule } from "./plan-schedule.ts";
-import { planNewPlatform, planPlatform, type PlatformPlan } from "../platform/gitops/plan.ts";
-import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
-import { assertNoCaRotation } from "../infrastructure/ca-rotation.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const SILENCE_TIMEOUT_MS = 6_000;
@@ -76,7 +75,6 @@ export interface CastlePlan extends MachinePlan {
 
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
 export async function planCastle(run: CastleRun): Promise<CastlePlan> {
-  await assertNoCaRotation(run);
   const maintenance = await findMaintenance(run);
   if (maintenance.size > 0) {
     const { message, hint } = explainMaintenance(maintenance, "up");
@@ -191,9 +189,11 @@ function planConfigure({ name }: CastleNode): NodePlan {
   return { name, change: "configure", differences: [] };
 }
 
-async function planNodes(
+/** @param timeout milliseconds for which a node that does not respond is queried again */
+export async function planNodes(
   run: CastleRun,
   isNew: (node: CastleNode) => boolean,
+  timeout = SILENCE_TIMEOUT_MS,
 ): Promise<readonly ExaminedNode[]> {
   const { castle, infrastructure, home, programs, signal, store } = run;
   const [bundle, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);
@@ -213,7 +213,9 @@ async function planNodes(
   try {
     return await Promise.all(
       castle.nodes.map(async (node) =>
-        isNew(node) ? planConfigure(node) : planNode(run, clients, node, getNodeConfig({ configs }, node)),
+        isNew(node)
+          ? planConfigure(node)
+          : planNode(run, clients, node, { wanted: getNodeConfig({ configs }, node), timeout }),
       ),
     );
   } finally {
@@ -225,15 +227,13 @@ async function planNode(
   run: CastleRun,
   clients: NodeClients,
   node: CastleNode,
-  wanted: Secret,
+  { wanted, timeout }: { readonly wanted: Secret; readonly timeout: number },
 ): Promise<ExaminedNode> {
   const { castle, signal } = run;
   const { name } = node;
   const endpoint = await clients.endpoint(node);
-  const found = await queryOwnershipWithRetry(
-    { endpoint, name, credentials: clients.credentials, signal },
-    SILENCE_TIMEOUT_MS,
-  );
+  const query = { endpoint, name, credentials: clients.credentials, signal };
+  const found = await (timeout === 0 ? queryOwnership(query) : queryOwnershipWithRetry(query, timeout));
   switch (found.kind) {
     case "new":
       return planConfigure(node);

@@ -40,10 +40,9 @@ export async function assertUpWillSucceed(
 
 /**
  * Checks, before the nodes are wiped, that `up` will accept their machines.
- * @throws CastleError infra/host-offline, infra/preflight, infra/plan-refused
+ * @throws CastleError infra/plan-refused
  */
 export async function assertMachinesReusable(run: CastleRun): Promise<void> {
-  await assertHypervisorReady(run, [], run.castle.nodes);
   const conflicts = await askProviders(run, ({ manager }, own) => manager?.findConflicts(own));
   if (conflicts.length === 0) return;
   throw new CastleError("infra/plan-refused", {

@@ -4,7 +4,7 @@ import { afterAll, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { Secret } from "../../support/secret.ts";
-import { addScheduleUpdate, resolveAccess } from "./backup-schedule.ts";
+import { resolveAccess } from "./backup-schedule.ts";
 import type { CastleContext } from "../../context/context.ts";
 
 const server = createServer(({ headers: { authorization = "" }, method }, response) => {
@@ -55,9 +55,4 @@ it.each([
     code: "backup/schedule",
     message: expect.stringContaining(reason),
   });
-});
-
-it.each(["prove", "rehearse", "down", "reset"])("does not enable the schedule in %s", async (verb) => {
-  const operation = vi.fn<() => Promise<void>>();
-  expect(await addScheduleUpdate(createContext({}), verb, operation)).toBe(operation);
 });

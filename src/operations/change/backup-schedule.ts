@@ -1,6 +1,12 @@
 import { readFile } from "node:fs/promises";
 import { completeBackups } from "../../backup/complete-backups.ts";
+import { addAccess, listWithinTimeout, openBackupStorage } from "../../context/backups.ts";
+import type { CastleContext, SpecFile } from "../../context/context.ts";
+import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { parseSpecFile, readSpecText } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep, warnOnFailure } from "../../journal/step.ts";
 import { requireAgreement } from "../../lifecycle/agreement.ts";
 import { installSchedule, planProtection, removeSchedule } from "../../lifecycle/backup/install-schedule.ts";
 import {
@@ -11,9 +17,14 @@ import {
   readProtection,
   readSavedProtection,
 } from "../../lifecycle/backup/protection.ts";
-import { withApiRetry, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { hasEffect } from "../../lifecycle/effects.ts";
+import {
+  withApiRetry,
+  withClusterAccess,
+  requireApi,
+} from "../../lifecycle/infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
-import { requireApi } from "../upgrade/running-versions.ts";
 import { deriveRecipient, findKeysFor } from "../../secrets/age.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { hasLabServices } from "../../spec/lab.ts";
@@ -21,74 +32,55 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import type { Secret } from "../../support/secret.ts";
 import { ensureVolumesKey } from "../../volumes/repository.ts";
 import { readStoredAccess, type S3Access } from "../../volumes/schedule/settings.ts";
-import { ignoreFailure, isFailure } from "../../errors/failure.ts";
-import { runStep, warnOnFailure } from "../../journal/step.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { addAccess, listWithinTimeout, openBackupStorage } from "../../context/backups.ts";
-import type { CastleContext, SpecFile } from "../../context/context.ts";
-import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
-import { parseSpecFile, readSpecText } from "../../context/spec-file.ts";
-
-const SPEC_EDITORS: ReadonlySet<string> = new Set(["scale", "shift", "upgrade"]);
-/** Commands that may change a running cluster's nodes, spec or secrets. A throwaway cluster has another verb. */
-const UPDATERS: ReadonlySet<string> = new Set([
-  ...SPEC_EDITORS,
-  "up",
-  "rebuild",
-  "restore",
-  "replace",
-  "ghosts",
-  "rotate",
-]);
 
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
 const S3_TIMEOUT_MS = 10_000;
 const STALE_HINT =
   "the schedule was not changed; if this checkout is out of date, update it and run castle up";
 
+/** @throws CastleError backup/schedule */
+export async function checkScheduleAccess(context: CastleContext): Promise<S3Access | undefined> {
+  if (context.castle.backup?.schedule === undefined) return undefined;
+  return resolveAccess(context, openSecretStore(context, context.report));
+}
+
 /**
- * Wraps an operation so that it updates the backup schedule once it has succeeded. Only `up` fails because of the
- * schedule: a repair must not depend on S3.
- * @throws CastleError backup/schedule, before anything has changed
+ * Updates the backup schedule after an operation that has changed the nodes, the spec or the secrets.
+ * @param required without it, a failure is only a warning
  */
-export async function addScheduleUpdate<T>(
+export async function updateScheduleAfter(
   context: CastleContext,
-  verb: string,
-  operation: (run: CastleRun) => Promise<T>,
-): Promise<(run: CastleRun) => Promise<T>> {
-  if (!UPDATERS.has(verb)) return operation;
-  const isChecked = verb === "up" && context.castle.backup?.schedule !== undefined;
-  const access = isChecked
-    ? await resolveAccess(context, openSecretStore(context, context.report))
-    : undefined;
-  return async (run) => {
-    const result = await operation(run);
-    const update = updateSchedule({ ...context, signal: run.signal }, run, verb, access);
-    if (verb !== "up") warnOnFailure(run.report, update);
-    await (verb === "up" ? update : update.catch(ignoreFailure));
-    return result;
-  };
+  run: CastleRun,
+  required?: { readonly access: S3Access | undefined },
+): Promise<void> {
+  if (!hasEffect(run.effects ?? [], "reconcile", "upgrade", "repair-members", "rotate")) return;
+  const update = updateSchedule(context, run, required?.access);
+  if (required !== undefined) return update;
+  warnOnFailure(run.report, update);
+  await update.catch(ignoreFailure);
 }
 
 async function updateSchedule(
   context: CastleContext,
   run: CastleRun,
-  verb: string,
   checked: S3Access | undefined,
 ): Promise<void> {
   const {
     castle: { name, backup },
     store,
     report,
+    effects = [],
   } = run;
   // A store from before the schedule was set up knows nothing of it, and leaves it running.
   if (backup?.schedule === undefined && (await store.get("backup-credentials")) === undefined) return;
-  const { castle, text: spec } = SPEC_EDITORS.has(verb) ? await readAgain(context) : context;
+  const { castle, text: spec } = hasEffect(effects, "edit-spec", "upgrade")
+    ? await readAgain(context)
+    : context;
   const edited = { ...run, castle, infrastructure: run.infrastructure.of(castle) };
   await withClusterAccess(edited, async (cluster) => {
     const api = requireApi(name, cluster.api);
     // A restored etcd has the settings from the time of its backup.
-    const saved = verb === "restore" ? await readSavedProtection(store) : undefined;
+    const saved = hasEffect(effects, "restore-etcd") ? await readSavedProtection(store) : undefined;
     const before = saved ?? (await withApiRetry(run, () => readProtection(store, api, run.signal)));
     if (backup?.schedule === undefined) {
       if (before !== undefined)
@@ -113,7 +105,7 @@ async function updateSchedule(
       const recipient = await agreeOnRecipients(run, before, identity);
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
-      if (verb === "up") await describeBackups(context, access, identity).catch(ignoreFailure);
+      if (checked !== undefined) await describeBackups(context, access, identity).catch(ignoreFailure);
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
   });
@@ -248,4 +240,16 @@ function scheduleError(
   hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes can reach",
 ): CastleError {
   return new CastleError("backup/schedule", { message, hint });
+}
+
+export function addScheduleUpdate<T>(
+  context: CastleContext,
+  _verb: string,
+  operation: (run: CastleRun) => Promise<T>,
+) {
+  return Promise.resolve(async (run: CastleRun) => {
+    const result = await operation(run);
+    await updateScheduleAfter(context, { ...run, effects: [{ kind: "rotate" }] });
+    return result;
+  });
 }

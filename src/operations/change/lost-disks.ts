@@ -1,9 +1,8 @@
+import { completeBackups } from "../../backup/complete-backups.ts";
+import type { HeldVolume } from "../../backup/contents.ts";
 import { findLastCopies } from "../../backup/retention.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
-import { listNodesWithoutDisk } from "../../machines/disks.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import type { BackupStorage } from "../../backup/storage/storage.ts";
+import { readBackups, type StoredBackup } from "../../backup/stored-backups.ts";
 import {
   addStoredAccess,
   listWithinTimeout,
@@ -11,13 +10,14 @@ import {
   selectBackups,
 } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { completeBackups } from "../../backup/complete-backups.ts";
-import type { HeldVolume } from "../../backup/contents.ts";
-import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { readBackups, type StoredBackup } from "../../backup/stored-backups.ts";
-import type { SecretStore } from "../../secrets/store.ts";
-import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import { listNodesWithoutDisk } from "../../machines/disks.ts";
+import type { SecretStore } from "../../secrets/store.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { clusterIdentity } from "../../talos/cluster-identity.ts";
 
 /** Before new data disks are created, names the volumes in backups whose disks are gone. */
 export async function warnOfLostDisks(
@@ -71,4 +71,10 @@ export async function listBackedUpVolumes(
     return (backup.volumes?.held ?? []).filter(({ claim }) => claims.includes(claim));
   });
   return [...new Map(held.toReversed().map((volume) => [volume.claim, volume])).values()];
+}
+
+/** For an operation that may create empty data disks, so that it does not start applications without their data. */
+export async function addBackedUpVolumes(context: CastleContext, run: CastleRun): Promise<CastleRun> {
+  await warnOfLostDisks(context, run);
+  return { ...run, listBackedUpVolumes: () => listBackedUpVolumes(context, run.store) };
 }

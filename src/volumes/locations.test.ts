@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { ApiCall } from "../kubernetes/api.ts";
-import { listLostVolumes } from "./foreign.ts";
+import { listLostVolumes } from "./locations.ts";
 
 const csi = (driver: string, volumeAttributes = {}) => ({
   csi: { driver, volumeHandle: "v", volumeAttributes },
@@ -10,7 +10,7 @@ const pinnedTo = (...values: string[]) => ({
   nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ values }] }] } },
 });
 
-function listLost(spec: object, nodes?: string[], annotations = {}) {
+function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
   const lists: Record<string, object[]> = {
     "/api/v1/persistentvolumes": [
       {
@@ -28,7 +28,7 @@ function listLost(spec: object, nodes?: string[], annotations = {}) {
     ],
   };
   const call = ({ path }: ApiCall) =>
-    Promise.resolve({ status: 200, body: { items: lists[path] }, warnings: [] });
+    Promise.resolve({ status: 200, body: { items: lists[path] ?? [] }, warnings: [] });
   return listLostVolumes({ call }, new AbortController().signal, nodes);
 }
 

@@ -1,0 +1,189 @@
+import { CastleError } from "../errors/castle-error.ts";
+import { type StoredDisk, describeExtraDisk, type ExtraDisk } from "../machines/disks.ts";
+
+/** ETCD is etcd's data alone, whether it is a partition or a folder of EPHEMERAL. */
+export type Partition = "STATE" | "EPHEMERAL" | "ETCD";
+
+/** Each completes "This will …", followed by the names of nodes. */
+const NODE_ACTIONS = {
+  drain: "drain",
+  restart: "restart",
+  "shut-down": "shut down",
+  start: "start",
+  configure: "change the machine configuration of",
+  "create-machine": "create the machine of",
+  join: "apply a first machine configuration to",
+} as const;
+
+const CLUSTER_ACTIONS = {
+  reconcile: "bring the cluster in line with castle.yaml",
+  "edit-spec": "edit castle.yaml",
+  upgrade: "change the version of Talos or Kubernetes",
+  "delete-etcd": "delete all Kubernetes objects",
+  "restore-etcd": "replace all Kubernetes objects with those of the backup",
+  "repair-members": "remove stale members",
+  rotate: "replace a credential",
+  "issue-credential": "issue a credential",
+  "take-over": "start managing the cluster",
+  "hand-over": "stop managing the cluster",
+  "lose-unknown-volumes": "lose any volume on these disks that castle does not know of",
+} as const;
+
+/** Each is followed by the names of volumes. */
+const VOLUME_ACTIONS = {
+  "lose-volume": "lose the persistent volumes",
+  "lose-volume-copy": "delete one copy of the volumes",
+  "overwrite-volume": "overwrite the volumes",
+  "write-volume": "copy the volumes",
+} as const;
+
+/** One thing that a command does. Guards, the question, and `--dry-run` work from these alone. */
+export type Effect =
+  | { readonly kind: keyof typeof CLUSTER_ACTIONS }
+  | { readonly kind: keyof typeof NODE_ACTIONS; readonly node: string }
+  | {
+      readonly kind: "delete-machine";
+      readonly node: string;
+      /** The operation has created the machine or made it unusable, and checks by itself that it has no data. */
+      readonly temporary?: true;
+    }
+  | { readonly kind: "wipe"; readonly node: string; readonly partitions: readonly Partition[] }
+  | {
+      /** A data disk is one of `storage`; any other disk goes with its machine. */
+      readonly kind: "delete-disk" | "delete-data-disk";
+      readonly node: string;
+      readonly disk: string;
+      /** The Proxmox option that refers to it. */
+      readonly key?: string;
+    }
+  | { readonly kind: "lose-user-volume"; readonly node: string; readonly volume: string }
+  | {
+      readonly kind: keyof typeof VOLUME_ACTIONS;
+      /** NAMESPACE/NAME, or "unclaimed". */
+      readonly claim: string;
+      /** The PersistentVolume, if it is known. */
+      readonly volume?: string | undefined;
+    };
+
+export type EffectKind = Effect["kind"];
+
+type Named = { readonly name: string };
+
+export function affectNodes(
+  kind: keyof typeof NODE_ACTIONS | "delete-machine",
+  nodes: readonly Named[],
+): readonly Effect[] {
+  return nodes.map(({ name }) => ({ kind, node: name }));
+}
+
+export function listWipes(
+  nodes: readonly Named[],
+  partitions: readonly Partition[] = ["STATE", "EPHEMERAL"],
+): readonly Effect[] {
+  return nodes.map(({ name }) => ({ kind: "wipe", node: name, partitions }));
+}
+
+export function listDiskDeletions(disks: readonly Pick<StoredDisk, "node" | "volume">[]): readonly Effect[] {
+  return disks.map(({ node, volume }) => ({ kind: "delete-data-disk", node, disk: volume }));
+}
+
+export function listDeletedDisks(effects: readonly Effect[]): readonly ExtraDisk[] {
+  return effects.flatMap((effect) => {
+    if (effect.kind !== "delete-disk") return [];
+    const { kind: _, disk, ...place } = effect;
+    return { ...place, volume: disk };
+  });
+}
+
+export function hasEffect(effects: readonly Effect[], ...kinds: readonly EffectKind[]): boolean {
+  return effects.some(({ kind }) => kinds.includes(kind));
+}
+
+/** Those of the nodes that have one of these effects, or lose one of these partitions in a wipe. */
+export function selectAffected<Item extends Named>(
+  nodes: readonly Item[],
+  effects: readonly Effect[],
+  ...wanted: readonly (EffectKind | Partition)[]
+): readonly Item[] {
+  const matching = effects.filter(
+    (effect) =>
+      wanted.includes(effect.kind) ||
+      (effect.kind === "wipe" && effect.partitions.some((partition) => wanted.includes(partition))),
+  );
+  return nodes.filter(({ name }) => matching.some((effect) => "node" in effect && effect.node === name));
+}
+
+export function losesData({ kind }: Effect): boolean {
+  return kind.startsWith("lose-") || ["overwrite-volume", "delete-disk", "delete-data-disk"].includes(kind);
+}
+
+/** Whether the user has to agree to it. */
+export function isDestructive(effect: Effect): boolean {
+  if (effect.kind === "delete-machine") return effect.temporary !== true;
+  return losesData(effect) || ["wipe", "delete-etcd", "restore-etcd"].includes(effect.kind);
+}
+
+/**
+ * The code that wipes or deletes calls this first, so that no command can destroy what its plan did not name.
+ * @throws CastleError lifecycle/unplanned
+ */
+export function assertPlanned(
+  { effects }: { readonly effects?: readonly Effect[] | undefined },
+  what: "delete-machine" | "delete-data-disk" | Partition,
+  nodes: readonly Named[],
+): void {
+  if (effects === undefined) return;
+  const planned = selectAffected(nodes, effects, what);
+  const names = nodes.filter((node) => !planned.includes(node)).map(({ name }) => name);
+  if (names.length === 0) return;
+  const object = what.replace("delete-", "the ").replace("-", " ");
+  throw new CastleError("lifecycle/unplanned", {
+    message: `The plan did not include destroying ${object} of ${names.join(", ")}, so castle stopped`,
+    hint: "run the same command again, which makes a new plan",
+  });
+}
+
+/** One phrase for each action, which completes "This will …". */
+export function describeEffects(effects: readonly Effect[]): readonly string[] {
+  const actions = new Map<string, string[]>();
+  for (const [action, ...objects] of effects.map(splitEffect))
+    actions.set(action, [...(actions.get(action) ?? []), ...objects]);
+  return [...actions].map(([action, objects]) => `${action} ${objects.join(", ")}`.trim());
+}
+
+function splitEffect(effect: Effect): readonly [action: string, ...objects: string[]] {
+  if ("claim" in effect) return [VOLUME_ACTIONS[effect.kind], nameVolume(effect)];
+  if (!("node" in effect)) return [CLUSTER_ACTIONS[effect.kind]];
+  const { node } = effect;
+  if ("disk" in effect) {
+    return effect.kind === "delete-disk"
+      ? ["destroy these additional disks:", describeExtraDisk({ ...effect, volume: effect.disk })]
+      : ["delete the data disk of", node];
+  }
+  if (effect.kind === "wipe") return [`wipe ${effect.partitions.join(" and ")} on`, node];
+  if (effect.kind === "delete-machine") return ["delete the machine and the system disk of", node];
+  if (effect.kind === "lose-user-volume")
+    return ["lose the volumes that are encrypted with lockToState:", `${effect.volume} on ${node}`];
+  return [NODE_ACTIONS[effect.kind], node];
+}
+
+/** For example "pvc-1 (blog/data)". */
+export function nameVolume({ claim, volume }: { claim: string; volume?: string | undefined }): string {
+  return volume === undefined ? claim : `${volume} (${claim})`;
+}
+
+/** A plan as the user sees it: in a dry run, in the question, and in JSON. */
+export interface ShownPlan {
+  readonly effects: readonly Effect[];
+  readonly refusals: readonly Pick<CastleError, "code" | "message" | "hint">[];
+  readonly notes: readonly string[];
+}
+
+export function formatShownPlan({ effects, refusals, notes }: ShownPlan): readonly string[] {
+  return [
+    ...describeEffects(effects.filter((effect) => !losesData(effect))).map((line) => `  - ${line}`),
+    ...describeEffects(effects.filter(losesData)).map((line) => `  ! ${line}`),
+    ...notes.map((note) => `  · ${note}`),
+    ...refusals.map(({ message, hint }) => `  ✗ ${message}${hint === undefined ? "" : `\n    → ${hint}`}`),
+  ];
+}

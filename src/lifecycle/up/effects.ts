@@ -1,0 +1,84 @@
+import { isFailure } from "../../errors/failure.ts";
+import type { MachinePower } from "../../machines/provider.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { listPhysical } from "../../spec/metal.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { affectNodes, type Effect } from "../effects.ts";
+import { readCaRotation } from "../infrastructure/ca-rotation.ts";
+import { readPowers } from "../infrastructure/power-control.ts";
+import { resolveZones } from "../infrastructure/zones.ts";
+import { omitMissingImages } from "../platform/missing-images.ts";
+import type { ChangePlan } from "./change-plan.ts";
+import { planNodes } from "./plan.ts";
+
+/**
+ * What `up` does to the nodes. It runs no Terraform and waits for no node, so that every command that ends with `up` can
+ * afford it.
+ * @param renewed the nodes that the command has deleted or wiped by then
+ * @throws CastleError talos/secrets-outdated
+ */
+export async function planUpEffects(
+  original: CastleRun,
+  renewed: readonly CastleNode[] = [],
+): Promise<{ readonly effects: readonly Effect[]; readonly notes: readonly string[] }> {
+  // `up` itself reports these warnings.
+  const run = { ...original, report: () => undefined };
+  const nodes = run.castle.nodes.filter(({ name }) => renewed.every((node) => node.name !== name));
+  const powers = await readPowers(run, nodes);
+  const selectByPower = (power: MachinePower) => nodes.filter(({ name }) => powers?.get(name) === power);
+  const [missing, stopped] = [selectByPower("missing"), selectByPower("stopped")];
+  const others = nodes.filter((node) => !missing.includes(node) && !stopped.includes(node));
+  const compared = others.length === 0 ? [] : await compareRunning(run, others);
+  const restarting = compared.filter(({ restarts, machine }) => restarts === true || machine !== undefined);
+  const unknown = [...stopped, ...others].flatMap(({ name }) =>
+    compared.some((node) => node.name === name && node.change !== "unknown") ? [] : name,
+  );
+  return {
+    effects: [
+      ...affectNodes("create-machine", missing),
+      ...affectNodes("start", stopped),
+      ...affectNodes("join", [...missing, ...compared.filter(({ change }) => change === "configure")]),
+      ...affectNodes(
+        "configure",
+        compared.filter(({ change, deferred }) => change === "reconfigure" && !deferred),
+      ),
+      ...affectNodes("drain", restarting),
+      ...affectNodes("restart", restarting),
+    ],
+    notes:
+      unknown.length === 0
+        ? []
+        : [`${unknown.join(", ")} could not be compared with castle.yaml; a node that differs may restart.`],
+  };
+}
+
+async function compareRunning(run: CastleRun, nodes: readonly CastleNode[]) {
+  const isWanted = ({ name }: { readonly name: string }) => nodes.some((node) => node.name === name);
+  // During a rotation, the nodes' CAs differ from the stored ones.
+  if ((await readCaRotation(run)) !== undefined) return [];
+  try {
+    const located = await resolveZones(await omitMissingImages(run));
+    return (await planNodes(located, (node) => !isWanted(node), 0)).filter(isWanted);
+  } catch (error) {
+    // A node may be restarting, and `up` waits for it.
+    if (isFailure(error) && error.code !== "talos/secrets-outdated") return [];
+    throw error;
+  }
+}
+
+/** The effects of creating these nodes. A physical machine exists already. */
+export function listCreations(nodes: readonly CastleNode[]): readonly Effect[] {
+  const physical = listPhysical({ nodes });
+  return [
+    ...affectNodes(
+      "create-machine",
+      nodes.filter((node) => !physical.includes(node)),
+    ),
+    ...affectNodes("join", nodes),
+  ];
+}
+
+/** The plan of `castle up`. It can finish an interrupted restore once the disks have their data. */
+export async function planUp(run: CastleRun): Promise<ChangePlan> {
+  return { ...(await planUpEffects(run)), finishes: (one) => one.verb === "restore" && one.volumes !== true };
+}

@@ -1,0 +1,36 @@
+import { withKubernetesApi } from "../../context/access.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
+import { assertHasStorage } from "../../context/volumes.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import type { VolumeAccess } from "../../lifecycle/volumes/stop-workloads.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { type Overview, readOverview } from "../../volumes/overview.ts";
+import { type ChangeFlags, type Reviewed, runChange } from "./run-change.ts";
+
+interface VolumeChange<P> {
+  readonly verb: string;
+  readonly plan: (access: VolumeAccess, overview: Overview) => P | Promise<P>;
+  readonly apply: (access: VolumeAccess, plan: P, run: CastleRun) => Promise<unknown>;
+}
+
+/** `runChange` for the volumes on the data disks. @throws CastleError volume/no-storage, lifecycle/not-raised */
+export function changeVolumes<P extends ChangePlan>(
+  context: CastleContext,
+  flags: ChangeFlags,
+  { verb, plan, apply }: VolumeChange<P>,
+): Promise<Reviewed<P>> {
+  assertHasStorage(context.castle);
+  // A plan refers to the movers through this client, so it stays open until the plan has been applied.
+  return withKubernetesApi(context, openSecretStore(context), (api) =>
+    runChange(context, flags, {
+      verb,
+      plan: async ({ castle, report, signal }) => {
+        const nodes = listStorageNodes(castle).map(({ name }) => name);
+        return plan({ api, report, signal }, await readOverview(api, { nodes, measure: true, signal }));
+      },
+      apply: (run, planned) => apply({ api, report: run.report, signal: run.signal }, planned, run),
+    }),
+  );
+}

@@ -1,0 +1,210 @@
+import { collectProblems } from "../../context/preflight.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import {
+  type Partition,
+  hasEffect,
+  selectAffected,
+  type Effect,
+  type EffectKind,
+} from "../../lifecycle/effects.ts";
+import {
+  assertAddressesSurviveWipe,
+  assertNotHandedOver,
+} from "../../lifecycle/infrastructure/adopted-machines.ts";
+import { assertNoCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
+import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { findMember, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
+import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-guard.ts";
+import { assertAddressesAvailable } from "../../lifecycle/infrastructure/ledger/address-guard.ts";
+import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { assertMachinesListed } from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
+import { assertHypervisorReady, assertMachineRestartable } from "../../lifecycle/infrastructure/machines.ts";
+import { assertNoMaintenance, findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
+import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
+import { assertVotesAllowed, planVotes } from "../../lifecycle/nodes/votes.ts";
+import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { assertVotersKnown } from "../../lifecycle/up/etcd-voters.ts";
+import {
+  assertClusterMatches,
+  assertMachinesReusable,
+  assertSecretsExist,
+} from "../../lifecycle/up/preconditions.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+
+/** A read-only check. It sees what a command does, and never which command it is. */
+interface Guard {
+  /** It runs if the plan has one of these effects. */
+  readonly on: readonly EffectKind[] | "any";
+  /** And none of these. */
+  readonly unless?: readonly EffectKind[];
+  /** @throws CastleError to refuse */
+  readonly check: (run: CastleRun, plan: ChangePlan) => Promise<unknown>;
+}
+
+type Guards = Readonly<Record<string, Guard>>;
+
+/** With these, no node's vote counts any longer. */
+const NEW_ETCD = ["delete-etcd", "restore-etcd"] as const;
+
+/** They also run before a command plans, because it cannot read nodes that are off or that castle has given up. */
+const ACCESS_GUARDS: Guards = {
+  handedOver: { on: "any", unless: ["take-over", "hand-over"], check: (run) => assertNotHandedOver(run) },
+  maintenance: {
+    on: ["reconcile", "upgrade", "wipe", "configure", "join", "repair-members", "hand-over"],
+    check: async (run) => assertNoMaintenance(await findMaintenance(run), run.verb ?? "up"),
+  },
+};
+
+/** What castle has recorded. If one of these refuses, the others would only report its consequences. */
+const STATE_GUARDS: Guards = {
+  ...ACCESS_GUARDS,
+  caRotation: {
+    on: ["reconcile", "upgrade", "edit-spec", "hand-over"],
+    check: async (run, { effects }) => {
+      // A rotation needs every node, so recovering one works in each of its phases.
+      const recovers = hasEffect(effects, "join", ...NEW_ETCD) && !hasEffect(effects, "edit-spec", "upgrade");
+      if (!recovers) await assertNoCaRotation(run);
+    },
+  },
+  machinesListed: {
+    on: ["reconcile", "upgrade", "repair-members"],
+    check: (run, { effects }) =>
+      assertMachinesListed(run, { allowsDeleted: !hasEffect(effects, "reconcile") }),
+  },
+  unfinished: {
+    on: ["reconcile", "upgrade", "repair-members"],
+    check: (run, { finishes }) => assertNothingUnfinished(run, finishes),
+  },
+  privileges: {
+    on: ["reconcile", "create-machine", "delete-machine", "delete-data-disk"],
+    check: (run) => askProviders(run, ({ manager }, own) => manager?.assertAccess(own)),
+  },
+};
+
+const CLUSTER_GUARDS: Guards = {
+  secrets: { on: ["reconcile"], unless: ["restore-etcd"], check: (run) => assertSecretsExist(run) },
+  // A repair removes stale members first, and assesses each of its steps after the ones before.
+  quorumAfterChange: {
+    on: ["delete-machine", "wipe", "edit-spec"],
+    unless: [...NEW_ETCD, "repair-members"],
+    check: async (run, plan) =>
+      assertVotesAllowed(
+        await planVotes(run, select(run, plan, "delete-machine", "wipe"), selectAdded(run, plan)),
+      ),
+  },
+  quorumDuringRestart: { on: ["restart"], unless: NEW_ETCD, check: assertRestartsKeepQuorum },
+  addresses: {
+    on: ["reconcile"],
+    unless: NEW_ETCD,
+    check: (run, { after = run.castle }) => assertAddressesAvailable(run, after.nodes),
+  },
+  machinesCreatable: {
+    on: ["create-machine", "delete-machine", "wipe"],
+    check: async (run, plan) => {
+      if (!hasEffect(plan.effects, "reconcile", "create-machine")) return;
+      await assertHypervisorReady(run, select(run, plan, "delete-machine"), (plan.after ?? run.castle).nodes);
+    },
+  },
+  machinesDeletable: {
+    on: ["delete-machine"],
+    // With these, the guard above checks the deletion too.
+    unless: ["reconcile", "create-machine"],
+    check: (run, plan) =>
+      askProviders(run, ({ manager }, own) =>
+        manager?.assertDeletable(own, plan.doomed ?? select(own, plan, "delete-machine")),
+      ),
+  },
+  machinesWipeable: {
+    on: ["wipe"],
+    check: (run, plan) =>
+      askProviders(run, ({ manager }, own) => manager?.assertWipeable(own, select(own, plan, "STATE"))),
+  },
+  dataDisksSurvive: {
+    on: ["delete-machine"],
+    unless: ["delete-data-disk", "reconcile", "create-machine"],
+    check: (run) => askProviders(run, ({ disks }, own) => disks?.assertOutliveMachines(own)),
+  },
+  machinesReusable: {
+    on: NEW_ETCD,
+    unless: ["delete-machine"],
+    check: async (run, { effects }) => hasEffect(effects, "reconcile") && assertMachinesReusable(run),
+  },
+  machinesRestartable: {
+    on: ["restart"],
+    check: async (run, plan) => {
+      for (const node of select(run, plan, "restart")) await assertMachineRestartable(run, node);
+    },
+  },
+  addressesSurvive: {
+    on: ["wipe"],
+    check: (run, plan) => assertAddressesSurviveWipe(run, select(run, plan, "STATE")),
+  },
+  versions: { on: ["reconcile"], unless: NEW_ETCD, check: (run) => assertClusterMatches(run) },
+  votersKnown: {
+    on: ["delete-machine", "wipe"],
+    unless: [...NEW_ETCD, "repair-members"],
+    check: (run, plan) =>
+      withClusterAccess(run, ({ clients }) =>
+        assertVotersKnown(run, clients, select(run, plan, "delete-machine", "wipe")),
+      ),
+  },
+  handEdits: {
+    on: ["delete-machine", "wipe", "edit-spec", ...NEW_ETCD],
+    check: (run) => assertNoHandEdits(run),
+  },
+};
+
+/** The refusals of the guards that the plan's effects select, in the order of the tables. */
+export async function findRefusals(run: CastleRun, plan: ChangePlan): Promise<readonly CastleError[]> {
+  const refusals = await runGuards(STATE_GUARDS, run, plan);
+  return refusals.length > 0 ? refusals : runGuards(CLUSTER_GUARDS, run, plan);
+}
+
+/** @throws CastleError lifecycle/handed-over, lifecycle/in-maintenance */
+export async function assertPlannable(run: CastleRun, effects: readonly Effect[]): Promise<void> {
+  const [refusal] = await runGuards(ACCESS_GUARDS, run, { effects });
+  if (refusal !== undefined) throw refusal;
+}
+
+function runGuards(guards: Guards, run: CastleRun, plan: ChangePlan): Promise<readonly CastleError[]> {
+  const { effects } = plan;
+  const selected = Object.values(guards).filter(
+    ({ on, unless = [] }) => (on === "any" || hasEffect(effects, ...on)) && !hasEffect(effects, ...unless),
+  );
+  return collectProblems(
+    ...selected.map(
+      ({ check }) =>
+        () =>
+          check(run, plan),
+    ),
+  );
+}
+
+function select(run: CastleRun, { effects }: ChangePlan, ...wanted: readonly (EffectKind | Partition)[]) {
+  return selectAffected(run.castle.nodes, effects, ...wanted);
+}
+
+/** The nodes that join in place of a removed one, or in addition to the existing ones. */
+function selectAdded(run: CastleRun, plan: ChangePlan): readonly CastleNode[] {
+  const removed = select(run, plan, "delete-machine", "wipe");
+  const staying = run.castle.nodes.filter((node) => !removed.includes(node));
+  return (plan.after ?? run.castle).nodes.filter(({ name }) => staying.every((node) => node.name !== name));
+}
+
+/** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy is an obstacle. */
+async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promise<void> {
+  const planes = select(run, plan, "restart").filter(({ role }) => role === "controlplane");
+  if (planes.length === 0) return;
+  await withClusterAccess(run, async ({ clients }) => {
+    const membership = await readEtcdMembership(run, clients);
+    // Without a quorum there is none to lose, and the restart may be the fix.
+    if (membership === undefined) return;
+    const revived = select(run, plan, "restart", "start", "configure", "join", "delete-machine").map(
+      (node) => findMember(membership, node)?.id,
+    );
+    if (membership.electorate.voters.every(({ id, healthy }) => healthy || revived.includes(id))) return;
+    for (const node of planes) await assertInterruptible(run, clients, node, `Restarting ${node.name}`);
+  });
+}

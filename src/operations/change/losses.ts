@@ -1,0 +1,115 @@
+import type { CastleContext } from "../../context/context.ts";
+import { collectProblems } from "../../context/preflight.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { hasEffect, isDestructive, selectAffected, type Effect } from "../../lifecycle/effects.ts";
+import { queryRunningCluster, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { findExtraDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { listUserPatches } from "../../spec/patch-translation.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
+import { locateVolumes, isLostWith } from "../../volumes/locations.ts";
+import type { ChangeReview } from "./review.ts";
+import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
+
+/** Milliseconds for a node that may be off to report its configuration. */
+const CONFIG_TIMEOUT_MS = 2_000;
+
+/** The volumes and disks that a plan's wipes and deletions destroy. */
+export async function findLosses(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  plan: ChangePlan,
+): Promise<ChangeReview> {
+  const { castle } = run ?? context;
+  const effects = plan.effects.filter(isDestructive);
+  const deleted = plan.doomed ?? selectAffected(castle.nodes, effects, "delete-machine");
+  const erased = [...deleted, ...selectAffected(castle.nodes, effects, "EPHEMERAL")].map(({ name }) => name);
+  const disks =
+    run === undefined || deleted.length === 0 ? Promise.resolve([]) : findExtraDisks(run, deleted);
+  const [volumes, locked, refusals] = await Promise.all([
+    findLostVolumes(context, run, plan, erased),
+    findLockedVolumes(castle, run, selectAffected(castle.nodes, effects, "delete-machine", "STATE")),
+    collectProblems(() => disks),
+  ]);
+  const lostDisks = (refusals.length > 0 ? [] : await disks).map(
+    ({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }),
+  );
+  return { effects: [...volumes.effects, ...locked, ...lostDisks], notes: volumes.notes, refusals };
+}
+
+async function findLostVolumes(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  { effects, backupVolumes }: ChangePlan,
+  erased: readonly string[],
+): Promise<Omit<ChangeReview, "refusals">> {
+  const { nodes } = (run ?? context).castle;
+  const isTotal = hasEffect(effects, "delete-etcd") || nodes.every(({ name }) => erased.includes(name));
+  const emptied = effects.flatMap((effect) => (effect.kind === "delete-data-disk" ? effect.node : []));
+  if (erased.length + emptied.length === 0) return { effects: [], notes: [] };
+  // If only data disks are left, there is no API to ask.
+  const live =
+    run && erased.length > 0 ? await queryRunningCluster(run, locateVolumes).catch(ignoreFailure) : undefined;
+  const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
+  const lost = (live ?? mergeVolumeLists(lists))
+    .filter((volume) =>
+      volume.place === "data-disk"
+        ? isLostWith(volume, emptied)
+        : volume.place === "nodes" && (isTotal || isLostWith(volume, erased)),
+    )
+    .map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
+  if (live !== undefined) return { effects: lost, notes: [] };
+  const origin =
+    lists.length === 0
+      ? "and no record or backup lists the persistent volumes, so they are unknown"
+      : `so the persistent volumes are those in ${lists.map(({ source }) => source).join(" and ")}`;
+  return {
+    effects: [...lost, { kind: "lose-unknown-volumes" }],
+    notes: [`The Kubernetes API does not respond, ${origin}.`],
+  };
+}
+
+/** Talos derives the key of such a volume from a salt in STATE, so its data is lost although its disk is not wiped. */
+async function findLockedVolumes(
+  castle: Castle,
+  run: CastleRun | undefined,
+  nodes: readonly CastleNode[],
+): Promise<readonly Effect[]> {
+  if (nodes.length === 0) return [];
+  // castle.yaml may be older than what a node runs.
+  const configs = run && (await readConfigs(run, nodes).catch(ignoreFailure));
+  return nodes.flatMap((node, index) => {
+    const active = configs?.[index];
+    const documents =
+      active === undefined
+        ? listUserPatches(castle, node).map(({ content }) => content)
+        : splitDocuments(active);
+    const names = new Set(
+      documents.filter(isLockedToState).map((document) => String(getAt(document, "name"))),
+    );
+    return [...names].map((volume): Effect => ({ kind: "lose-user-volume", node: node.name, volume }));
+  });
+}
+
+function readConfigs(run: CastleRun, nodes: readonly CastleNode[]) {
+  const settings = { signal: run.signal, deadline: CONFIG_TIMEOUT_MS };
+  return withClusterAccess(run, ({ clients }) =>
+    Promise.all(
+      nodes.map(async (node) => activeConfig(await clients.trusted(node), settings).catch(ignoreFailure)),
+    ),
+  );
+}
+
+function isLockedToState(document: unknown): boolean {
+  const keys = getAt(document, "encryption.keys");
+  return (
+    ["UserVolumeConfig", "RawVolumeConfig"].includes(String(getAt(document, "kind"))) &&
+    Array.isArray(keys) &&
+    keys.length > 0 &&
+    keys.every((key) => getAt(key, "lockToState") === true)
+  );
+}

@@ -1,0 +1,43 @@
+import { isDeepStrictEqual } from "node:util";
+import type { CastleContext } from "../../context/context.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { type ShownPlan, describeEffects } from "../../lifecycle/effects.ts";
+import { runForCastle } from "../../lifecycle/nodes/spec-edit.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { findRefusals } from "./guards.ts";
+import { findLosses } from "./losses.ts";
+
+export interface ChangeReview extends ShownPlan {
+  readonly refusals: readonly CastleError[];
+}
+
+/**
+ * Adds what the plan loses, and what the guards refuse. Changes nothing.
+ * @param run undefined: the lab is not running, so there is nothing that a guard could read
+ */
+export async function reviewPlan(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  plan: ChangePlan,
+): Promise<ChangeReview> {
+  const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
+  const [guarded, losses] = await Promise.all([
+    existing === undefined ? [] : findRefusals(existing, plan),
+    findLosses(context, existing, plan),
+  ]);
+  const lost = describeEffects(losses.effects).join(", and ");
+  const refusals = [
+    ...guarded,
+    ...(plan.refusals ?? []),
+    ...losses.refusals,
+    ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
+  ];
+  return {
+    effects: [...plan.effects, ...losses.effects].filter(
+      (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
+    ),
+    refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
+    notes: [...(plan.notes ?? []), ...losses.notes],
+  };
+}

@@ -1,0 +1,190 @@
+import { isDeepStrictEqual } from "node:util";
+import type { CastleContext } from "../../context/context.ts";
+import { findInfrastructure } from "../../context/infrastructure.ts";
+import { labNotRunningError } from "../../context/lab.ts";
+import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import {
+  describeEffects,
+  formatShownPlan,
+  hasEffect,
+  isDestructive,
+  losesData,
+  type Effect,
+} from "../../lifecycle/effects.ts";
+import { withScratchLedger } from "../../lifecycle/home.ts";
+import { saveOwnKeys } from "../../lifecycle/platform/sops-secret.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { readGivenKeys } from "../../secrets/own-keys.ts";
+import { checkScheduleAccess, updateScheduleAfter } from "./backup-schedule.ts";
+import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
+import { assertPlannable } from "./guards.ts";
+import { type ChangeReview, reviewPlan } from "./review.ts";
+import { recordVolumes } from "./volume-record.ts";
+
+export interface ChangeFlags {
+  readonly dryRun: boolean;
+  /** Undefined: the command has no --yes. It then asks only under the lock, and only before it destroys something. */
+  readonly yes?: boolean | undefined;
+  /** Milliseconds that a single wait may take, such as a node's boot. */
+  readonly timeout?: number | undefined;
+  readonly ignoreBudgets?: readonly string[] | undefined;
+}
+
+export interface Planner<P extends ChangePlan> {
+  /** For the journal, the lock, and messages. No check depends on it. */
+  readonly verb: string;
+  /** Replace manual changes in the GitOps repository; undefined if the operation does not touch the platform. */
+  readonly overwrite?: boolean | undefined;
+  /** What the command does whatever it finds. They are added to those of the plan. */
+  readonly effects?: readonly Effect[];
+  /** Only reads. It may be called twice: for the question, and under the lock. */
+  readonly plan: (run: CastleRun) => Promise<P>;
+  /** For a command that starts a lab. Without it, a lab that is not running is an error. */
+  readonly planWithoutLab?: () => Promise<P> | P;
+}
+
+export interface GuardedChange<P extends ChangePlan, T> extends Planner<P> {
+  /** The refusals that a dry run returns in its review. It throws the others, like a real run. */
+  readonly reports?: (refusal: CastleError) => boolean;
+  /** Runs before the lock is taken, once the user has agreed. */
+  readonly prepare?: () => Promise<unknown>;
+  /** `prepare` changes more than caches, so the plan is checked before it even with --yes. */
+  readonly checksFirst?: boolean;
+  /** For the questions that come up while it runs. */
+  readonly confirm?: CastleRun["confirm"];
+  /** It fails if the backup schedule cannot be updated. Otherwise that is a warning: a repair must not depend on S3. */
+  readonly needsSchedule?: boolean;
+  /** For a change that must also work without the lock. */
+  readonly urgency?: Urgency;
+  readonly apply: (run: CastleRun, plan: P) => Promise<T>;
+}
+
+export interface Reviewed<P> {
+  readonly plan: P;
+  readonly review: ChangeReview;
+}
+
+/** `done` is false after a dry run, and if there was nothing to do. */
+export type ChangeOutcome<P, T> = Reviewed<P> &
+  ({ readonly done: true; readonly result: T } | { readonly done: false; readonly result?: undefined });
+
+/**
+ * The path of every command that changes a cluster: it plans, checks, asks, and only then acts. A dry run is the first
+ * two steps. The plan that is applied is always made under the cluster's lock, and the user is asked again if it destroys
+ * more than they have agreed to.
+ * @throws CastleError the first refusal; lifecycle/needs-yes
+ */
+export async function runChange<P extends ChangePlan, T>(
+  context: CastleContext,
+  flags: ChangeFlags,
+  change: GuardedChange<P, T>,
+): Promise<ChangeOutcome<P, T>> {
+  const { verb, overwrite, confirm, urgency } = change;
+  if (flags.dryRun) {
+    if (overwrite !== undefined) await validateConfigsIfPossible(context);
+    const previewed = await previewChange(context, flags, change);
+    const [refusal] = previewed.review.refusals;
+    if (refusal !== undefined && change.reports?.(refusal) !== true) throw refusal;
+    return { ...previewed, done: false };
+  }
+  const agree = createAgreement(context, flags);
+  const isRunning = (await findInfrastructure(context)) !== undefined;
+  // Taking the lock starts a lab that is not running.
+  if (flags.yes === false || change.checksFirst === true || !isRunning) {
+    const previewed = await previewChange(context, flags, change);
+    await agree(previewed);
+    if (previewed.plan.isEmpty === true) return { ...previewed, done: false };
+  }
+  await change.prepare?.();
+  const keys =
+    overwrite !== undefined && context.castle.gitops !== undefined ? await readGivenKeys(context) : [];
+  const schedule = change.needsSchedule === true ? { access: await checkScheduleAccess(context) } : undefined;
+  const act = async (opened: CastleRun): Promise<ChangeOutcome<P, T>> => {
+    const locked = addFlags(opened, flags, verb);
+    const { plan, review } = await withScratchLedger(locked.home, (home) =>
+      planAndReview(context, { ...locked, home }, change),
+    );
+    await agree({ plan, review });
+    if (plan.isEmpty === true) return { plan, review, done: false };
+    const effects = [...review.effects];
+    const extendPlan = async (more: readonly Effect[]) => {
+      if (subtractEffects(more, effects).length === 0) return;
+      const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
+      const found = await reviewPlan(context, locked, added);
+      effects.push(...subtractEffects(found.effects, effects));
+      context.showPlan?.({ ...review, effects, refusals: found.refusals });
+      await agree({ plan: added, review: found });
+    };
+    const run = { ...locked, effects, extendPlan };
+    await saveOwnKeys(run, keys);
+    if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
+    const result = await change.apply(run, plan);
+    await Promise.all([
+      updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
+      hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
+    ]);
+    return { plan, review, done: true, result };
+  };
+  return urgency === undefined
+    ? changeCastle(context, { verb, overwrite, confirm, timeout: flags.timeout }, act)
+    : changeCastleUrgently(context, verb, urgency, act);
+}
+
+/** Plans and checks without a lock. */
+export function previewChange<P extends ChangePlan>(
+  context: CastleContext,
+  flags: Omit<ChangeFlags, "dryRun">,
+  planner: Planner<P>,
+): Promise<Reviewed<P>> {
+  return inspectCastle(context, { overwrite: planner.overwrite, needsTools: false }, (run) =>
+    planAndReview(context, run && addFlags(run, flags, planner.verb), planner),
+  );
+}
+
+function addFlags(run: CastleRun, flags: Omit<ChangeFlags, "dryRun">, verb: string): CastleRun {
+  return { ...run, verb, timeout: flags.timeout ?? run.timeout, ignoredBudgets: flags.ignoreBudgets };
+}
+
+async function planAndReview<P extends ChangePlan>(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  { effects = [], ...planner }: Planner<P>,
+): Promise<Reviewed<P>> {
+  if (run !== undefined) await assertPlannable(run, effects);
+  const plan = await (run === undefined ? planner.planWithoutLab?.() : planner.plan(run));
+  if (plan === undefined) throw await labNotRunningError(context);
+  const review = await reviewPlan(context, run, { ...plan, effects: [...plan.effects, ...effects] });
+  context.showPlan?.(review);
+  return { plan, review };
+}
+
+/** Returns a function that stops at a refusal, and asks for what the user has not agreed to yet. */
+function createAgreement({ ask, report }: CastleContext, { yes }: ChangeFlags) {
+  const agreed: Effect[] = [];
+  let isAsked = false;
+  return async ({ plan: { question }, review }: Reviewed<ChangePlan>): Promise<void> => {
+    const [refusal] = review.refusals;
+    if (refusal !== undefined) throw refusal;
+    const open = subtractEffects(review.effects.filter(isDestructive), agreed);
+    if (open.length === 0 && (isAsked || question === undefined)) return;
+    const what = [`${question ?? "make these changes"}:`, ...formatShownPlan(review)].join("\n");
+    if (yes === true) {
+      const losses = describeEffects(open.filter(losesData)).map((loss) => `This will ${loss}`);
+      for (const message of losses.length === 0 ? [] : [...losses, ...review.notes])
+        report({ type: "warning", message });
+    } else if ((await ask?.(`This will ${what}\nContinue?`)) !== true) {
+      throw new CastleError("lifecycle/needs-yes", {
+        message: `This would ${what}\ncastle has not made these changes`,
+        hint: "run the same command with --yes",
+      });
+    }
+    agreed.push(...open);
+    isAsked = true;
+  };
+}
+
+function subtractEffects(effects: readonly Effect[], others: readonly Effect[]): readonly Effect[] {
+  return effects.filter((effect) => !others.some((other) => isDeepStrictEqual(effect, other)));
+}
