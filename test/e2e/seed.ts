@@ -2,8 +2,12 @@ import { TEST_SEED } from "../fixtures/test-seed.ts";
 
 /** Numbers that look like chance and come again with the same seed. */
 export class SeededRandom {
-  readonly value = TEST_SEED;
-  #state = TEST_SEED;
+  readonly value: number;
+  #state: number;
+
+  constructor(seed = TEST_SEED) {
+    this.value = this.#state = seed;
+  }
 
   /** A whole number from 0 to `below`, without it (mulberry32). */
   next(below: number): number {
