@@ -175,7 +175,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "backup",
-    tests: ["test/contract/{backup-snapshot,dead-webhooks}", "test/e2e/{backup,restore-platform}"],
+    tests: ["test/contract/{backup-snapshot,dead-webhooks}", "test/e2e/{backup,restore-*}"],
     covers: [
       "src/{backup,lifecycle/backup,lifecycle/lock}/**",
       "src/cli/commands/{backup,restore}.*",
