@@ -180,6 +180,7 @@ export async function examineBackups(context: CastleContext): Promise<BackupsExa
     place,
     newest: backups[0]?.taken,
     lacks,
+    excluded: backups[0]?.volumes?.foreign.map(({ claim }) => claim),
     proved: proofs.length > 0,
     provedAt: proofs.length === 0 ? undefined : new Date(Math.max(...proofs)),
   };

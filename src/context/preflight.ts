@@ -69,18 +69,26 @@ export async function checkKernel(talos: string): Promise<readonly CastleError[]
   return (await findKernelProblems(talos)).map((problem) => new CastleError(problem.code, problem));
 }
 
-/** @throws CastleError parts/memory */
-export function assertMemory(
-  { nodes, gitops, network }: Pick<Castle, "nodes" | "network" | "gitops">,
-  total = Math.min(totalmem(), constrainedMemory() || Infinity),
-): void {
+type LabSize = Pick<Castle, "nodes" | "network" | "gitops">;
+
+/** Bytes for a lab without applications. */
+export function estimateLabMemory({ nodes, gitops, network }: LabSize): number {
   const agent = network.cni === "cilium" ? MEMORY.cilium : 0;
   const controlPlane = MEMORY.controlPlane + (gitops === undefined ? 0 : MEMORY.platformPerControlPlane);
-  const wanted = nodes.reduce(
+  return nodes.reduce(
     (sum, { role, driver }) =>
       sum + agent + (driver === "qemu" ? MEMORY.vm : 0) + (role === "worker" ? MEMORY.worker : controlPlane),
     MEMORY.host + (gitops === undefined ? 0 : MEMORY.platform),
   );
+}
+
+export function readHostMemory(): number {
+  return Math.min(totalmem(), constrainedMemory() || Infinity);
+}
+
+/** @throws CastleError parts/memory */
+export function assertMemory(castle: LabSize, total = readHostMemory()): void {
+  const wanted = estimateLabMemory(castle);
   if (total >= wanted) return;
   throw new CastleError("parts/memory", {
     message: `This lab needs at least ${formatBytes(wanted)} of memory, but this machine has ${formatBytes(total)}`,

@@ -13,5 +13,7 @@ export interface Check {
   readonly appliesTo?: (castle: Examination["castle"]) => boolean;
   /** Why the check has nothing to judge. Unlike with `appliesTo`, it is still listed. */
   readonly explainSkip?: (examination: Examination) => string | false;
+  /** What the verdict does not cover. It is shown with any verdict, and does not change it. */
+  readonly explainLimit?: (examination: Examination) => string | undefined;
   readonly judge: (examination: Examination) => Verdict;
 }

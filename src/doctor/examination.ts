@@ -135,6 +135,8 @@ export type BackupsExamination =
       readonly newest: Date | undefined;
       /** The volumes that the newest backup could not read. */
       readonly lacks?: readonly string[] | undefined;
+      /** The claims of other storage classes at the time of the newest backup. */
+      readonly excluded?: readonly string[] | undefined;
       readonly proved: boolean;
       /** When a backup was last verified. */
       readonly provedAt?: Date | undefined;

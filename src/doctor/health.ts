@@ -69,6 +69,8 @@ export interface CheckResult {
   readonly unknown?: string;
   /** Why the check does not apply. Its verdict is then healthy. */
   readonly skipped?: string;
+  /** What the verdict does not cover. */
+  readonly note?: string;
 }
 
 export interface Health {
@@ -81,7 +83,7 @@ export interface Health {
 export function judgeHealth(examination: Examination): Health {
   const { maintenance = new Map<string, string>() } = examination;
   const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
-  const results = applicable.map(({ id, title, requires, explainSkip, judge }): CheckResult => {
+  const results = applicable.map(({ id, title, requires, explainSkip, explainLimit, judge }): CheckResult => {
     const skipped = explainSkip?.(examination) ?? false;
     if (skipped !== false) return { id, title, verdict: "healthy", findings: [], skipped };
     const verdict = explainUnreachable(requires, examination) ?? judge(examination);
@@ -93,7 +95,14 @@ export function judgeHealth(examination: Examination): Health {
     const findings = explainByPower({ id, findings: unexpected }, examination.powers).map((finding) =>
       maintenance.size > 0 && finding.fix === "castle up" ? { ...finding, fix: "castle start" } : finding,
     );
-    return { id, title, verdict: findings.length === 0 ? "healthy" : "findings", findings };
+    const note = explainLimit?.(examination);
+    return {
+      id,
+      title,
+      verdict: findings.length === 0 ? "healthy" : "findings",
+      findings,
+      ...(note === undefined ? {} : { note }),
+    };
   });
   const all = maintenance.size === 0 ? results : [reportMaintenance(maintenance), ...results];
   return { healthy: all.every(({ verdict }) => verdict === "healthy"), checks: all };

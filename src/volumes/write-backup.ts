@@ -5,7 +5,7 @@ import { keepsAll, planRetention, type Retention } from "../backup/retention.ts"
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { formatSidecars, readBackups, removeBackup, storeVerified } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
-import { isFailure } from "../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import { type Report, runStep } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { formatBytes } from "../support/format.ts";
@@ -16,6 +16,9 @@ import { findUnusedSnapshots, pruneSnapshots, type RepositorySession } from "./r
 import { damagedRepositoryError, listIds, type VolumeRepository } from "./repository.ts";
 import { snapshotVolumes } from "./snapshot-volumes.ts";
 import type { Origin } from "../backup/origin.ts";
+import { createSnapshotApi } from "../backup/snapshot/objects.ts";
+import { EtcdHistory } from "../backup/snapshot/history.ts";
+import { extractDatabase } from "../backup/snapshot/integrity.ts";
 
 interface BackupTarget {
   readonly storage: BackupStorage;
@@ -54,7 +57,7 @@ export interface WrittenBackup {
 export async function writeBackup(target: BackupTarget, draft: BackupDraft): Promise<WrittenBackup> {
   const { cluster, signal } = target;
   const name = backupFileName({ castle: draft.manifest.castle, taken: new Date(draft.manifest.taken) });
-  const foreign = await findForeign(target);
+  const foreign = await findForeign(target, draft);
   if (cluster?.repository === undefined) {
     return commit(
       target,
@@ -79,19 +82,40 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
 /** A cluster without quorum can be backed up, although its API does not respond. */
 const FOREIGN_TIMEOUT_MS = 5_000;
 
-async function findForeign({ cluster, report, signal }: BackupTarget): Promise<BackupVolumes["foreign"]> {
+async function findForeign(
+  { cluster, report, signal }: BackupTarget,
+  { snapshot }: BackupDraft,
+): Promise<BackupVolumes["foreign"]> {
   if (cluster === undefined) return [];
   try {
     const found = await listForeignVolumes(cluster.api, abortAfter(signal, FOREIGN_TIMEOUT_MS));
     return found.map(({ claim, storageClass }) => ({ claim, storageClass }));
   } catch (error) {
     if (!(error instanceof CastleError) || signal.aborted) throw error;
+    const recorded = await listForeignInSnapshot(snapshot, signal);
+    if (recorded !== undefined) return recorded;
     report({
       type: "warning",
       message:
         "The Kubernetes API failed to list the volumes of other storage classes; the backup includes none of them",
     });
     return [];
+  }
+}
+
+/** The volumes of other storage classes in an etcd snapshot; undefined if they cannot be read there. */
+export async function listForeignInSnapshot(
+  snapshot: Buffer,
+  signal: AbortSignal,
+): Promise<BackupVolumes["foreign"] | undefined> {
+  try {
+    const api = createSnapshotApi(new EtcdHistory(extractDatabase(snapshot, "the backup")).keysAt());
+    return (await listForeignVolumes(api, signal)).map(({ claim, storageClass }) => ({
+      claim,
+      storageClass,
+    }));
+  } catch (error) {
+    return ignoreFailure(error);
   }
 }
 

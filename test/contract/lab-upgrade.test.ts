@@ -72,8 +72,8 @@ async function open() {
   const tools: UpgradeTools = {
     backups: {
       take: async () => ({ detail: `after ${built.length} systems` }),
-      explainUnproved: async () => "this lab has no real machines",
-      prove: () => Promise.reject(new Error("there is nothing to prove it on")),
+      explainUnverified: async () => "this lab has no real machines",
+      verify: () => Promise.reject(new Error("there is nothing to prove it on")),
     },
     registerExtensions: async () => undefined,
     syncGuestAgent: () => Promise.reject(new Error("no system has the guest agent")),

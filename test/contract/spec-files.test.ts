@@ -9,7 +9,6 @@ import { openRestore, writeMissingFiles } from "../../src/operations/restore/ope
 import { openSecretStore } from "../../src/context/secret-store.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { assertConfigsValid, validateConfigsIfPossible } from "../../src/context/validate-configs.ts";
-import { createThrowawaySpec } from "../../src/operations/verify/verify-objects.ts";
 import { deriveRecipient } from "../../src/secrets/age.ts";
 import { SOPS_KEY } from "../../src/secrets/sops.ts";
 import { run } from "../../src/support/run.ts";
@@ -21,6 +20,7 @@ import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { part } from "../fixtures/parts.ts";
 import { RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { createThrowawaySpec } from "../../src/operations/verify/throwaway-castle.ts";
 
 const PATH = await installCondaPackage("go-sops");
 const [key, identity] = [await generateIdentity(), await generateIdentity()];

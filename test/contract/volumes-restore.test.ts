@@ -3,7 +3,7 @@ import { execa } from "execa";
 import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { createFolderStorage } from "../../src/backup/storage/folder.ts";
-import { proveVolumes } from "../../src/operations/verify/verify-volumes.ts";
+import { verifyVolumes } from "../../src/operations/verify/verify-volumes.ts";
 import { planOneRestore, restoreAllVolumes } from "../../src/lifecycle/volumes/restore-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { readDisks } from "../../src/volumes/inventory.ts";
@@ -111,10 +111,10 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
   it("are verified, unless a pack is damaged or files are missing", async () => {
     const { sh, held, repository, folder } = await backUp(`.${DISK_PATH}`);
     const proof = { ...run, repository, restic, folder, env: { RESTIC_PASSWORD_FILE: "/nonexistent" } };
-    expect(await proveVolumes(proof, held)).toEqual({ same: ["shop/large", "shop/small"], failed: [] });
+    expect(await verifyVolumes(proof, held)).toEqual({ same: ["shop/large", "shop/small"], failed: [] });
 
     await sh(DAMAGE);
-    const { failed } = await proveVolumes(
+    const { failed } = await verifyVolumes(
       proof,
       held.map((volume) => ({ ...volume, files: 3 })),
     );

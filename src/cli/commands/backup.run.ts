@@ -1,32 +1,23 @@
-import type { BackupVolumes } from "../../backup/contents.ts";
-import { backupFileName, parseBackupName } from "../../backup/file-name.ts";
-import type { Retention } from "../../backup/retention.ts";
+import { parseBackupName } from "../../backup/file-name.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { findBackup, findBackupFile, openBackupStorage, openStorageAt } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
-import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { type BackupRun, createBackup, previewRetention } from "../../lifecycle/backup/create-backup.ts";
-import type { Castle } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
-import { describeMissing, summarizeVolumes } from "../../volumes/write-backup.ts";
+import { summarizeVolumes } from "../../volumes/write-backup.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { formatProof, toProofData } from "../proof-output.ts";
+import { formatVerification, listOmitted, toVerificationData } from "./backup-output.ts";
 import { formatTable } from "../table.ts";
-import { isProved, proveInThrowawayLab } from "../../operations/verify/verify-backup.ts";
+import { isVerified, verifyBackup } from "../../operations/verify/verify-backup.ts";
 import { resolve } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
-import { ignoreInGit } from "../../support/git-ignore.ts";
 import type { Context } from "../context.ts";
+import { type BackupOptions, planBackup, takeBackup } from "../../operations/backup/take-backup.ts";
 
-interface BackupFlags extends FileFlags, OutputFlags {
-  readonly to?: string;
-  readonly keep?: number;
-  readonly keepDays?: number;
+interface BackupFlags extends BackupOptions, FileFlags, OutputFlags {
   readonly prove: boolean;
   readonly verify?: string;
   readonly dryRun: boolean;
@@ -38,26 +29,10 @@ interface BackupFlags extends FileFlags, OutputFlags {
 /** @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/… */
 export const backupCastle = createCommand(async (context, flags: BackupFlags) => {
   const castleContext = await loadCastle(context, flags.file);
-  const { castle, text: spec, report, now, signal } = castleContext;
-  if (flags.verify !== undefined) return verifyBackup(castleContext, flags, flags.verify);
-  const storage = openBackupStorage(castleContext, flags.to);
-  const isUsual = flags.to === undefined || describeUsualPlace(castleContext) === storage.description;
-  const retention = resolveRetention(isUsual ? castle.backup : undefined, flags);
-  if (flags.dryRun) return previewBackup(castleContext, { storage, retention });
-  const run: BackupRun = {
-    castle,
-    infrastructure: await requireInfrastructure(castleContext),
-    store: openSecretStore(castleContext, report),
-    spec,
-    identity: await loadUserIdentity(context),
-    storage,
-    retention,
-    report,
-    now,
-    signal,
-  };
-  const { name, taken, bytes, objects, removed, volumes } = await createBackup(run);
-  if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
+  const { castle } = castleContext;
+  if (flags.verify !== undefined) return verifyExisting(castleContext, flags, flags.verify);
+  if (flags.dryRun) return previewBackup(castleContext, flags);
+  const { storage, name, taken, bytes, objects, removed, volumes } = await takeBackup(castleContext, flags);
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const summary = [
     `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
@@ -84,27 +59,16 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
       data,
       text: `${summary}\nNext: castle backup --verify ${flags.to === undefined ? "newest" : `${storage.description}/${name}`}`,
     };
-  const proof = await proveInThrowawayLab(castleContext, flags, { storage, name });
-  const proved = isProved(proof);
+  const verification = await verifyBackup(castleContext, flags, { storage, name });
   return {
     kind: "CastleBackup",
-    data: { ...data, proof: toProofData(proof, proved) },
-    text: [summary, ...formatProof(proof, proved)].join("\n"),
-    exit: proved ? 0 : 3,
+    data: { ...data, proof: toVerificationData(verification) },
+    text: [summary, ...formatVerification(verification)].join("\n"),
+    exit: isVerified(verification) ? 0 : 3,
   };
 });
 
-function listOmitted(volumes: BackupVolumes | undefined): readonly string[] {
-  if (volumes === undefined) return [];
-  return [
-    ...volumes.foreign.map(
-      ({ claim, storageClass }) => `  - does not include ${claim} (storage class ${storageClass || "none"})`,
-    ),
-    ...volumes.missing.map((missing) => `  ✗ missing ${describeMissing(missing)}`),
-  ];
-}
-
-async function verifyBackup(
+async function verifyExisting(
   context: Context & CastleContext,
   flags: BackupFlags,
   backup: string,
@@ -120,39 +84,21 @@ async function verifyBackup(
   };
   if (flags.dryRun)
     return { kind: "CastleBackup", data, text: `This would verify ${name} in ${storage.description}` };
-  const proof = await proveInThrowawayLab(context, flags, location);
-  const proved = isProved(proof);
+  const verification = await verifyBackup(context, flags, location);
   return {
     kind: "CastleBackup",
-    data: { ...data, proof: toProofData(proof, proved) },
-    text: [`Backup ${name} in ${storage.description}`, ...formatProof(proof, proved)].join("\n"),
-    exit: proved ? 0 : 3,
+    data: { ...data, proof: toVerificationData(verification) },
+    text: [`Backup ${name} in ${storage.description}`, ...formatVerification(verification)].join("\n"),
+    exit: isVerified(verification) ? 0 : 3,
   };
-}
-
-/** Needs no S3 key. */
-function describeUsualPlace({ castle: { backup, name }, folder }: CastleContext): string {
-  const place = backup?.to ?? `${name}.backups`;
-  return place.startsWith("s3://") ? place.replace(/\/+$/, "") : resolve(folder, place);
-}
-
-/** @param backup undefined for another location, such as an archive, where only flags delete backups */
-function resolveRetention(backup: Castle["backup"], { keep, keepDays }: BackupFlags): Retention {
-  const count = keep ?? backup?.keep;
-  const days = keepDays ?? backup?.keepDays;
-  return { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) };
 }
 
 async function previewBackup(
   context: CastleContext,
-  { storage, retention }: Pick<BackupRun, "storage" | "retention">,
+  options: BackupOptions,
 ): Promise<ResultOf<"CastleBackup">> {
-  const { castle, now } = context;
-  const name = backupFileName({ castle: castle.name, taken: now() });
-  const store = openSecretStore(context);
-  const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
-    loadUserIdentity(context, name),
-  );
+  const { castle } = context;
+  const { storage, name, removed } = await planBackup(context, options);
   return {
     kind: "CastleBackup",
     data: { castle: castle.name, place: storage.description, name, dryRun: true, removed },

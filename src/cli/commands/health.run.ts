@@ -81,10 +81,10 @@ function describeHealth({ healthy, checks }: Health): string {
 
 const MARKS = { healthy: "✓", findings: "✗", unknown: "?" } as const;
 
-function formatCheck({ verdict, title, findings, unknown, skipped }: CheckResult): string {
+function formatCheck({ verdict, title, findings, unknown, skipped, note }: CheckResult): string {
   if (skipped !== undefined) return `- ${title}: not checked, ${skipped}`;
   const head = `${MARKS[verdict]} ${title}${unknown === undefined ? "" : `: unknown, ${unknown}`}`;
-  return [head, ...findings.map(formatFinding)].join("\n");
+  return [head, ...(note === undefined ? [] : [`    ! ${note}`]), ...findings.map(formatFinding)].join("\n");
 }
 
 function formatFinding({ severity, object, message, fix, application }: Finding): string {

@@ -1,5 +1,5 @@
 import type { Finding } from "../../doctor/finding.ts";
-import type { Rehearsal } from "../../operations/rehearsal/rehearse.ts";
+import { describeCoverage, type Rehearsal } from "../../operations/rehearsal/rehearse.ts";
 import { formatProduct } from "../../operations/upgrade/path.ts";
 import type { PlannedStep, UpgradePlan } from "../../operations/upgrade/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -13,13 +13,13 @@ export interface Preparation {
   readonly spare?: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
   /** Why the backup is not verified; undefined if it is. */
-  readonly unproved: string | undefined;
+  readonly unverified: string | undefined;
 }
 
 export function formatPlan(
   castle: string,
   plan: UpgradePlan,
-  { obstacles, unproved, spare }: Preparation,
+  { obstacles, unverified, spare }: Preparation,
 ): ResultOf<"CastleUpgrade"> {
   const { targets, steps, agentDevices } = plan;
   const minutes = steps.reduce((sum, step) => sum + step.minutes, 0);
@@ -40,7 +40,7 @@ export function formatPlan(
       agentDevices,
       obstacles,
       ...(spare === undefined ? {} : { spare: spare.name }),
-      ...(steps.length === 0 ? {} : { backup: describeProof(unproved) }),
+      ...(steps.length === 0 ? {} : { backup: describeVerification(unverified) }),
       warnings: [],
     },
     text:
@@ -58,9 +58,9 @@ export function formatPlan(
                 `The guest agent device is removed from ${node} afterward, which takes an extra restart.`,
             ),
             ...(spare === undefined ? [] : [`A spare worker, ${spare.name}, is added during the upgrade.`]),
-            unproved === undefined
+            unverified === undefined
               ? "The pre-upgrade backup will be verified in a temporary cluster on this machine."
-              : `The pre-upgrade backup will not be verified: ${unproved}.`,
+              : `The pre-upgrade backup will not be verified: ${unverified}.`,
             ...(obstacles.length === 0 ? [] : ["The upgrade is blocked by:"]),
             ...obstacles.flatMap(obstacleLines),
           ].join("\n"),
@@ -68,8 +68,8 @@ export function formatPlan(
   };
 }
 
-function describeProof(unproved: string | undefined) {
-  return unproved === undefined ? { proved: true } : { proved: false, reason: unproved };
+function describeVerification(unverified: string | undefined) {
+  return unverified === undefined ? { proved: true } : { proved: false, reason: unverified };
 }
 
 function stepLines({ step, minutes, breakages }: PlannedStep): readonly string[] {
@@ -107,8 +107,9 @@ export function formatRehearsal(
     kind: "CastleUpgrade",
     data: { ...formatPlan(castle, plan, preparation).data, ...describeRehearsal(rehearsal), warnings },
     text: [
+      `${describeCoverage(rehearsal)}.`,
       isClean
-        ? `The twin of cluster ${castle} was upgraded to ${formatVersions(plan)}: ${objects} objects are unchanged, and every workload is ready again.`
+        ? `The twin of cluster ${castle} was upgraded to ${formatVersions(plan)}: ${objects} objects are unchanged, and every tested workload is ready again.`
         : `The upgrade of cluster ${castle} to ${formatVersions(plan)} caused problems on its twin:`,
       ...findings.flatMap(obstacleLines),
       ...(untried.length === 0

@@ -67,13 +67,13 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   if (flags.undo) return undoLastStep({ ...castleContext, warnings }, flags);
   await assertConfigsValid(castleContext);
   const backupTools = createBackupTools(castleContext, flags);
-  const explainUnproved = ({ running }: UpgradePlan) =>
-    backupTools.explainUnproved({ castle: withVersions(castle, running) });
+  const explainUnverified = ({ running }: UpgradePlan) =>
+    backupTools.explainUnverified({ castle: withVersions(castle, running) });
   const source = { path, text, file };
   const inspect = () => inspectUpgrade(castleContext, { ...flags, wanted, source });
   const state = async (found: Inspection): Promise<Preparation> => ({
     ...found,
-    unproved: await explainUnproved(found.plan),
+    unverified: await explainUnverified(found.plan),
   });
   if (dryRun) {
     const found = await inspect();
@@ -117,7 +117,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   );
   const { data } = formatPlan(castle.name, plan, {
     obstacles: [],
-    unproved: await explainUnproved(plan),
+    unverified: await explainUnverified(plan),
   });
   return {
     kind: "CastleUpgrade",

@@ -41,6 +41,13 @@ export const backupDocuments = {
           kinds: z.int().meta({ description: "Kinds that the restored API lists" }),
           refused: keys.meta({ description: "Kinds that the API does not list" }),
           unseen: keys.meta({ description: "Keys in its etcd that the API does not return" }),
+          excluded: keys.meta({
+            description: "Claims of other storage classes, whose data is not in the backup",
+          }),
+          versions: z
+            .object({ talos: z.string(), kubernetes: z.string() })
+            .optional()
+            .meta({ description: "The lab's nearest versions, if it lacks those of the backup" }),
           volumes: z
             .object({
               same: keys.meta({ description: "Claims whose files were restored byte for byte" }),

@@ -23,6 +23,7 @@ export const doctorDocuments = {
           findings: z.array(finding),
           unknown: z.string().optional().meta({ description: "Why the result is unknown" }),
           skipped: z.string().optional().meta({ description: "Why the check does not apply" }),
+          note: z.string().optional().meta({ description: "What the verdict does not cover" }),
         }),
       ),
       warnings: z.array(z.object({ message: z.string(), hint: z.string() })).meta({

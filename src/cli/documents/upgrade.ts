@@ -65,6 +65,9 @@ export const upgradeDocuments = {
           untried: z
             .array(z.string())
             .meta({ description: "Workloads that were not running on the twin before the upgrade" }),
+          workloads: z
+            .object({ tested: z.int(), total: z.int() })
+            .meta({ description: "A workload is tested if it was ready on the twin before the upgrade" }),
           objects: z.int().meta({ description: "How many objects were compared" }),
         })
         .optional()

@@ -56,3 +56,11 @@ it("is skipped, not passed, without a backup section", () => {
   expect(checks.find(({ id }) => id === backupAge.id)?.skipped).toBe("castle.yaml has no backup section");
   expect(healthy).toBe(true);
 });
+
+it("names the claims of other storage classes, even if it passes", () => {
+  const backups = { place: "s3://b", newest: hoursAgo(1), proved: true, excluded: ["shop/db"] };
+  expect(judgeHealth(examined(backups)).checks.find(({ id }) => id === backupAge.id)).toMatchObject({
+    verdict: "healthy",
+    note: "backups lack the data of shop/db",
+  });
+});

@@ -7,6 +7,10 @@ export const backupAge: Check = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
   explainSkip: ({ castle }) => castle.backup === undefined && "castle.yaml has no backup section",
+  explainLimit: ({ backups }) => {
+    const claims = new Set(backups === undefined || "silent" in backups ? [] : backups.excluded);
+    return claims.size === 0 ? undefined : `backups lack the data of ${[...claims].join(", ")}`;
+  },
   judge: ({ castle, at, backups }) => {
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };

@@ -65,9 +65,9 @@ async function readCluster(
   // Read first, so that a missing token is reported at once.
   const access = lab?.access ?? (proxmox && { ...proxmox, token: readProxmoxToken(context) });
   const reach = lab?.reach ?? ((host: string, port: number) => Promise.resolve({ host, port }));
-  const { nodes } = await runStep(report, { id: "nodes", title: "Nodes read" }, async () => {
-    const nodes = await readLiveNodes({ credentials, endpoints, reach, signal });
-    return { nodes, detail: nodes.map(({ name }) => name).join(", ") };
+  const { nodes, upgraders } = await runStep(report, { id: "nodes", title: "Nodes read" }, async () => {
+    const live = await readLiveNodes({ credentials, endpoints, reach, signal });
+    return { ...live, detail: live.nodes.map(({ name }) => name).join(", ") };
   });
   const [first, ...others] = nodes;
   const dotted = nodes.find(({ name }) => name.includes("."));
@@ -79,7 +79,7 @@ async function readCluster(
       hint: "nothing was changed; docs/adopt.md lists the limits",
     });
   }
-  if (access === undefined) return { nodes: [first, ...others], survey: undefined };
+  if (access === undefined) return { nodes: [first, ...others], upgraders, survey: undefined };
   const { survey } = await runStep(report, { id: "survey", title: "Machines found" }, async () => {
     const survey = await findMachines(access, nodes, signal);
     if (survey.machines.size > 0)
@@ -92,7 +92,7 @@ async function readCluster(
   const { endpoint, trust } = access;
   const ca = trust.kind === "certificate" ? trust.pem : undefined;
   const section = { endpoint, ca, insecure: trust.kind === "insecure" || undefined };
-  return { nodes: [first, ...others], survey, lab: lab?.section, proxmox: section };
+  return { nodes: [first, ...others], upgraders, survey, lab: lab?.section, proxmox: section };
 }
 
 /** A lab on this machine whose API has this address. Its nodes are reached through forwarded ports. */

@@ -15,10 +15,13 @@ import { draftNodes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";
 import type { LiveNode } from "./read-nodes.ts";
 import { z } from "zod";
+import type { Finding } from "../../doctor/finding.ts";
 
 export interface LiveCluster {
   readonly nodes: readonly [LiveNode, ...LiveNode[]];
   readonly survey: MachineSurvey | undefined;
+  /** The objects of other controllers that upgrade the nodes. */
+  readonly upgraders?: readonly Finding[];
   /** The section `hypervisor` of a lab, or how to reach Proxmox. Neither: all machines are physical. */
   readonly lab?: MachinePatch | undefined;
   readonly proxmox?: MachinePatch | undefined;

@@ -23,6 +23,8 @@ import { type Kind, listResources } from "../../talos/resources.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { APID_PORT } from "../../lifecycle/infrastructure/client-config.ts";
+import { findTupprUpgrades } from "../upgrade/tuppr.ts";
+import type { Finding } from "../../doctor/finding.ts";
 
 const PARALLEL_NODES = 6;
 
@@ -58,10 +60,12 @@ const systemDisks: Kind<{ devPath: string }> = {
 };
 
 /**
- * Reads every Node that Kubernetes lists, and changes nothing. Control planes come first.
+ * Reads every Node that Kubernetes lists, and what else upgrades them. Changes nothing. Control planes come first.
  * @throws CastleError lifecycle/not-adoptable
  */
-export async function readLiveNodes(entry: ClusterEntry): Promise<readonly LiveNode[]> {
+export async function readLiveNodes(
+  entry: ClusterEntry,
+): Promise<{ readonly nodes: readonly LiveNode[]; readonly upgraders: readonly Finding[] }> {
   const { client, api } = await connect(entry);
   try {
     const listed = await list(api, Nodes, { signal: entry.signal });
@@ -81,7 +85,10 @@ export async function readLiveNodes(entry: ClusterEntry): Promise<readonly LiveN
     }
     const rank = ({ role, address }: LiveNode) =>
       (role === "worker" ? 2 ** 32 : 0) + (parseAddress(address) ?? 0);
-    return nodes.flat().sort((one, other) => rank(one) - rank(other));
+    return {
+      nodes: nodes.flat().sort((one, other) => rank(one) - rank(other)),
+      upgraders: await findTupprUpgrades(api, entry.signal),
+    };
   } finally {
     client.close();
     api.close();

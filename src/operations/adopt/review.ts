@@ -63,6 +63,9 @@ export async function reviewAdoption(
         ({ node, origin, keys, by, reason }) =>
           `${node}: before castle replace, correct ${formatPath(keys) || "a patch"} in ${origin?.file ?? "castle.yaml"}, which ${by} rejects on a new machine: ${reason}`,
       ),
+      ...(cluster.upgraders ?? []).map(
+        ({ object, message, fix }) => `${object}: ${message}. Before castle upgrade, ${fix}`,
+      ),
       ...warnings(castle).map(({ message, hint }) => (hint === undefined ? message : `${message} (${hint})`)),
     ],
     suggestions: [

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { CastleError } from "../../errors/castle-error.ts";
-import { toFindings } from "./rehearse.ts";
+import { assessCoverage, toFindings } from "./rehearse.ts";
 
 it("a failed upgrade step becomes a critical finding", () => {
   const error = new CastleError("lifecycle/upgrade-failed", { message: "cp-1 stays away" });
@@ -12,4 +12,16 @@ it("a failed upgrade step becomes a critical finding", () => {
 it("a failure to build the twin's parts is thrown instead of reported as a finding", () => {
   const error = new CastleError("parts/busy", { message: "process 9 is working on the parts" });
   expect(() => toFindings(error)).toThrow(error);
+});
+
+it("a workload that is not ready on the twin, or has no pod there, is not tested", () => {
+  const twin = new Map([
+    ["web", { name: "web", namespace: "shop", trouble: undefined }],
+    ["db", { name: "db", namespace: "shop", trouble: "its pod is not ready" }],
+  ]);
+  expect(assessCoverage(["web", "db", "gpu"], twin)).toEqual({
+    tested: 1,
+    total: 3,
+    untested: ["db: its pod is not ready", "gpu: it has no pods"],
+  });
 });

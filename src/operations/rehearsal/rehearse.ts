@@ -5,7 +5,6 @@ import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { localKubeconfig } from "../../lifecycle/infrastructure/client-config.ts";
 import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { toSecretValues } from "../verify/verify-objects.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { up } from "../../lifecycle/up/up.ts";
 import type { Versions } from "../../spec/versions.ts";
@@ -16,9 +15,12 @@ import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-o
 import { waitForTwinNetwork } from "./twin-network.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
+import { toSecretValues } from "../verify/throwaway-castle.ts";
 
 export interface RehearsalOptions {
   readonly backup: BackupContents;
+  /** Names of the real cluster's workloads. */
+  readonly workloads: readonly string[];
   readonly targets: Versions;
   /** The last step to take; undefined: all. */
   readonly until: string | undefined;
@@ -31,6 +33,12 @@ export interface Rehearsal {
   /** What could not be tried on the twin, with its reason. */
   readonly untried: readonly string[];
   readonly objects: number;
+  /** A workload is tested if it was ready on the twin before the upgrade. */
+  readonly workloads: { readonly tested: number; readonly total: number };
+}
+
+export function describeCoverage({ workloads: { tested, total } }: Rehearsal): string {
+  return `${tested} of ${total} workloads tested`;
 }
 
 interface ClusterState {
@@ -71,7 +79,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
         detail: `${content.objects.size} objects, ${workloads.size} workloads`,
       };
     });
-    const failures = await takeWay(run, { targets, until, tools });
+    const failures = await upgradeTwin(run, { targets, until, tools });
     const found = await look({ id: "after", title: "Twin inspected after the upgrade" }, async () => {
       const content = await readContent(api, signal);
       const [refused, unserved] = [
@@ -89,10 +97,12 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
         detail: findings.length === 0 ? "no findings" : `${findings.length} findings`,
       };
     });
+    const { untested, ...workloads } = assessCoverage(options.workloads, before.workloads);
     return {
+      workloads,
       findings: [...failures, ...found.findings],
       untried: [
-        ...listUntried(before.workloads),
+        ...untested,
         ...budgets,
         ...listDeadWebhooks(before.refused).map((name) => `Objects handled by ${name}: it does not respond`),
       ],
@@ -104,9 +114,9 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
 }
 
 /** @returns why the twin's upgrade did not finish */
-async function takeWay(
+async function upgradeTwin(
   run: CastleRun,
-  { targets, until, tools }: Omit<RehearsalOptions, "backup">,
+  { targets, until, tools }: Omit<RehearsalOptions, "backup" | "workloads">,
 ): Promise<readonly Finding[]> {
   // Pretend that castle.yaml already specifies the targets, so that it is not edited.
   const edited = runWithVersions(run, targets);
@@ -146,10 +156,15 @@ function compareStates(before: ClusterState, after: ClusterState): readonly Find
   ];
 }
 
-function listUntried(workloads: ReadonlyMap<string, Workload>): readonly string[] {
-  return [...workloads.values()].flatMap((workload) => {
-    const { name, trouble } = workload;
+/** @param live names of the real cluster's workloads, some of which may get no pod on the twin */
+export function assessCoverage(live: readonly string[], twin: ReadonlyMap<string, Workload>) {
+  const names = [...new Set([...twin.keys(), ...live])];
+  const untested = names.flatMap((name) => {
+    const workload = twin.get(name);
+    if (workload === undefined) return [`${name}: it has no pods`];
+    const { trouble } = workload;
     if (trouble === undefined) return [];
     return [`${name}: ${lacksImage(workload) ? `this machine cannot pull its image (${trouble})` : trouble}`];
   });
+  return { tested: names.length - untested.length, total: names.length, untested };
 }

@@ -11,7 +11,7 @@ import { assertBootable, assertRunsCilium } from "../../lab/host-kernel.ts";
 import { findReleases } from "../../parts/releases.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { requireApi, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { type Rehearsal, rehearseUpgrade } from "./rehearse.ts";
+import { describeCoverage, type Rehearsal, rehearseUpgrade } from "./rehearse.ts";
 import { listImages, type OpenRegistry, supplyImages } from "./supply-images.ts";
 import { createTwinSpec } from "./twin-spec.ts";
 import type { UpgradePlan } from "../upgrade/plan.ts";
@@ -19,8 +19,10 @@ import { runWithVersions } from "../upgrade/versions-edit.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { withThrowawayCastle } from "../verify/throwaway-castle.ts";
-import { takeBackup } from "../upgrade/backup.ts";
+import { takeCompleteBackup } from "../upgrade/backup.ts";
 import { createUpgradeTools } from "../upgrade/tools.ts";
+import { assertTwinFits, measurePodMemory } from "./twin-memory.ts";
+import { readWorkloads } from "./workloads.ts";
 
 interface RehearsalOptions {
   readonly plan: Pick<UpgradePlan, "running" | "targets">;
@@ -44,17 +46,24 @@ export async function rehearseOnTwin(
   assertBootable(findReleases(plan.targets).talos, () => "upgrade without --rehearse");
   const { castle, signal } = context;
   if (castle.network.cni === "cilium") await assertRunsCilium();
+  const nodes = spare === undefined ? castle.nodes : [...castle.nodes, spare];
+  const spec = createTwinSpec({ ...castle, nodes }, findReleases(plan.running));
   const step = { id: "rehearsal", title: "Rehearsal on a twin in a lab" };
   return runStep(context.report, step, async () => {
     const report = reportTwin(context.report);
     const own = { ...context, report };
-    const { location, images, source } = await inspectCastle(own, {}, async (run) => {
+    const { location, images, source, workloads } = await inspectCastle(own, {}, async (run) => {
       if (run === undefined) throw new Error("the cluster answered a moment ago");
-      return withClusterAccess(run, async (access) => ({
-        location: await takeBackup(own, runWithVersions(run, plan.running)),
-        images: await listImages(requireApi(castle.name, access.api), signal),
-        source: chooseSource(own, run.infrastructure),
-      }));
+      return withClusterAccess(run, async (access) => {
+        const api = requireApi(castle.name, access.api);
+        assertTwinFits(spec, await measurePodMemory(context, api));
+        return {
+          workloads: [...(await readWorkloads(api, signal)).keys()],
+          location: await takeCompleteBackup(own, runWithVersions(run, plan.running)),
+          images: await listImages(api, signal),
+          source: chooseSource(own, run.infrastructure),
+        };
+      });
     });
     const { name } = location;
     const backup = await openStoredBackup(
@@ -62,9 +71,8 @@ export async function rehearseOnTwin(
       await readBackup(location),
       await loadUserIdentity(own, name),
     );
-    const nodes = spare === undefined ? castle.nodes : [...castle.nodes, spare];
     const options = {
-      castle: createTwinSpec({ ...castle, nodes }, findReleases(plan.running)),
+      castle: spec,
       folder: "twin",
       command: "upgrade --rehearse",
       verb: "rehearse",
@@ -85,6 +93,7 @@ export async function rehearseOnTwin(
         { ...run, ignoredBudgets },
         {
           backup,
+          workloads,
           targets: findReleases(plan.targets),
           until,
           tools: createUpgradeTools(twin, undefined),
@@ -96,7 +105,7 @@ export async function rehearseOnTwin(
     return {
       ...rehearsal,
       incomplete: findings.length > 0,
-      detail: `${objects} objects, ${findings.length} findings`,
+      detail: `${describeCoverage(rehearsal)}, ${objects} objects, ${findings.length} findings`,
     };
   });
 }

@@ -60,7 +60,7 @@ export async function settleWorkloads(
   return found;
 }
 
-async function readWorkloads(
+export async function readWorkloads(
   api: KubernetesApi,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Workload>> {

@@ -1,30 +1,44 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
-import { formatClient } from "../../kubernetes/api-clients.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type Phase, PHASES } from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { type Phase, PHASES, readCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
 import { CREDENTIAL_NAMES } from "./ca-phases.ts";
 import { checkCaRotation, rotateCa } from "./ca.ts";
-import { groupApiClients } from "./kubernetes-clients.ts";
+import { adviseRestarts } from "./kubernetes-clients.ts";
 import { AUTHORITY_TITLES, type AuthorityName } from "../../talos/authorities.ts";
 import { addScheduleUpdate } from "../change/backup-schedule.ts";
 import type { Rotation } from "./rotation.ts";
+import { withApi } from "./progress.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
+import { findRemainingWorkers, finishWithoutCluster } from "./ca-deleted.ts";
+import { remindToCommit } from "./common.ts";
 
 const NOT_REVOKED =
   "An administrator could also read keys and tokens that a rotation does not revoke; SECURITY.md lists them";
+
+const FINISH_IN_STORE = "replace the old CA in the secret store";
+const NO_CLUSTER = "No control plane is left. To create the cluster with the new CA: castle up";
 
 function createRotation(name: AuthorityName): Rotation {
   return {
     needsAllNodes: true,
     plan: async (context, run) => {
       if (run === undefined) {
+        // Only a running lab shows whether `castle down` has deleted the machines.
+        if ((await readCaRotation({ store: openSecretStore(context) }))?.name === name)
+          return {
+            resumes: true,
+            steps: ["start the lab", "give the new CA to the nodes that are left", FINISH_IN_STORE],
+            notes: [],
+          };
         throw new CastleError("lab/not-running", {
           message: `The lab of cluster ${context.castle.name} is not running, and a rotation needs every node`,
           hint: "castle start",
         });
       }
       const pending = await checkCaRotation(run, name);
+      if (pending !== undefined && (await findRemainingWorkers(run)) !== undefined)
+        return { resumes: true, steps: [FINISH_IN_STORE], notes: [NO_CLUSTER, ...remindToCommit(context)] };
       const first =
         pending === undefined ? [`save a new ${AUTHORITY_TITLES[name]} CA in ${run.store.description}`] : [];
       const steps = PHASES.slice(PHASES.indexOf(pending?.phase ?? "trust")).flatMap(
@@ -37,6 +51,14 @@ function createRotation(name: AuthorityName): Rotation {
       };
     },
     apply: async (context, run) => {
+      // An offline store's local copy may not know of a rotation.
+      await run.store.sync();
+      const pending = await readCaRotation(run);
+      const workers = pending?.name === name ? await findRemainingWorkers(run) : undefined;
+      if (pending !== undefined && workers !== undefined) {
+        await finishWithoutCluster(run, pending, workers);
+        return [NO_CLUSTER, ...remindToCommit(context)];
+      }
       const updateSchedule = await addScheduleUpdate(context, "rotate", () => Promise.resolve());
       await rotateCa(run, name, () => updateSchedule(run));
       return listNotes(run, name);
@@ -77,16 +99,8 @@ async function listNotes(run: CastleRun, name: AuthorityName): Promise<readonly 
 
 /** The user's workloads that may not read the new CA until they restart. */
 async function listRestarts(run: CastleRun): Promise<readonly string[]> {
-  const clients = await withClusterAccess(run, async ({ api }) => api && groupApiClients(run, api)).catch(
-    ignoreFailure,
-  );
-  if (clients === undefined)
-    return ["Restart your pods that use the Kubernetes API, so that they read the new CA"];
-  return clients.others.map((client) => {
-    const { kind, namespace, name } = client;
-    const command = kind === "Pod" ? `delete pod ${name}` : `rollout restart ${kind.toLowerCase()}/${name}`;
-    return `${formatClient(client)} uses the Kubernetes API, and needs a restart to read the new CA: castle kubectl -- -n ${namespace} ${command}`;
-  });
+  const advice = await withApi(run, (api) => adviseRestarts(run, api)).catch(ignoreFailure);
+  return advice ?? ["Your pods that use the Kubernetes API need a restart to read the new CA: castle reboot"];
 }
 
 export const authorityRotations: Readonly<Record<string, Rotation>> = {

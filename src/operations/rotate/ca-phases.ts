@@ -69,8 +69,14 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
     if (phase !== "trust") await replaceBundle(run, rotation);
     if (phase === "issue") await cluster.moveClients(rotation);
   }
-  const { name, next } = recorded;
   await cluster.finish({ ...recorded, phase: "drop" });
+  await finishInStore(run, recorded, cluster);
+}
+
+/** Leaves only the new CA in use. @param cluster undefined: it has been deleted, and its local credentials with it */
+export async function finishInStore(run: PhaseRun, rotation: CaRotation, cluster?: CaCluster): Promise<void> {
+  const { name, next } = rotation;
+  await replaceBundle(run, rotation);
   await saveAdmin(run, cluster, name, issueAdmin(name, next, [next], run.now()));
   await saveDurably(run.store, { "ca-rotation": formatCaRotation(undefined) });
 }
@@ -83,7 +89,7 @@ export async function readConfigs(
   const results = await Promise.all(
     castle.nodes.map(
       async (node) =>
-        [node, await read(node).catch((error: unknown) => explainSilence(error, node))] as const,
+        [node, await read(node).catch((error: unknown) => explainUnreachable(error, node))] as const,
     ),
   );
   return {
@@ -94,7 +100,7 @@ export async function readConfigs(
   };
 }
 
-function explainSilence(error: unknown, node: CastleNode): CastleError {
+function explainUnreachable(error: unknown, node: CastleNode): CastleError {
   if (!isFailure(error)) throw error;
   if (error.code !== "talos/unreachable") return error;
   return new CastleError(error.code, {
@@ -116,7 +122,7 @@ async function replaceBundle(run: PhaseRun, { name, next }: CaRotation): Promise
 
 async function saveAdmin(
   run: PhaseRun,
-  cluster: CaCluster,
+  cluster: CaCluster | undefined,
   name: AuthorityName,
   credentials: Credentials,
 ): Promise<void> {
@@ -126,7 +132,7 @@ async function saveAdmin(
       ? replaceCredentials(saved, credentials)
       : withClientCertificate(saved, "admin", credentials);
   await saveDurably(run.store, { [CREDENTIAL_NAMES[name]]: credential });
-  await cluster.saveLocally(credential);
+  await cluster?.saveLocally(credential);
 }
 
 /** @throws CastleError lifecycle/not-raised */

@@ -87,8 +87,6 @@ export async function rotateCa(
   name: AuthorityName,
   updateSchedule: () => Promise<void>,
 ): Promise<void> {
-  // An offline store's local copy may not know of a rotation.
-  await run.store.sync();
   const { rotation } = await runStep(run.report, { id: "ca-check", title: "Preflight checks" }, async () => {
     const pending = await checkCaRotation(run, name);
     return {

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { formatClient } from "../../kubernetes/api-clients.ts";
 import type { Api } from "../../kubernetes/model/read.ts";
-import { groupApiClients } from "./kubernetes-clients.ts";
+import { adviseRestarts, groupApiClients } from "./kubernetes-clients.ts";
 
 const TOKEN = {
   projected: { sources: [{ serviceAccountToken: {} }, { configMap: { name: "kube-root-ca.crt" } }] },
@@ -51,15 +51,36 @@ const RESPONSES: Readonly<Record<string, unknown>> = {
   "calico-node": { spec: { template: { spec: agent } } },
 };
 
-it("castle restarts the API clients of Kubernetes and the pod network, and names those of the user", async () => {
-  const api: Api = {
-    call: ({ path }) =>
-      Promise.resolve({
-        status: 200,
-        warnings: [],
-        body: RESPONSES[path.replaceAll(/\?.*|.*\//g, "")] ?? {},
-      }),
+function serve(responses: typeof RESPONSES): Api {
+  return {
+    call: async ({ path }) => ({
+      status: 200,
+      warnings: [],
+      body: responses[path.replaceAll(/\?.*|.*\//g, "")] ?? {},
+    }),
   };
+}
+
+it("no advice stops a pod that serves volumes", async () => {
+  const driver = { volumes: [TOKEN, { hostPath: { path: "/var/lib/kubelet/plugins_registry/" } }] };
+  const items = [
+    buildPod("ceph/rook-ceph-osd-0", "Deployment"),
+    buildPod("ceph/rook-ceph-operator", "Deployment"),
+    buildPod("longhorn/instance-manager-1", "InstanceManager"),
+    buildPod("zfs/node", "DaemonSet", driver),
+    buildPod("shop/web", "StatefulSet"),
+  ];
+  const subjects = ["ceph", "longhorn", "zfs"].map(bound);
+  const api = serve({ ...RESPONSES, pods: { items }, clusterrolebindings: { items: [{ subjects }] } });
+  expect(await adviseRestarts({ castle: fortress, signal: new AbortController().signal }, api)).toEqual([
+    expect.stringContaining("rollout restart deployment/rook-ceph-operator"),
+    expect.stringContaining("rollout restart statefulset/web"),
+    expect.stringMatching(/rook-ceph-osd-0.*instance-manager-1.*zfs\/node.*castle reboot/),
+  ]);
+});
+
+it("castle restarts the API clients of Kubernetes and the pod network, and names those of the user", async () => {
+  const api = serve(RESPONSES);
   const { own, others } = await groupApiClients(
     { castle: fortress, signal: new AbortController().signal },
     api,

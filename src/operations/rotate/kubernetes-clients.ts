@@ -22,6 +22,7 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import type { Workload } from "../../kubernetes/model/workload.ts";
 import { waitUntilRotated } from "./ca-nodes.ts";
+import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
 
 /*
  * Talos gives pods only the issuing CA, and client-go before 1.36 reads it only when it starts. Such a pod keeps
@@ -67,6 +68,49 @@ export async function groupApiClients(
     else others.push(client);
   }
   return { own, others };
+}
+
+/** Storage systems whose servers may be in another namespace than their CSI driver. */
+const STORAGE_POD = /^(?:rook-ceph|longhorn|linstor|openebs)-/;
+/** They serve no data, and a drain needs them to release budgets and to detach volumes. */
+const STORAGE_CONTROLLER = /^(?:longhorn-manager|csi-attacher)$|(?:operator|provisioner|ctrlplugin)$/;
+
+/**
+ * How to restart the clients that castle leaves to the user. Deleting a pod or restarting a workload ignores disruption
+ * budgets, so storage systems and the pods of operators are left to a drain.
+ */
+export async function adviseRestarts(
+  run: Pick<CastleRun, "castle" | "signal">,
+  api: Api,
+): Promise<readonly string[]> {
+  const [{ others }, pods] = await Promise.all([
+    groupApiClients(run, api),
+    list(api, Pods, { signal: run.signal }),
+  ]);
+  const storage = new Set(pods.filter(isStoragePod).map(({ metadata }) => metadata.namespace));
+  const drained = others.filter(
+    ({ kind, namespace, name }) =>
+      kind === "Pod" || (storage.has(namespace) && !STORAGE_CONTROLLER.test(name)),
+  );
+  const commands = others
+    .filter((client) => !drained.includes(client))
+    .map(
+      (client) =>
+        `${formatClient(client)} uses the Kubernetes API, and needs a restart to read the new CA: castle kubectl -- -n ${client.namespace} rollout restart ${client.kind.toLowerCase()}/${client.name}`,
+    );
+  if (drained.length === 0) return commands;
+  return [
+    ...commands,
+    `These need the new CA too, but stopping them by hand can take volumes or databases offline: ${drained.map(formatClient).join(", ")}. As the last step, restart one node at a time: castle reboot`,
+  ];
+}
+
+/** Every CSI driver registers with the kubelet through this folder. */
+function isStoragePod({ metadata, spec }: Pod): boolean {
+  return (
+    STORAGE_POD.test(metadata.name) ||
+    spec.volumes.some(({ hostPath }) => hostPath?.path.includes("/plugins_registry") === true)
+  );
 }
 
 /**

@@ -9,7 +9,7 @@ export type Product = keyof Versions;
 export type Releases = Readonly<Record<Product, ReadonlyMap<number, string>>>;
 
 /** Talos 1.12 and newer, and Kubernetes 1.35 and newer, are those that the lab's parts can be built from. */
-const rackReleases: Releases = {
+const proxmoxReleases: Releases = {
   talos: byMinor("v1.10.9", "v1.11.6", "v1.12.6", "v1.13.9", "v1.14.1"),
   kubernetes: byMinor(
     "v1.28.15",
@@ -32,7 +32,7 @@ const labReleases: Releases = {
 };
 
 export function releasesFor({ kind }: Pick<Hypervisor, "kind">): Releases {
-  return kind === "lab" ? labReleases : rackReleases;
+  return kind === "lab" ? labReleases : proxmoxReleases;
 }
 
 export function newestRelease({ talos, kubernetes }: Releases): Versions {

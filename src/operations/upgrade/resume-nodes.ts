@@ -73,8 +73,8 @@ async function waitForNode(run: CastleRun, { clients, power }: Access, node: Cas
     ignoreFailure,
   );
   if (lacksDevice === true) return;
-  const isSilent = lacksDevice === undefined;
-  if (isSilent && (await power.state(node).catch(ignoreFailure)) === "stopped") await power.on(node);
+  const isUnreachable = lacksDevice === undefined;
+  if (isUnreachable && (await power.state(node).catch(ignoreFailure)) === "stopped") await power.on(node);
   await waitForSystem({ run, clients }, node, { before: undefined, to: undefined });
 }
 

@@ -138,7 +138,7 @@ export async function undoUpgrade(
         { id: `undo-${name}`, title: `${name}: rollback to Talos ${to}` },
         async () => {
           await withSilencedAlerts(context, node, async () => {
-            await takeBack(context, node, kept);
+            await rollBackNode(context, node, kept);
             await context.assertHealthy();
           });
           return undefined;
@@ -169,7 +169,7 @@ function warnOfExtensions({ castle, report }: CastleRun, previous: readonly Prev
   });
 }
 
-async function takeBack(context: UndoContext, node: CastleNode, kept: PreviousSystem): Promise<void> {
+async function rollBackNode(context: UndoContext, node: CastleNode, kept: PreviousSystem): Promise<void> {
   const { run, clients, installer } = context;
   const assertAllowed = async () => {
     await assertInterruptible(run, clients, node, `Restarting ${node.name} with its previous Talos version`);

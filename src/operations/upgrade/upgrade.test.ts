@@ -105,19 +105,19 @@ test("changed extensions are installed at the running version, and a failure nam
 
 test("a backup that fails verification stops the upgrade before its first change", async () => {
   const { nodes, run, source, tools } = await open();
-  const proving: UpgradeOptions["tools"] = {
+  const verifying: UpgradeOptions["tools"] = {
     ...tools,
     backups: {
       take: async () => ({ detail: "" }),
-      explainUnproved: async () => undefined,
-      prove: async ({ castle: { talos, kubernetes } }) => {
+      explainUnverified: async () => undefined,
+      verify: async ({ castle: { talos, kubernetes } }) => {
         const message = `the backup of ${talos.version} and ${kubernetes.version} is not whole`;
         throw new CastleError("lifecycle/upgrade-blocked", { message });
       },
     },
   };
   const edited = { ...run, castle: { ...run.castle, talos: { ...run.castle.talos, version: "v1.13.9" } } };
-  await expect(upgradeCastle(edited, { wanted: {}, source, tools: proving })).rejects.toThrow(
+  await expect(upgradeCastle(edited, { wanted: {}, source, tools: verifying })).rejects.toThrow(
     "the backup of v1.12.6 and v1.34.4 is not whole",
   );
   expect([nodes.calls, nodes.pulled]).toEqual([[], []]);

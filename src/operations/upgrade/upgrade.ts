@@ -59,9 +59,9 @@ export interface BackupTools {
   /** Takes a backup with the versions of `run.castle`. Called before anything is changed. */
   readonly take: (run: CastleRun) => Promise<{ detail: string }>;
   /** Why that backup is not verified; undefined: it is. */
-  readonly explainUnproved: (run: Pick<CastleRun, "castle">) => Promise<string | undefined>;
+  readonly explainUnverified: (run: Pick<CastleRun, "castle">) => Promise<string | undefined>;
   /** Restores that backup elsewhere and compares it. @throws CastleError lifecycle/upgrade-blocked if it differs */
-  readonly prove: (run: CastleRun) => Promise<{ detail: string }>;
+  readonly verify: (run: CastleRun) => Promise<{ detail: string }>;
 }
 
 /** What an upgrade needs besides the cluster itself. */
@@ -240,13 +240,13 @@ async function prepare(
   return failing;
 }
 
-async function secure(run: CastleRun, { take, explainUnproved, prove }: BackupTools): Promise<void> {
+async function secure(run: CastleRun, { take, explainUnverified, verify }: BackupTools): Promise<void> {
   const { report } = run;
   await runStep(report, { id: "backup", title: "Backup" }, () => take(run));
-  const proof = { id: "proof", title: "Backup verified" };
-  const reason = await explainUnproved(run);
-  if (reason === undefined) await runStep(report, proof, () => prove(run));
-  else report({ type: "skipped", ...proof, reason });
+  const verification = { id: "proof", title: "Backup verified" };
+  const reason = await explainUnverified(run);
+  if (reason === undefined) await runStep(report, verification, () => verify(run));
+  else report({ type: "skipped", ...verification, reason });
 }
 
 async function takeStep(work: UpgradeWork, { run, running }: Progress, step: UpgradeStep): Promise<void> {

@@ -9,9 +9,16 @@ import { assertBootable } from "../../lab/host-kernel.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
-import type { Castle } from "../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { ensureCastleParts } from "../../context/prerequisites.ts";
+import type { BackupContents } from "../../backup/contents.ts";
+import { isSecretName, type SecretValues } from "../../secrets/store.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { LAB_HOSTS } from "../../spec/defaults.ts";
+import { macAddresses, nodeName, vmId } from "../../spec/identity.ts";
+import { throwawayHypervisor } from "../../lifecycle/throwaway-hypervisor.ts";
+import { findReleases } from "../../parts/releases.ts";
 
 interface ThrowawayOptions {
   /** Runs in its own lab. */
@@ -61,4 +68,70 @@ async function removeThrowaway(context: CastleContext): Promise<void> {
     await closeLab({ folders: labFoldersFor(context, lab), keepDisks: false });
   }
   await rm(folder, { recursive: true, force: true });
+}
+
+export function toSecretValues(secrets: BackupContents["secrets"]): SecretValues {
+  return Object.fromEntries([...secrets].filter(([name]) => isSecretName(name)));
+}
+
+/**
+ * The cluster on which a backup is verified: one control plane in a separate lab. It uses the original addresses,
+ * because certificates and endpoints contain them. One node is enough: a real restore also recovers the snapshot on one
+ * control plane, and the others join afterward. It runs the nearest versions that a lab has.
+ */
+export function createThrowawaySpec(castle: Castle): Castle {
+  const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });
+  const name = hypervisor.lab;
+  const releases = findReleases({ talos: castle.talos.version, kubernetes: castle.kubernetes.version });
+  const [first] = controlPlanes(castle);
+  if (first === undefined) throw new Error("expected at least one control plane");
+  const { cidr, prefix, gateway, vip, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
+  return {
+    name,
+    network: {
+      cidr,
+      prefix,
+      gateway,
+      dns,
+      ntp,
+      kubeProxy,
+      coreDns,
+      ...(vip === undefined ? {} : { vip }),
+      ...(vlan === undefined ? {} : { vlan }),
+      // The API server needs no pod network, so neither Cilium's parts nor a bootstrap chart.
+      cni: cni === "flannel" ? cni : "none",
+    },
+    nodes: [createThrowawayNode(name, first)],
+    hypervisor,
+    // Patches and extensions are for machines that a lab does not have.
+    talos: { version: releases.talos, patches: [], extensions: [], kernelArgs: [] },
+    kubernetes: { version: releases.kubernetes },
+    secrets: { kind: "file" },
+    sites: [],
+  };
+}
+
+function createThrowawayNode(castle: string, first: CastleNode): CastleNode {
+  const name = nodeName(castle, "controlplane", 0);
+  return {
+    name,
+    role: "controlplane",
+    address: first.address,
+    mac: macAddresses(castle, [name]).get(name) ?? first.mac,
+    vmid: vmId(castle, { role: "controlplane", index: 0 }),
+    host: LAB_HOSTS[0] ?? "pve1",
+    cores: 2,
+    memory: 2048,
+    disk: 10,
+    pool: first.pool,
+    workloads: false,
+    disks: [],
+    nics: [],
+    pci: [],
+    usb: [],
+    labels: {},
+    taints: [],
+    extensions: [],
+    patches: [],
+  };
 }

@@ -1,7 +1,6 @@
 import type { BackupContents } from "../../backup/contents.ts";
 import { type Difference, compareRestored } from "../../backup/snapshot/difference.ts";
 import { runStep } from "../../journal/step.ts";
-import { isSecretName, type SecretValues } from "../../secrets/store.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -15,27 +14,25 @@ import { waitForApi, fetchKubeconfig } from "../../lifecycle/up/kubernetes.ts";
 import { ensureMachines } from "../../lifecycle/infrastructure/machines.ts";
 import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import { waitForVoters } from "../../lifecycle/up/etcd-voters.ts";
-import { LAB_HOSTS } from "../../spec/defaults.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { macAddresses, nodeName, vmId } from "../../spec/identity.ts";
-import type { VolumesProof } from "./verify-volumes.ts";
 import { parseHistory, readEtcd } from "../../lifecycle/backup/read-etcd.ts";
-import { throwawayHypervisor } from "../../lifecycle/throwaway-hypervisor.ts";
 import { type ServedObjects, listServedObjects } from "./served-objects.ts";
+import { toSecretValues } from "./throwaway-castle.ts";
 
-export interface Proof {
+export interface ObjectsVerification {
   /** The difference between etcd's keys in the backup and after the restore. */
   readonly difference: Difference;
   /** The objects that the API serves from them. */
   readonly served: ServedObjects;
-  readonly volumes?: VolumesProof | undefined;
 }
 
 /**
  * Restores a backup into the run's throwaway cluster, from nothing but the backup itself, and compares the two. The
  * nodes need not be Ready for that, because the API server alone serves the objects.
  */
-export async function proveBackup(original: CastleRun, backup: BackupContents): Promise<Proof> {
+export async function verifyObjects(
+  original: CastleRun,
+  backup: BackupContents,
+): Promise<ObjectsVerification> {
   const run = { ...original, snapshot: backup.snapshot };
   const { castle, report, store } = run;
   await store.put(toSecretValues(backup.secrets));
@@ -106,69 +103,4 @@ async function startControlPlane(run: CastleRun): Promise<{ clients: NodeClients
     clients.close();
     throw error;
   }
-}
-
-export function toSecretValues(secrets: BackupContents["secrets"]): SecretValues {
-  return Object.fromEntries([...secrets].filter(([name]) => isSecretName(name)));
-}
-
-/**
- * The cluster on which a backup is verified: one control plane in a separate lab. It uses the original addresses,
- * because certificates and endpoints contain them. One node is enough: a real restore also recovers the snapshot on one
- * control plane, and the others join afterward.
- */
-export function createThrowawaySpec(castle: Castle): Castle {
-  const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });
-  const name = hypervisor.lab;
-  const [first] = controlPlanes(castle);
-  if (first === undefined) throw new Error("expected at least one control plane");
-  const { cidr, prefix, gateway, vip, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
-  return {
-    name,
-    network: {
-      cidr,
-      prefix,
-      gateway,
-      dns,
-      ntp,
-      kubeProxy,
-      coreDns,
-      ...(vip === undefined ? {} : { vip }),
-      ...(vlan === undefined ? {} : { vlan }),
-      // The API server needs no pod network, so neither Cilium's parts nor a bootstrap chart.
-      cni: cni === "flannel" ? cni : "none",
-    },
-    nodes: [createThrowawayNode(name, first)],
-    hypervisor,
-    // Patches and extensions are for machines that a lab does not have.
-    talos: { version: castle.talos.version, patches: [], extensions: [], kernelArgs: [] },
-    kubernetes: castle.kubernetes,
-    secrets: { kind: "file" },
-    sites: [],
-  };
-}
-
-function createThrowawayNode(castle: string, first: CastleNode): CastleNode {
-  const name = nodeName(castle, "controlplane", 0);
-  return {
-    name,
-    role: "controlplane",
-    address: first.address,
-    mac: macAddresses(castle, [name]).get(name) ?? first.mac,
-    vmid: vmId(castle, { role: "controlplane", index: 0 }),
-    host: LAB_HOSTS[0] ?? "pve1",
-    cores: 2,
-    memory: 2048,
-    disk: 10,
-    pool: first.pool,
-    workloads: false,
-    disks: [],
-    nics: [],
-    pci: [],
-    usb: [],
-    labels: {},
-    taints: [],
-    extensions: [],
-    patches: [],
-  };
 }

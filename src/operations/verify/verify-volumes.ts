@@ -13,13 +13,13 @@ import { watchOutput } from "../../volumes/restic.ts";
 import { buildRestoreArguments } from "../../volumes/restore-source.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 
-export interface VolumesProof {
+export interface VolumesVerification {
   /** The claims that were restored intact. */
   readonly same: readonly string[];
   readonly failed: readonly { readonly claim: string; readonly reason: string }[];
 }
 
-interface ProofRun extends Pick<CastleRun, "report" | "signal"> {
+interface VerificationRun extends Pick<CastleRun, "report" | "signal"> {
   readonly repository: VolumeRepository;
   readonly restic: string;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -34,9 +34,12 @@ const STEP = { id: "prove-volumes", title: "Volumes restored and compared" };
  * were taken from the original.
  * @throws CastleError backup/place, command/disk-full and others that say nothing about the backup
  */
-export async function proveVolumes(run: ProofRun, held: readonly HeldVolume[]): Promise<VolumesProof> {
+export async function verifyVolumes(
+  run: VerificationRun,
+  held: readonly HeldVolume[],
+): Promise<VolumesVerification> {
   const same: string[] = [];
-  const failed: VolumesProof["failed"][number][] = [];
+  const failed: VolumesVerification["failed"][number][] = [];
   await runStep(run.report, STEP, async () => {
     for (const volume of held) {
       const reason = await findDifference(run, volume);
@@ -48,7 +51,7 @@ export async function proveVolumes(run: ProofRun, held: readonly HeldVolume[]): 
   return { same, failed };
 }
 
-async function findDifference(run: ProofRun, volume: HeldVolume): Promise<string | undefined> {
+async function findDifference(run: VerificationRun, volume: HeldVolume): Promise<string | undefined> {
   const scratch = await openScratch("proof", run.folder);
   try {
     await restoreLocally(run, volume, scratch.path);
@@ -68,7 +71,7 @@ async function findDifference(run: ProofRun, volume: HeldVolume): Promise<string
 }
 
 async function restoreLocally(
-  { repository, restic, env, report, signal }: ProofRun,
+  { repository, restic, env, report, signal }: VerificationRun,
   volume: HeldVolume,
   target: string,
 ): Promise<void> {

@@ -1,0 +1,84 @@
+import { resolve } from "node:path";
+import { backupFileName } from "../../backup/file-name.ts";
+import type { Retention } from "../../backup/retention.ts";
+import { type BackupLocation, openBackupStorage } from "../../context/backups.ts";
+import type { CastleContext } from "../../context/context.ts";
+import { requireInfrastructure } from "../../context/infrastructure.ts";
+import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { createBackup, type CreatedBackup, previewRetention } from "../../lifecycle/backup/create-backup.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { ignoreInGit } from "../../support/git-ignore.ts";
+
+/** Each overrides the section `backup` of castle.yaml. */
+export interface BackupOptions {
+  readonly to?: string;
+  readonly keep?: number;
+  readonly keepDays?: number;
+}
+
+/**
+ * Writes a backup, and deletes those that the retention rules no longer keep.
+ * @param run the operation that the backup is part of, if any
+ * @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/…
+ */
+export async function takeBackup(
+  context: CastleContext,
+  options: BackupOptions,
+  run?: CastleRun,
+): Promise<BackupLocation & CreatedBackup> {
+  const { castle, text: spec, report, now, signal } = run === undefined ? context : { ...context, ...run };
+  const { storage, retention, isUsual } = openTarget(context, options);
+  const created = await createBackup({
+    castle,
+    infrastructure: run?.infrastructure ?? (await requireInfrastructure(context)),
+    store: run?.store ?? openSecretStore(context, report),
+    spec,
+    identity: await loadUserIdentity(context),
+    storage,
+    retention,
+    report,
+    now,
+    signal,
+  });
+  if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
+  return { ...created, storage };
+}
+
+/** Where `takeBackup` would write, and the backups that it would delete. */
+export async function planBackup(
+  context: CastleContext,
+  options: BackupOptions,
+): Promise<BackupLocation & Pick<CreatedBackup, "removed">> {
+  const { castle, now } = context;
+  const { storage, retention } = openTarget(context, options);
+  const name = backupFileName({ castle: castle.name, taken: now() });
+  const store = openSecretStore(context);
+  const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
+    loadUserIdentity(context, name),
+  );
+  return { storage, name, removed };
+}
+
+function openTarget(context: CastleContext, options: BackupOptions) {
+  const storage = openBackupStorage(context, options.to);
+  const isUsual = options.to === undefined || describeUsualPlace(context) === storage.description;
+  return {
+    storage,
+    isUsual,
+    retention: resolveRetention(isUsual ? context.castle.backup : undefined, options),
+  };
+}
+
+/** Needs no S3 key. */
+function describeUsualPlace({ castle: { backup, name }, folder }: CastleContext): string {
+  const place = backup?.to ?? `${name}.backups`;
+  return place.startsWith("s3://") ? place.replace(/\/+$/, "") : resolve(folder, place);
+}
+
+/** @param backup undefined for another location, such as an archive, where only flags delete backups */
+function resolveRetention(backup: Castle["backup"], { keep, keepDays }: BackupOptions): Retention {
+  const count = keep ?? backup?.keep;
+  const days = keepDays ?? backup?.keepDays;
+  return { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) };
+}

@@ -1,0 +1,58 @@
+import { z } from "zod";
+import { estimateLabMemory, readHostMemory } from "../../context/preflight.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { listOf } from "../../kubernetes/model/meta.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
+import { readResource } from "../../kubernetes/read-resource.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { formatBytes } from "../../support/format.ts";
+
+/** Every kubelet serves this, so it needs no metrics-server. */
+const summaryShape = z.object({
+  pods: listOf(
+    z.object({
+      podRef: z.object({ namespace: z.string(), name: z.string() }),
+      memory: z.object({ workingSetBytes: z.number().optional() }).optional(),
+    }),
+  ),
+});
+
+/** The estimate for an empty lab includes these. */
+const SYSTEM_POD = /^kube-system\/(?:kube-(?:apiserver|controller-manager|scheduler|proxy|flannel)|coredns)-/;
+
+/** The bytes that the cluster's own pods use now. Warns of each node that does not report them. */
+export async function measurePodMemory(
+  { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
+  api: Api,
+): Promise<number> {
+  const pods = await Promise.all(
+    castle.nodes.map(async ({ name }) => {
+      const path = `${objectPath(Nodes, { name })}/proxy/stats/summary?only_cpu_and_memory=true`;
+      const summary = await readResource(api, { path, shape: summaryShape, signal }).catch(ignoreFailure);
+      if (summary !== undefined) return summary.pods;
+      report({
+        type: "warning",
+        message: `The twin may need more memory than estimated: ${name} does not report what its pods use`,
+      });
+      return [];
+    }),
+  );
+  return pods
+    .flat()
+    .filter(({ podRef }) => !SYSTEM_POD.test(`${podRef.namespace}/${podRef.name}`))
+    .reduce((sum, { memory }) => sum + (memory?.workingSetBytes ?? 0), 0);
+}
+
+/** @param pods bytes, from `measurePodMemory` @throws CastleError parts/memory */
+export function assertTwinFits(twin: Castle, pods: number, total = readHostMemory()): void {
+  const wanted = estimateLabMemory(twin) + pods;
+  if (total >= wanted) return;
+  throw new CastleError("parts/memory", {
+    message: `The twin needs about ${formatBytes(wanted)} of memory, including ${formatBytes(pods)} that the cluster's pods use now, but this machine has ${formatBytes(total)}`,
+    hint: "rehearse on a machine with more memory, or upgrade without --rehearse",
+  });
+}
