@@ -12,11 +12,12 @@ const CORE_KINDS: Readonly<Record<string, readonly [string, (object: Message) =>
   "/api/v1/persistentvolumes": ["persistentvolumes", decodeVolume],
   "/api/v1/services": ["services/specs", (object) => ({ spec: { clusterIP: object.message(2).text(3) } })],
   "/api/v1/nodes": ["minions", decodeNode],
+  "/api/v1/pods": ["pods", decodePod],
 };
 
 /**
- * Serves cluster-wide lists from a snapshot: custom resources, and those fields of PersistentVolumes, Services and Nodes
- * that show where a volume's data is. A call fails with kubernetes/refused if the objects are encrypted.
+ * Serves cluster-wide lists from a snapshot: custom resources, and those fields of PersistentVolumes, Services, Nodes
+ * and Pods that show where a volume's data is. A call fails with kubernetes/refused if the objects are encrypted.
  */
 export function createSnapshotApi(keys: Keys): Api {
   return {
@@ -39,13 +40,25 @@ function decodeObject(key: string, value: Buffer, decode?: (object: Message) => 
   const object = new Message(value.subarray(start.length)).message(2);
   const metadata = object.message(1);
   return {
-    metadata: { name: metadata.text(1), labels: metadata.record(11), annotations: metadata.record(12) },
+    metadata: {
+      name: metadata.text(1),
+      namespace: metadata.text(3),
+      labels: metadata.record(11),
+      annotations: metadata.record(12),
+    },
     ...decode(object),
   };
 }
 
 function decodeNode(object: Message): object {
   return { status: { nodeInfo: { machineID: object.message(3).message(7).text(1) } } };
+}
+
+function decodePod(object: Message): object {
+  const spec = object.message(2);
+  const claims = spec.messages(1).flatMap((volume) => volume.message(2).messages(10));
+  const volumes = claims.map((claim) => ({ persistentVolumeClaim: { claimName: claim.text(1) } }));
+  return { spec: { nodeName: spec.text(10), volumes } };
 }
 
 function decodeVolume(object: Message): object {

@@ -16,7 +16,7 @@ export const restoreCommand = buildCommand({
   docs: {
     brief: "Restore the cluster and its volumes from a backup",
     fullDescription:
-      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backups, or newest. castle checks the backup before changing anything. It rejects a backup that is damaged, belongs to another cluster, has different versions, or is old (older than 7 days, or not the newest; see --allow-old).\n\nEvery node is then wiped, and the cluster is recreated with the backup's etcd data and secrets. Volumes missing from the data disks are restored before their pods start; the others keep their data unless you add --overwrite-volumes. You only need the backup and the age identity: if castle.yaml or the files it references are missing, they are restored too.\n\nWorkloads that cannot start do not stop the restore. They are listed at the end, with the command to run. Exit code 3 if the restored cluster is not healthy.",
+      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backups, or newest. castle checks the backup before changing anything. It rejects a backup that is damaged, belongs to another cluster, has different versions, or is old (older than 7 days, or not the newest; see --allow-old).\n\ncastle then removes etcd's data from the control planes, restarts all nodes, and starts etcd from the backup. Everything else on the nodes' disks is kept. Volumes missing from the data disks are restored before their pods start; the others keep their data unless you add --overwrite-volumes. You only need the backup and the age identity: if castle.yaml or the files it references are missing, they are restored too.\n\nWorkloads that cannot start do not stop the restore. They are listed at the end, with the command to run. Exit code 3 if the restored cluster is not healthy, or if claims start without their data.",
   },
   parameters: {
     positional: {
@@ -35,6 +35,16 @@ export const restoreCommand = buildCommand({
       allowOld: switchFlag("Accept an old backup"),
       overwriteVolumes: switchFlag("Replace the data on surviving disks with the backup's"),
       skipVolumes: switchFlag("Restore the objects only, and leave the data disks as they are"),
+      wipe: {
+        kind: "parsed",
+        parse: String,
+        variadic: ",",
+        brief:
+          "Wipe the partition with etcd's data on these control planes, if the data alone cannot be removed",
+        placeholder: "NODES",
+        optional: true,
+      },
+      acceptDataLoss: switchFlag("Let --wipe destroy volumes that no backup has"),
       dryRun: switchFlag("Only check the backup and show what would be lost"),
     },
     aliases: aliasesWithYes,

@@ -105,6 +105,9 @@ export const backupDocuments = {
         )
         .optional()
         .meta({ description: "The backup's volumes; a dry run has neither node nor action" }),
+      emptyClaims: z
+        .array(z.string())
+        .meta({ description: "Claims whose data neither the backup nor the nodes have" }),
       healthy: z.boolean().optional().meta({ description: "The result of castle health after the restore" }),
       workloads: z
         .array(z.object({ object: z.string(), message: z.string(), command: z.string() }))
@@ -115,7 +118,9 @@ export const backupDocuments = {
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
       milliseconds: z.int().min(0).optional(),
     })
-    .meta({ description: "castle restore; exit code 3 if the restored cluster is not healthy" }),
+    .meta({
+      description: "castle restore; exit code 3 if the restored cluster is not healthy, or has empty claims",
+    }),
   VolumeRestored: z
     .object({
       castle: z.string(),

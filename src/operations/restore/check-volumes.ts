@@ -67,3 +67,13 @@ export async function checkVolumes(
     });
   }
 }
+
+export function formatVolumePlan(volumes: VolumesToRestore | undefined): readonly string[] {
+  if (volumes === undefined) return [];
+  return [
+    `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
+    volumes.overwrite
+      ? "They replace the data on the disks: everything written to them since the backup is lost."
+      : "Volumes missing from the data disks are restored. The others keep their data, unless you add --overwrite-volumes.",
+  ];
+}

@@ -49,12 +49,16 @@ export const MACHINES = [
   },
 ] as const;
 
+type Machine = Omit<(typeof MACHINES)[number], "role"> & { readonly role: string };
+
 /** A cluster in a lab that only the Proxmox API, talosctl and kubectl have touched. */
 export class HandMadeCluster {
   readonly folder: string;
   readonly #castle: CastleCommand;
+  readonly #machines: readonly [Machine, ...Machine[]];
 
-  constructor(castle: CastleCommand) {
+  constructor(castle: CastleCommand, machines: readonly [Machine, ...Machine[]] = MACHINES) {
+    this.#machines = machines;
     this.#castle = castle;
     this.folder = join(castle.folder, "by-hand");
   }
@@ -63,18 +67,20 @@ export class HandMadeCluster {
     return join(this.folder, "talosconfig");
   }
 
-  async create(): Promise<void> {
+  async create({ hasFlux = true } = {}): Promise<void> {
     const castle = this.#castle;
     await castle.spec("");
     await castle.run("lab", "up", "--install-tools");
     await rm(join(castle.folder, "castle.yaml"));
     await mkdir(this.folder, { mode: 0o700 });
     const { control } = await castle.lab();
-    await control.call("images", { images: [...(await partsStore.images(["platform"]))] });
-    await control.call("services", { git: true });
+    if (hasFlux) {
+      await control.call("images", { images: [...(await partsStore.images(["platform"]))] });
+      await control.call("services", { git: true });
+    }
     await Promise.all([this.#createMachines(), this.#writeConfigs()]);
     const retry = (...args: string[]) => vi.waitFor(() => this.talosctl(...args), EVENTUALLY);
-    for (const { name, address } of MACHINES) {
+    for (const { name, address } of this.#machines) {
       const node = await this.#reach(address, 50_000);
       await retry(
         "apply-config",
@@ -84,7 +90,7 @@ export class HandMadeCluster {
         `--file=${name}.yaml`,
       );
     }
-    const [{ address }] = MACHINES;
+    const [{ address }] = this.#machines;
     await this.talosctl("config", "endpoint", await this.#reach(address, 50_000));
     await this.talosctl("config", "node", address);
     await retry("bootstrap");
@@ -96,7 +102,7 @@ export class HandMadeCluster {
       `--server=https://${await this.#reach(address, 6443)}`,
     );
     const countReady = async () => (await this.kubectl("get", "nodes")).match(/ Ready /g)?.length;
-    await vi.waitUntil(async () => (await countReady()) === MACHINES.length, EVENTUALLY);
+    await vi.waitUntil(async () => (await countReady()) === this.#machines.length, EVENTUALLY);
   }
 
   async talosctl(...args: readonly string[]): Promise<string> {
@@ -135,7 +141,7 @@ export class HandMadeCluster {
     return this.withProxmox(async (client) => {
       const post = (host: string, path: string, form: Record<string, string>) =>
         client.changeHost(host, path, { method: "POST", form, signal: undefined });
-      for (const { address, vmid, host, disk, options } of MACHINES) {
+      for (const { address, vmid, host, disk, options } of this.#machines) {
         await post(host, "storage/local/download-url", { content: "import", filename: "talos.qcow2", url });
         await post(host, "qemu", {
           vmid: String(vmid),
@@ -188,7 +194,7 @@ export class HandMadeCluster {
       `--kubernetes-version=${kubernetes}`,
       "--config-patch=@all.patch",
     );
-    for (const { name, role, address } of MACHINES) {
+    for (const { name, role, address } of this.#machines) {
       await write(`${name}.patch`, [
         { kind: "HostnameConfig", hostname: `${name}.home.example`, auto: "off" },
         {

@@ -1,0 +1,105 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { describeConsole } from "../../lifecycle/infrastructure/console-hint.ts";
+import { readMembers } from "../../lifecycle/infrastructure/etcd/membership.ts";
+import {
+  markRestoreFinished,
+  markRestoreProgress,
+  readInterruptedRestore,
+} from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { up } from "../../lifecycle/up/up.ts";
+import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
+import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
+import type { VolumeRestore } from "../../volumes/restore-plan.ts";
+import { formatEmptyClaims } from "./empty-claims.ts";
+import type { RestorePlan, RestoreSource } from "./plan.ts";
+import { removeEtcd } from "./remove-etcd.ts";
+import { restoreDisks } from "./restore-disks.ts";
+import { dropFormerAuthorities, openNodeClients, restoreSecrets } from "./restore-secrets.ts";
+import type { SurveyedNode } from "./survey-nodes.ts";
+
+/**
+ * Restores the secrets, removes etcd's data, and brings the cluster up from the snapshot. An interrupted restore starts
+ * over, so that no half-restored etcd is used. Until etcd and the disks have their data, a marker in the secret store
+ * keeps `castle up` from starting empty.
+ */
+export async function applyRestore(run: CastleRun, source: RestoreSource, plan: RestorePlan) {
+  const { report, store } = run;
+  const {
+    contents: { secrets, snapshot },
+    volumes,
+  } = source;
+  const command = `castle restore ${source.repeat}`;
+  const reachable = volumes && {
+    ...volumes,
+    repository: await openVolumeRepository(run, volumes.repository.storage, volumes.repository.key),
+  };
+  await runStep(report, { id: "secrets", title: "Secrets from the backup" }, async () => {
+    const names = await restoreSecrets(run, secrets);
+    return {
+      detail: names.length === 0 ? `${store.description} already has them` : `${names.length} restored`,
+    };
+  });
+  const clients = await openNodeClients(run, secrets);
+  const { nodes, emptyClaims } = await removeEtcd(run, clients, source, plan).finally(() => clients.close());
+  let results: readonly VolumeRestore[] = [];
+  // If another step of `up` fails, the transfers must not outlive the cluster's lock.
+  const ended = new AbortController();
+  const signal = AbortSignal.any([run.signal, ended.signal]);
+  const restoreVolumes =
+    reachable &&
+    (async (api: KubernetesApi) => {
+      results = await restoreDisks({ ...run, signal }, api, reachable, command);
+      await markRestoreProgress(run, "volumes");
+    });
+  await up({ ...run, snapshot, isRestore: true, restoreVolumes, absentNodes: skipUnreachable(run, nodes) })
+    .finally(() => ended.abort())
+    .catch((error: unknown) => explainDeadWorker(run, error, command));
+  await dropFormerAuthorities(run);
+  return { volumes: results, emptyClaims };
+}
+
+/** The workers that `up` does not wait for. It needs those with a data disk, and one node that runs pods. */
+function skipUnreachable({ castle, report }: CastleRun, nodes: readonly SurveyedNode[]): Set<string> {
+  const unreachable = nodes.filter(({ state }) => state === "unreachable");
+  for (const {
+    node: { name },
+    hasSwitch,
+  } of unreachable) {
+    report({
+      type: "warning",
+      message: `${name} did not respond, so ${hasSwitch ? "its configuration was not checked" : "it was not restarted"}`,
+      hint: `once it responds, run ${hasSwitch ? "castle up" : `castle reboot ${name}, so that its pods see the restored state`}`,
+    });
+  }
+  const names = new Set(unreachable.flatMap(({ node }) => (node.storage === undefined ? node.name : [])));
+  return listWorkloadNodes(castle).some(({ name }) => !names.has(name)) ? names : new Set();
+}
+
+/** Ends a restore that lacks only a worker, because the commands that repair one wait for that. */
+async function explainDeadWorker(run: CastleRun, error: unknown, command: string): Promise<never> {
+  if (!isFailure(error) || error.code !== "talos/unreachable") throw error;
+  const worker = run.castle.nodes.find(
+    ({ name, role }) => role === "worker" && name === error.details["node"],
+  );
+  const pending = await readInterruptedRestore(run);
+  if (worker === undefined || pending === undefined || pending.etcd === true) throw error;
+  if ((await withClusterAccess(run, ({ clients }) => readMembers(run, clients))) === undefined) throw error;
+  if (pending.volumes !== true) await markRestoreFinished(run);
+  const next =
+    pending.volumes === true
+      ? `${command}; if it is beyond repair, restore with --skip-volumes`
+      : `castle up; if it is beyond repair, castle replace ${worker.name} recreates it with an empty system disk`;
+  throw new CastleError(error.code, {
+    message: [`etcd is restored, but ${error.message}`, ...formatEmptyClaims(pending.emptyClaims ?? [])].join(
+      "\n",
+    ),
+    hint: `${describeConsole(run.castle, worker)}; once it responds, run ${next}`,
+    details: error.details,
+    cause: error,
+  });
+}

@@ -1,0 +1,109 @@
+import type { Manifest } from "../../backup/contents.ts";
+import type { Keys } from "../../backup/snapshot/history.ts";
+import { createSnapshotApi } from "../../backup/snapshot/objects.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { readInterruptedRestore } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import type { TalosClient } from "../../talos/client.ts";
+import { listNodeFolder, readNodeFile } from "../../talos/files.ts";
+import { getService } from "../../talos/services.ts";
+import { listForeignVolumes } from "../../volumes/foreign.ts";
+import { isLostWith, type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
+import { listBackupVolumes } from "../change/volume-record.ts";
+import { type RestoreTargets, selectByState } from "./survey-nodes.ts";
+
+/** Where the volumes' data was when a backup was taken. */
+export interface VolumeLayout {
+  readonly volumes: readonly LocatedVolume[];
+  /** The path of each hostPath or local volume, by its name. */
+  readonly folders: ReadonlyMap<string | undefined, unknown>;
+  /** By the name of the node. Talos generates another ID after a reset. */
+  readonly machineIds: ReadonlyMap<string, string>;
+}
+
+/** Reads it from the snapshot. If the objects are encrypted there, only the manifest's list of claims is known. */
+export async function readLayout(
+  keys: Keys,
+  manifest: Pick<Manifest, "taken" | "volumes">,
+  signal: AbortSignal,
+): Promise<VolumeLayout> {
+  const api = createSnapshotApi(keys);
+  const [located, foreign = [], nodes = []] = await Promise.all([
+    locateVolumes(api, signal).catch(ignoreFailure),
+    listForeignVolumes(api, signal).catch(ignoreFailure),
+    list(api, Nodes, { signal }).catch(ignoreFailure),
+  ]);
+  return {
+    volumes:
+      located ?? (manifest.volumes && listBackupVolumes(manifest.taken, manifest.volumes).volumes) ?? [],
+    folders: new Map(
+      foreign.map(({ name, object: { spec } }) => [name, spec.local?.path ?? getAt(spec, "hostPath.path")]),
+    ),
+    machineIds: new Map(nodes.map(({ metadata, status }) => [metadata.name, status.nodeInfo.machineID])),
+  };
+}
+
+/** The claimed volumes whose data only the nodes have. */
+export function listNodeClaims({ volumes }: VolumeLayout): readonly LocatedVolume[] {
+  return volumes.filter(({ place, claim }) => place === "nodes" && claim !== "unclaimed");
+}
+
+/** The claims that come back with etcd, although their data is gone: its nodes are new or wiped, or its folder was deleted. */
+export async function findEmptyClaims(
+  run: Pick<CastleRun, "signal" | "store">,
+  clients: NodeClients,
+  layout: VolumeLayout,
+  { nodes, wipes }: RestoreTargets,
+): Promise<readonly string[]> {
+  const { signal } = run;
+  const volumes = listNodeClaims(layout);
+  if (volumes.length === 0) return [];
+  const configured = selectByState(nodes, "configured");
+  const gone = [
+    ...selectByState(nodes, "missing", "empty").map(({ name }) => name),
+    ...[...wipes].flatMap(([name, partitions]) => (partitions.includes("EPHEMERAL") ? name : [])),
+    ...[...layout.machineIds.keys()].filter((name) => nodes.every(({ node }) => node.name !== name)),
+  ];
+  for (const node of configured) {
+    const former = layout.machineIds.get(node.name) ?? "";
+    const id = await readNodeFile(await clients.trusted(node), "/etc/machine-id", { signal }).catch(
+      ignoreFailure,
+    );
+    if (former !== "" && id !== undefined && id.trim() !== former) gone.push(node.name);
+  }
+  const earlier = (await readInterruptedRestore(run))?.emptyClaims ?? [];
+  const claims = new Set<string>();
+  for (const volume of volumes) {
+    const folder = layout.folders.get(volume.volume);
+    const without = [...gone];
+    for (const node of configured.filter(({ name }) => volume.copies?.flat().includes(name)))
+      if (typeof folder === "string" && (await isMissing(await clients.trusted(node), folder, signal)))
+        without.push(node.name);
+    if (earlier.includes(volume.claim) || isLostWith(volume, without)) claims.add(volume.claim);
+  }
+  return [...claims].toSorted();
+}
+
+async function isMissing(client: TalosClient, folder: string, signal: AbortSignal): Promise<boolean> {
+  // A node that is booting has not mounted all of its disks.
+  if ((await getService(client, "kubelet", { signal }).catch(ignoreFailure))?.state !== "Running")
+    return false;
+  try {
+    await listNodeFolder(client, folder, { signal });
+    return false;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    return error.message.includes("no such file or directory");
+  }
+}
+
+export function formatEmptyClaims(claims: readonly string[]): readonly string[] {
+  if (claims.length === 0) return [];
+  return [
+    `These claims start empty or cannot be mounted: ${claims.join(", ")}. The backup does not have their data, and the nodes or folders that had it are new or gone.`,
+  ];
+}

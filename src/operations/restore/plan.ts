@@ -1,0 +1,185 @@
+import type { BackupContents } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { affectNodes, type Effect, listWipes, type Partition } from "../../lifecycle/effects.ts";
+import { readInterruptedRestore } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { findCniChange } from "../../lifecycle/up/pod-network/guard.ts";
+import { readRunningConfigs } from "../../lifecycle/up/preconditions.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { listUserPatches } from "../../spec/patch-translation.ts";
+import { assertEtcdClearable } from "./clear-etcd.ts";
+import { findEmptyClaims, formatEmptyClaims, listNodeClaims, type VolumeLayout } from "./empty-claims.ts";
+import type { VolumesToRestore } from "./restore-disks.ts";
+import { openNodeClients } from "./restore-secrets.ts";
+import {
+  refuseUnreachable,
+  type RestoreTargets,
+  selectByState,
+  type SurveyedNode,
+  surveyNodes,
+} from "./survey-nodes.ts";
+import { hasEtcdPartition, listEtcdPartitions, type Wipes } from "./wipe-partition.ts";
+import { collectProblems } from "../../context/preflight.ts";
+
+/** A backup that has been checked. */
+export interface RestoreSource {
+  readonly contents: BackupContents;
+  readonly volumes: VolumesToRestore | undefined;
+  readonly layout: VolumeLayout;
+  readonly notes: readonly string[];
+  /** The arguments of `castle restore` that repeat this restore. */
+  readonly repeat: string;
+}
+
+export interface WipeFlags {
+  /** The control planes that lose the whole partition with etcd's data. */
+  readonly wipe?: readonly string[] | undefined;
+  readonly acceptDataLoss: boolean;
+}
+
+export interface RestorePlan extends ChangePlan {
+  readonly wipes: Wipes;
+  readonly emptyClaims: readonly string[];
+  /** What may bring the cluster back without a restore. */
+  readonly alternative?: string | undefined;
+}
+
+/** @throws CastleError command/usage */
+export function assertWipesControlPlanes(castle: Castle, { wipe = [] }: WipeFlags): void {
+  const names = controlPlanes(castle).map(({ name }) => name);
+  const other = wipe.find((name) => !names.includes(name));
+  if (other === undefined) return;
+  throw new CastleError("command/usage", {
+    message: `--wipe ${other}: cluster ${castle.name} has no such control plane`,
+    hint: `its control planes are ${names.join(", ")}`,
+  });
+}
+
+/** Finds out what a restore has to do to each node. Changes nothing. */
+export async function planClusterRestore(
+  run: CastleRun,
+  source: RestoreSource,
+  flags: WipeFlags,
+): Promise<RestorePlan> {
+  const clients = await openNodeClients(run, source.contents.secrets);
+  try {
+    const nodes = await surveyNodes(run, clients);
+    const configured = selectByState(nodes, "configured");
+    const wipes = new Map<string, readonly Partition[]>();
+    for (const node of selectByState(nodes, "configured", "off")) {
+      if (flags.wipe?.includes(node.name) !== true) continue;
+      const isSeparate =
+        configured.includes(node) && (await hasEtcdPartition(run, await clients.trusted(node)));
+      wipes.set(node.name, listEtcdPartitions(run.castle, node, isSeparate));
+    }
+    const cleared = configured.filter(({ name, role }) => role === "controlplane" && !wipes.has(name));
+    const [obstacles, emptyClaims, interrupted] = await Promise.all([
+      collectProblems(
+        () => assertSameNetwork(run),
+        ...cleared.map((node) => async () => assertEtcdClearable(run, await clients.trusted(node))),
+      ),
+      findEmptyClaims(run, clients, source.layout, { nodes, wipes }),
+      readInterruptedRestore(run),
+    ]);
+    const alternative = interrupted === undefined ? offerStart(nodes) : undefined;
+    const unreachable = selectByState(nodes, "unreachable").filter(({ role }) => role === "worker");
+    return {
+      ...buildPlan(run.castle, source, flags, { nodes, wipes }),
+      emptyClaims,
+      alternative,
+      refusals: [...refuseUnreachable(run, nodes), ...obstacles, ...refuseInitNodes(run.castle)],
+      notes: [
+        ...(alternative === undefined ? [] : [alternative]),
+        ...source.notes,
+        ...formatEmptyClaims(emptyClaims),
+        ...unreachable.map(({ name }) => `${name} does not respond. It keeps its disks.`),
+      ],
+    };
+  } finally {
+    clients.close();
+  }
+}
+
+/** A lab that is not running may have kept its disks. */
+export function planWithoutLab(castle: Castle, source: RestoreSource, flags: WipeFlags): RestorePlan {
+  const nodes = castle.nodes.map((node): SurveyedNode => ({ node, state: "off", hasSwitch: true }));
+  const wiped = castle.nodes.filter(({ name }) => flags.wipe?.includes(name));
+  const wipes = new Map(wiped.map((node) => [node.name, listEtcdPartitions(castle, node, false)]));
+  const claims = listNodeClaims(source.layout).map(({ claim }) => claim);
+  const risk = `Unless the lab has kept its disks, these claims start empty: ${claims.join(", ")}.`;
+  return {
+    ...buildPlan(castle, source, flags, { nodes, wipes }),
+    emptyClaims: [],
+    notes: [...source.notes, ...(claims.length === 0 ? [] : [risk])],
+  };
+}
+
+function buildPlan(
+  castle: Castle,
+  { contents, layout, volumes }: RestoreSource,
+  { acceptDataLoss }: WipeFlags,
+  { nodes, wipes }: RestoreTargets,
+): Omit<RestorePlan, "emptyClaims"> {
+  const { taken } = contents.manifest;
+  const kept = selectByState(nodes, "configured", "off", "unreachable");
+  const kind = volumes?.overwrite === true ? "overwrite-volume" : "write-volume";
+  return {
+    question: `restore cluster ${castle.name} to its state from ${taken}`,
+    effects: [
+      ...affectNodes("start", selectByState(nodes, "off")),
+      ...kept.flatMap((node) =>
+        node.role === "worker" ? [] : listWipes([node], wipes.get(node.name) ?? ["ETCD"]),
+      ),
+      ...affectNodes("restart", kept),
+      ...affectNodes("create-machine", selectByState(nodes, "missing")),
+      ...affectNodes("join", selectByState(nodes, "missing", "empty")),
+      ...(volumes?.held ?? []).map(({ claim }): Effect => ({ kind, claim })),
+    ],
+    wipes,
+    finishes: () => true,
+    backupVolumes: { source: `the backup of ${taken}`, volumes: layout.volumes },
+    refuseLoss: acceptDataLoss ? undefined : dataLossError,
+  };
+}
+
+function dataLossError(losses: string): CastleError {
+  return new CastleError("backup/data-loss", {
+    message: `--wipe would ${losses}. The backup does not have this data`,
+    hint: "restore without --wipe; or save the data with castle talosctl -- -n NODE copy PATH FOLDER, and add --accept-data-loss",
+  });
+}
+
+function offerStart(nodes: readonly SurveyedNode[]): string | undefined {
+  const off = selectByState(nodes, "off").filter(({ role }) => role === "controlplane");
+  if (off.length === 0) return undefined;
+  return `${off.map(({ name }) => name).join(", ")} ${off.length === 1 ? "is" : "are"} powered off. If that is the only problem, castle start brings the cluster back without a restore, and loses nothing.`;
+}
+
+/** The nodes keep the files of the pod network that they run. */
+async function assertSameNetwork(run: CastleRun): Promise<void> {
+  const change = findCniChange(run.castle, await readRunningConfigs(run));
+  if (change === undefined) return;
+  throw new CastleError("lifecycle/cni-change", {
+    message: change.message,
+    hint: "restore a backup with the current pod network; or back up your volumes, wipe all nodes with castle reset, and restore this one",
+  });
+}
+
+function refuseInitNodes(castle: Castle): readonly CastleError[] {
+  const readType = (node: CastleNode) =>
+    listUserPatches(castle, node)
+      .map(({ content }) => getAt(content, "machine.type"))
+      .findLast(Boolean);
+  return castle.nodes
+    .filter((node) => readType(node) === "init")
+    .map(
+      ({ name }) =>
+        new CastleError("backup/etcd-data", {
+          message: `${name} has machine.type: init, so Talos would start an empty etcd there instead of the backup's`,
+          hint: "remove machine.type from its patches, and run the same command again",
+        }),
+    );
+}

@@ -1,0 +1,87 @@
+import { isDeepStrictEqual } from "node:util";
+import { isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { assertPlanned } from "../../lifecycle/effects.ts";
+import { forgetCastle } from "../../lifecycle/infrastructure/discovery.ts";
+import { changeLedger, clearLedger, releaseLeases } from "../../lifecycle/infrastructure/ledger/ledger.ts";
+import { markRestoreFinished, markRestoreStarted } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
+import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
+import { saveCertificates } from "../../lifecycle/platform/certificates/saved-certificates.ts";
+import { saveClusterKeys } from "../../lifecycle/platform/sops-secret.ts";
+import { saveVolumesBeforeWipe } from "../../lifecycle/volumes/external-volumes.ts";
+import { listPhysical } from "../../spec/metal.ts";
+import { clearEtcd, prepareClearing } from "./clear-etcd.ts";
+import { findEmptyClaims } from "./empty-claims.ts";
+import type { RestorePlan, RestoreSource } from "./plan.ts";
+import { prepareRestarts, restartNodes } from "./restart-nodes.ts";
+import { refuseUnreachable, selectByState, surveyNodes } from "./survey-nodes.ts";
+import type { Wipes } from "./wipe-partition.ts";
+
+/**
+ * Leaves every control plane waiting for a bootstrap, and no node with a memory of the former etcd. Whatever can be
+ * checked is checked before the restore is recorded as begun.
+ * @returns the nodes as they were found, and the claims that start empty
+ */
+export async function removeEtcd(
+  run: CastleRun,
+  clients: NodeClients,
+  source: RestoreSource,
+  { wipes }: RestorePlan,
+) {
+  const { home, report, store } = run;
+  const { nodes, planes, restarts } = await runStep(
+    report,
+    { id: "found", title: "Nodes ready for the restore" },
+    () => prepareNodes(run, clients, wipes),
+  );
+  const emptyClaims = await findEmptyClaims(run, clients, source.layout, { nodes, wipes });
+  await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
+  await saveVolumesBeforeWipe(run, restarts.length > 0);
+  await runStep(report, { id: "wipe", title: "etcd's data removed" }, async () => {
+    const earlier = await store.get("begun-restore");
+    await markRestoreStarted(run, source.repeat, {
+      etcd: true,
+      volumes: source.volumes && true,
+      emptyClaims,
+    });
+    await clearEtcd(run, planes).catch(async (error: unknown) => {
+      const names = planes.map(({ client }) => client.name);
+      const isUntouched = isFailure(error) && isDeepStrictEqual(error.details["nodes"], names);
+      if (isUntouched)
+        await (earlier === undefined ? markRestoreFinished(run) : store.put({ "begun-restore": earlier }));
+      throw error;
+    });
+    return { detail: planes.map(({ client }) => client.name).join(", ") || "nothing to remove" };
+  });
+  // Those that still exist register again when they boot.
+  await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));
+  await runStep(report, { id: "empty", title: "Nodes restarted without etcd" }, async () => {
+    await restartNodes(run, clients, restarts, wipes);
+    return { detail: `${restarts.length} restarted` };
+  });
+  await askProviders(run, ({ disks }, own) => disks?.detachCsi(own, report));
+  // The owner of an empty physical machine may give it another address.
+  const empty = listPhysical({ nodes: selectByState(nodes, "empty") });
+  await changeLedger(home, (ledger) => releaseLeases(clearLedger(ledger), empty));
+  return { nodes, emptyClaims };
+}
+
+async function prepareNodes(run: CastleRun, clients: NodeClients, wipes: Wipes) {
+  const nodes = await surveyNodes(run, clients, { starts: true });
+  const [refusal] = refuseUnreachable(run, nodes);
+  if (refusal !== undefined) throw refusal;
+  const configured = selectByState(nodes, "configured");
+  const cleared = configured.filter(({ name, role }) => role === "controlplane" && !wipes.has(name));
+  assertPlanned(run, "ETCD", cleared);
+  const planes = await Promise.all(
+    cleared.map(async (node) => prepareClearing(run, await clients.trusted(node))),
+  );
+  return {
+    nodes,
+    planes: planes.filter((plane) => plane !== undefined),
+    restarts: await prepareRestarts(run, clients, nodes),
+    detail: `${configured.length} of ${nodes.length} configured`,
+  };
+}
