@@ -4,12 +4,25 @@ import type { Power } from "./power.ts";
 import type { HypervisorSettings } from "./settings.ts";
 
 const MANAGER_INTERVAL_MS = 10_000;
+/** Rounds for which a host is offline before its machines are moved. */
+const FENCE_ROUNDS = 6;
 
-/** Proxmox's HA manager for the machines in `settings.jobs.highAvailability`: it acts on requests only at intervals. */
+interface Service {
+  state: "started" | "request_stop" | "stopped";
+  /** The timeout of a stop that the manager has not read yet, in milliseconds. */
+  queuedStop: number | undefined;
+  /** That of the last stop that it has read; 0 cuts the power. */
+  timeout: number;
+  offlineRounds: number;
+}
+
+/**
+ * Proxmox's HA manager for the machines in `settings.jobs.highAvailability`. It reads a stop in one round, and acts on it
+ * in the next. Until it has read it, it restarts a machine that is off.
+ */
 export class HighAvailability {
   readonly #machines: ReadonlySet<number>;
-  readonly #stopped = new Set<number>();
-  readonly #queuedStops = new Set<number>();
+  readonly #services = new Map<number, Service>();
   readonly #timer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -19,11 +32,28 @@ export class HighAvailability {
     start: (vm: VmRecord) => Promise<void>,
   ) {
     this.#machines = settings.jobs?.highAvailability ?? new Set();
+    const isOnline = (host: string) => settings.outages?.hosts?.has(host) !== true;
+    const recover = async (vm: VmRecord) => {
+      const online = settings.hosts.filter(isOnline);
+      if (online[0] === undefined || online.length * 2 <= settings.hosts.length) return;
+      await power.stop(vm);
+      await fleet.move(vm, online[0]);
+    };
     const act = async (vm: VmRecord) => {
-      if (this.#queuedStops.delete(vm.vmid)) this.#stopped.add(vm.vmid);
-      const [isOn, isWanted] = [await power.isOn(vm.vmid), !this.#stopped.has(vm.vmid)];
-      if (vm.lock !== undefined || isOn === isWanted) return;
-      await (isWanted ? start(vm) : power.shutdown(vm, MANAGER_INTERVAL_MS, true));
+      const service = this.#getService(vm.vmid);
+      service.offlineRounds = isOnline(vm.host) ? 0 : service.offlineRounds + 1;
+      if (service.offlineRounds >= FENCE_ROUNDS) await recover(vm);
+      if (service.offlineRounds > 0 || vm.lock !== undefined) return;
+      const isOn = await power.isOn(vm.vmid);
+      if (service.state !== "started") {
+        service.queuedStop = undefined;
+        if (isOn) await (service.timeout === 0 ? power.stop(vm) : power.shutdown(vm, service.timeout, true));
+        if (service.state === "request_stop") service.state = "stopped";
+        return;
+      }
+      if (!isOn) await start(vm);
+      if (service.queuedStop === undefined) return;
+      [service.state, service.timeout, service.queuedStop] = ["request_stop", service.queuedStop, undefined];
     };
     const manage = () => {
       // The manager tries again in its next round.
@@ -39,18 +69,28 @@ export class HighAvailability {
   }
 
   /** Undefined: the machine is not managed. */
-  state(vmid: number): "started" | "stopped" | undefined {
-    if (!this.manages(vmid)) return undefined;
-    return this.#stopped.has(vmid) ? "stopped" : "started";
+  state(vmid: number): Service["state"] | undefined {
+    return this.manages(vmid) ? this.#getService(vmid).state : undefined;
   }
 
-  /** A start does not cancel a stop that is still queued. */
-  request(vmid: number, type: "hastart" | "hastop"): void {
-    if (type === "hastop") this.#queuedStops.add(vmid);
-    else this.#stopped.delete(vmid);
+  /** A start does not cancel a stop that is still queued. @param timeout milliseconds from when a stop begins */
+  request(vmid: number, type: "hastart" | "hastop", timeout: number): void {
+    if (type === "hastop") this.#getService(vmid).queuedStop = timeout;
+    else this.#getService(vmid).state = "started";
   }
 
   close(): void {
     clearInterval(this.#timer);
+  }
+
+  #getService(vmid: number): Service {
+    const service = this.#services.get(vmid) ?? {
+      state: "started",
+      queuedStop: undefined,
+      timeout: 0,
+      offlineRounds: 0,
+    };
+    this.#services.set(vmid, service);
+    return service;
   }
 }

@@ -29,6 +29,21 @@ export interface HypervisorSettings {
   readonly capacity?: { readonly cores: number; readonly memory: number };
   /** The IDs of the machines in each kind of job; read at every call. Deleting a machine with `purge` removes its ID. */
   readonly jobs?: Readonly<Record<"highAvailability" | "replication" | "backup", Set<number>>>;
+  /** Backup jobs that select a resource pool: the pool by the job's ID. */
+  readonly poolBackups?: Readonly<Record<string, string>>;
+  /** By VM ID; read at every call. Deleting a machine removes its entry. */
+  readonly extras?: Map<number, MachineExtras>;
+  /** Tags that only a token with Sys.Modify on `/` may add or remove. */
+  readonly registeredTags?: readonly string[];
+  /** What the API reports about a host that another server stands in for; read at every call. */
+  readonly hostApis?: ReadonlyMap<string, { readonly address: string; readonly fingerprint: string }>;
+}
+
+interface MachineExtras {
+  readonly firewallRules?: readonly Readonly<Record<string, string>>[];
+  readonly snapshots?: readonly string[];
+  /** Those with a permission on the machine itself. */
+  readonly users?: readonly string[];
 }
 
 interface Mapping {

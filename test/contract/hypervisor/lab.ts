@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Agent, fetch } from "undici";
 import { nextOptions } from "../../../src/lab/hypervisor/config/pending.ts";
 import { type Hypervisor, startHypervisor } from "../../../src/lab/hypervisor/hypervisor.ts";
+import type { VmRecord } from "../../../src/lab/hypervisor/inventory/record.ts";
 import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { MemoryMachines } from "./memory-machines.ts";
@@ -194,9 +195,14 @@ export class TestLab {
 
   /** As a backup job of Proxmox does. @returns what ends the backup */
   lockForBackup(vmid: number): () => void {
+    return this.lock(vmid, "backup");
+  }
+
+  /** @returns what removes the lock */
+  lock(vmid: number, lock: NonNullable<VmRecord["lock"]>): () => void {
     const vm = this.hypervisor.datacenter?.file.state.vms.get(vmid);
     if (vm === undefined) throw new Error(`this process has no machine ${vmid}`);
-    vm.lock = "backup";
+    vm.lock = lock;
     return () => delete vm.lock;
   }
 

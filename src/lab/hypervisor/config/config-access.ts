@@ -5,6 +5,7 @@ import type { Input } from "../api/input.ts";
 import type { Privilege } from "../api/privilege.ts";
 import { storageOf } from "../inventory/volumes.ts";
 import { isDiskSlot, parseDisk } from "./disk.ts";
+import { splitTags } from "./options.ts";
 import { parseProperties } from "./property-string.ts";
 
 const PRIVILEGES: Readonly<Partial<Record<Privilege, readonly string[]>>> = {
@@ -45,6 +46,8 @@ const PRIVILEGES: Readonly<Partial<Record<Privilege, readonly string[]>>> = {
 const CLOUD_INIT =
   /^(cicustom|cipassword|citype|ciupgrade|ciuser|nameserver|searchdomain|sshkeys|ipconfig\d+)$/;
 
+const ROOT_ONLY = /^(affinity|args|hookscript|hugepages|parallel\d+)$/;
+
 const BY_OPTION: ReadonlyMap<string, Privilege> = new Map(
   Object.entries(PRIVILEGES).flatMap(([privilege, keys]) =>
     // oxlint-disable-next-line no-unsafe-type-assertion -- keys of a record of privileges
@@ -69,6 +72,7 @@ export function assertConfigAccess(
   for (const [key, value] of [...input, ...removed.map((key) => [key, before?.[key] ?? ""] as const)]) {
     const privilege = BY_OPTION.get(key);
     if (privilege !== undefined) access.assertAllows(machine, privilege);
+    assertHostAccess(access, key, value);
     if (/^net\d+$/.test(key)) {
       access.assertAllows(machine, "VM.Config.Network");
       assertBridgeAccess(access, value);
@@ -80,6 +84,26 @@ export function assertConfigAccess(
     }
     if (isDiskSlot(key) && value !== "") assertDiskAccess(access, machine, value, before !== undefined);
   }
+}
+
+/** Options that affect the host. */
+function assertHostAccess(access: Access, key: string, value: string): void {
+  if (ROOT_ONLY.test(key)) throw new ApiError(500, `only root can set '${key}' config`);
+  if (key === "startup") access.assertAllows("/", "Sys.Modify");
+  if (key === "rng0" && value.includes("/dev/hwrng")) access.assertAllows("/mapping/hwrng", "Mapping.Use");
+}
+
+/** The refusal of a request that adds or removes a registered tag without the privilege for it. */
+export function findTagRefusal(
+  access: Access,
+  registered: readonly string[] | undefined,
+  input: Input,
+  before?: string,
+): ApiError | undefined {
+  const after = /\btags\b/.test(input.get("delete") ?? "") ? "" : (input.get("tags") ?? before);
+  const tag = registered?.find((one) => splitTags(before).includes(one) !== splitTags(after).includes(one));
+  if (tag === undefined || access.allows("/", "Sys.Modify")) return undefined;
+  return forbidden(`/, Sys.Modify for modifying tag '${tag}'`);
 }
 
 /** A token can add or remove a device of the host only through a mapping. */

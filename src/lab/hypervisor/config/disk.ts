@@ -1,4 +1,4 @@
-import { type Properties, formatProperties, parseProperties } from "./property-string.ts";
+import { type Properties, formatProperties, normalizeBooleans, parseProperties } from "./property-string.ts";
 import { GIBIBYTE, formatSize } from "./size.ts";
 
 /** A client's request for a disk's slot (scsi0, virtio0, ide2 …). */
@@ -16,6 +16,7 @@ export type DiskRequest =
   | { readonly kind: "cdrom"; readonly volume: string; readonly options: Properties }
   | { readonly kind: "cloud-init"; readonly storage: string };
 
+const BOOLEANS = ["backup", "detect_zeroes", "iothread", "replicate", "ro", "shared", "snapshot", "ssd"];
 const SLOT = /^(ide[0-3]|sata[0-5]|scsi([0-9]|[12][0-9]|30)|virtio([0-9]|1[0-5])|efidisk0|tpmstate0)$/;
 
 export function isDiskSlot(key: string): boolean {
@@ -35,7 +36,7 @@ export function mapVolumes(options: Readonly<Record<string, string>>): ReadonlyM
 
 /** @throws RangeError with what is wrong. */
 export function parseDisk(text: string): DiskRequest {
-  const properties = new Map(parseProperties(text, "file"));
+  const properties = normalizeBooleans(parseProperties(text, "file"), BOOLEANS);
   const file = properties.get("file");
   if (file === undefined || file === "") throw new RangeError("the disk's file is missing");
   const importFrom = properties.get("import-from");

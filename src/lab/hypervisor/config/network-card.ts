@@ -1,5 +1,5 @@
 import { isIPv4, isIPv6 } from "node:net";
-import { formatProperties, parseProperties } from "./property-string.ts";
+import { formatProperties, normalizeBooleans, parseProperties } from "./property-string.ts";
 
 /** A parsed netN value. */
 export interface CardSettings {
@@ -21,7 +21,7 @@ const MAC = /^([0-9A-F]{2}:){5}[0-9A-F]{2}$/;
  * @throws RangeError with what is wrong; `freeMac` names a card that came without an address.
  */
 export function parseCard(text: string, freeMac: () => string): CardSettings {
-  const properties = new Map(parseProperties(text, "model"));
+  const properties = normalizeBooleans(parseProperties(text, "model"), ["firewall", "link_down"]);
   const inline = MODELS.find((model) => properties.has(model));
   const model = inline ?? properties.get("model");
   if (model === undefined || !MODELS.includes(model))

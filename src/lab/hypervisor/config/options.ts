@@ -35,6 +35,7 @@ const TEXTS = [
   "freeze",
   "hookscript",
   "hotplug",
+  "hugepages",
   "keyboard",
   "machine",
   "memory",
@@ -76,8 +77,7 @@ export function isPlainOption(key: string): boolean {
 export function readOption(key: string, value: string): string {
   if (key === "cipassword") return "**********";
   if (KINDS.get(key) === "boolean") {
-    if (/^(1|on|yes|true)$/i.test(value)) return "1";
-    if (/^(0|off|no|false)$/i.test(value)) return "0";
+    if (value === "0" || value === "1") return value;
     throw new RangeError(`type check ('boolean') failed - got '${value}'`);
   }
   const number = KINDS.get(key) === "number" || key === "memory" || key === "balloon";
@@ -87,7 +87,7 @@ export function readOption(key: string, value: string): string {
     throw new RangeError("invalid format - value does not look like a valid DNS name\n");
   }
   if (key === "cpu") assertCpuType(value);
-  if (key === "tags") return uniqueTags(value);
+  if (key === "tags") return splitTags(value).join(";");
   return value;
 }
 
@@ -103,12 +103,8 @@ function assertCpuType(value: string): void {
 }
 
 /** Proxmox keeps tags in lower case, each once, sorted. */
-function uniqueTags(value: string): string {
-  const tags = value.toLowerCase().split(/[;,\s]+/);
-  return [...new Set(tags)]
-    .filter((tag) => tag !== "")
-    .sort()
-    .join(";");
+export function splitTags(value = ""): readonly string[] {
+  return [...new Set(value.toLowerCase().match(/[^;,\s]+/g))].sort();
 }
 
 /**

@@ -26,3 +26,15 @@ export function formatProperties(properties: Properties, defaultKey?: string): s
   const rest = [...properties].filter(([key]) => key !== defaultKey).map(([key, value]) => `${key}=${value}`);
   return [...(first === undefined ? [] : [first]), ...rest].join(",");
 }
+
+/** Proxmox parses disks and cards and writes them again, with these properties as 0 or 1. @throws RangeError */
+export function normalizeBooleans(properties: Properties, keys: readonly string[]): Map<string, string> {
+  return new Map(
+    [...properties].map(([key, value]) => {
+      if (!keys.includes(key)) return [key, value];
+      if (/^(1|on|yes|true)$/i.test(value)) return [key, "1"];
+      if (/^(0|off|no|false)$/i.test(value)) return [key, "0"];
+      throw new RangeError(`${key}: type check ('boolean') failed - got '${value}'`);
+    }),
+  );
+}

@@ -1,7 +1,7 @@
 import { ApiError } from "../api/api-error.ts";
 import { mapVolumes } from "../config/disk.ts";
 import type { MachineDriver } from "../../machine/machine.ts";
-import type { VmRecord, VolumeRecord } from "./record.ts";
+import { hasForeignLock, type VmRecord, type VolumeRecord } from "./record.ts";
 import type { Container } from "../settings.ts";
 import type { StateFile } from "./state-file.ts";
 
@@ -100,10 +100,18 @@ export class Fleet {
     await this.#file.save();
   }
 
+  /** Its disks move too. */
+  async move(vm: VmRecord, host: string): Promise<void> {
+    vm.host = host;
+    const { state } = this.#file;
+    state.volumes = state.volumes.map((volume) => (volume.vmid === vm.vmid ? { ...volume, host } : volume));
+    await this.#file.save();
+  }
+
   /** After a kill, removes partly created or deleted machines so that the call can be repeated. */
   async repair(log: (line: string) => void): Promise<void> {
     for (const vm of this.all()) {
-      if (vm.lock === undefined || vm.lock === "backup") continue;
+      if (vm.lock === undefined || hasForeignLock(vm)) continue;
       try {
         await this.remove(vm);
       } catch (error) {

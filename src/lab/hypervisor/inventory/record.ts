@@ -17,8 +17,24 @@ export interface VmRecord {
   wipeWanted: boolean;
   /** Its disks may hold data, so a clone would have to copy them, which the lab cannot. */
   everStarted: boolean;
-  /** An operation in progress, which is completed or rolled back after a crash; or a backup. */
-  lock?: "create" | "clone" | "destroy" | "backup";
+  lock?: (typeof LOCKS)[number];
+}
+
+/** The locks of Proxmox tasks that the lab does not run itself. */
+const FOREIGN_LOCKS = [
+  "backup",
+  "migrate",
+  "rollback",
+  "snapshot",
+  "snapshot-delete",
+  "suspended",
+  "suspending",
+] as const;
+/** The lab's own operations are completed or rolled back after a crash. */
+export const LOCKS = ["create", "clone", "destroy", ...FOREIGN_LOCKS] as const;
+
+export function hasForeignLock({ lock }: VmRecord): boolean {
+  return FOREIGN_LOCKS.some((one) => one === lock);
 }
 
 /** A record for a new, unconfigured machine. */

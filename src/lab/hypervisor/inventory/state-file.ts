@@ -4,7 +4,7 @@ import { z } from "zod";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { dataDisksFolder, machinesFolder } from "../../machine/names.ts";
-import type { HypervisorState, TaskRecord, VmRecord, VolumeRecord } from "./record.ts";
+import { LOCKS, type HypervisorState, type TaskRecord, type VmRecord, type VolumeRecord } from "./record.ts";
 
 const FORMAT = 1;
 
@@ -18,7 +18,7 @@ const vmSchema = z.object({
   onWanted: z.boolean(),
   wipeWanted: z.boolean(),
   everStarted: z.boolean(),
-  lock: z.exactOptional(z.enum(["create", "clone", "destroy", "backup"])),
+  lock: z.exactOptional(z.enum(LOCKS)),
 }) satisfies z.ZodType<VmRecord>;
 
 const volumeSchema = z.object({

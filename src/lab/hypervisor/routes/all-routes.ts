@@ -8,6 +8,7 @@ import { configRoutes } from "./config.ts";
 import { diskRoutes } from "./disks.ts";
 import { hostRoutes } from "./hosts.ts";
 import { imageRoutes } from "./images.ts";
+import { machineExtraRoutes } from "./machine-extras.ts";
 import { machineRoutes } from "./machines.ts";
 import { poolRoutes } from "./pools.ts";
 import { powerRoutes } from "./power.ts";
@@ -25,6 +26,7 @@ export function allRoutes(datacenter: Datacenter): readonly Route[] {
     ...taskRoutes(datacenter),
     ...poolRoutes(datacenter),
     ...machineRoutes(datacenter),
+    ...machineExtraRoutes(datacenter),
     ...cloneRoutes(datacenter),
     ...configRoutes(datacenter),
     ...diskRoutes(datacenter),

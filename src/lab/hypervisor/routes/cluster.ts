@@ -1,6 +1,7 @@
 import { parameterError } from "../api/api-error.ts";
 import { optionalInteger } from "../api/input.ts";
 import type { Call, Route } from "../api/route.ts";
+import { splitTags } from "../config/options.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { machineMarks } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
@@ -9,6 +10,8 @@ import { hostSummary } from "./hosts.ts";
 
 /** The release whose answers this API is compared with. */
 const VERSION = { version: "9.2.11", release: "9.2", repoid: "castle-lab" };
+
+const BACKUP_JOB = { type: "vzdump", storage: "local", enabled: 1, schedule: "03:00", "next-run": 0 };
 
 export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
   const { settings, fleet } = datacenter;
@@ -53,12 +56,17 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
       handle: ({ access }) => {
         access.assertAllows("/", "Sys.Audit");
         const vmid = [...(settings.jobs?.backup ?? [])].join(",");
-        return vmid === "" ? [] : [{ id: "nightly", vmid }];
+        return [
+          ...(vmid === "" ? [] : [{ id: "nightly", vmid }]),
+          ...Object.entries(settings.poolBackups ?? {}).map(([id, pool]) => ({ id, pool })),
+        ].map((job) => ({ ...BACKUP_JOB, ...job }));
       },
     },
+    { method: "GET", path: "cluster/options", handle: ({ access }) => listTagRules(datacenter, access) },
     {
       method: "GET",
       path: "cluster/status",
+      permission: (access) => access.assertAllows("/", "Sys.Audit"),
       handle: () => [
         {
           type: "cluster",
@@ -73,7 +81,7 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
           id: `node/${name}`,
           name,
           nodeid: index + 1,
-          ip: "127.0.0.1",
+          ip: settings.hostApis?.get(name)?.address ?? "127.0.0.1",
           local: index === 0 ? 1 : 0,
           online: settings.outages?.hosts?.has(name) === true ? 0 : 1,
           level: "",
@@ -81,6 +89,24 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
       ],
     },
   ];
+}
+
+function listTagRules(
+  { fleet, settings: { registeredTags = [] } }: Datacenter,
+  access: Call["access"],
+): object {
+  const used = fleet
+    .all()
+    .filter(({ vmid }) => access.allows(`/vms/${vmid}`, "VM.Audit"))
+    .flatMap(({ options }) => splitTags(options["tags"]));
+  const allowed = access.allows("/", "Sys.Modify")
+    ? [...used, ...registeredTags]
+    : used.filter((tag) => !registeredTags.includes(tag));
+  return {
+    "allowed-tags": [...new Set(allowed)].sort(),
+    ...(access.allows("/", "Sys.Audit") &&
+      registeredTags.length > 0 && { "registered-tags": registeredTags }),
+  };
 }
 
 function guestResources(
@@ -95,6 +121,7 @@ function guestResources(
     status: "unknown",
     ...usageFields(statistics.of(vm.vmid), vm.template),
     ...machineMarks(vm),
+    pool: vm.pool,
     hastate: highAvailability.state(vm.vmid),
   });
   return [

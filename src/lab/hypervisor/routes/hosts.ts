@@ -25,13 +25,15 @@ export function hostRoutes({ settings }: Datacenter): readonly Route[] {
     {
       method: "GET",
       path: "nodes/:host/network",
-      handle: ({ input, access }) => {
+      handle: ({ path, input, access }) => {
+        const address = settings.hostApis?.get(path("host"))?.address;
         const type = input.get("type");
         if (type !== undefined && !["bridge", "any_bridge", "any_local_bridge"].includes(type)) return [];
         return settings.bridges
           .filter((iface) => access.allowsAny(`/sdn/zones/localnetwork/${iface}`, "SDN.Audit", "SDN.Use"))
           .map((iface) => ({
             ...BRIDGE,
+            ...(address !== undefined && { address, cidr: `${address}/24` }),
             ...(settings.hasAnyHardware === true && { mtu: "65520" }),
             ...settings.bridgeOptions?.[iface],
             iface,
@@ -88,7 +90,7 @@ export function hostSummary(
     type: "node",
     status: online ? "online" : "offline",
     level: "",
-    ssl_fingerprint: fingerprint,
+    ssl_fingerprint: settings.hostApis?.get(host)?.fingerprint ?? fingerprint,
     ...(audit ? { maxcpu: cores, maxmem: memory, maxdisk: 0 } : {}),
     ...(audit && online
       ? { cpu: load(), mem: totalmem() - freemem(), disk: 0, uptime: Math.floor(uptime()) }

@@ -4,11 +4,11 @@ import { ApiError } from "../api/api-error.ts";
 import { isTrue, requiredInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { changeConfiguration, isStartRequested } from "../config/change.ts";
-import { assertAllocateAccess, assertConfigAccess } from "../config/config-access.ts";
+import { assertAllocateAccess, assertConfigAccess, findTagRefusal } from "../config/config-access.ts";
 import type { Configuration } from "../config/configuration.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
-import { type VmRecord, newRecord } from "../inventory/record.ts";
+import { type VmRecord, hasForeignLock, newRecord } from "../inventory/record.ts";
 import { assertValidVmId, parseVmId } from "./parameters.ts";
 
 /** Machines as a whole: list, create, delete, migrate. */
@@ -36,13 +36,14 @@ export function machineRoutes(datacenter: Datacenter): readonly Route[] {
         if (vm.options["protection"] === "1") {
           throw new ApiError(500, `can't remove VM ${vm.vmid} - protection mode enabled`);
         }
-        if (vm.lock === "backup") fleet.unlocked(vm.host, vm.vmid);
         if (await power.isOn(vm.vmid)) throw new ApiError(500, `VM ${vm.vmid} is running - destroy failed`);
-        if (isTrue(input.get("purge")))
-          for (const ids of Object.values(settings.jobs ?? {})) ids.delete(vm.vmid);
         const request = { host: vm.host, type: "qmdestroy", id: String(vm.vmid), user };
         return tasks.begin(request, () =>
           power.queue.run(vm.vmid, async () => {
+            if (hasForeignLock(vm)) fleet.unlocked(vm.host, vm.vmid);
+            if (isTrue(input.get("purge")))
+              for (const ids of Object.values(settings.jobs ?? {})) ids.delete(vm.vmid);
+            settings.extras?.delete(vm.vmid);
             if (fleet.has(vm.vmid)) await fleet.remove(vm, isTrue(input.get("destroy-unreferenced-disks")));
           }),
         );
@@ -76,6 +77,8 @@ async function create(datacenter: Datacenter, { path, input, user, access }: Cal
   // The task checks the tags before the machine joins its pool.
   if (input.has("tags") && !access.allows(`/vms/${vmid}`, "VM.Config.Options"))
     return fail(forbidden(`/vms/${vmid}, VM.Config.Options`));
+  const refusal = findTagRefusal(access, datacenter.settings.registeredTags, input);
+  if (refusal !== undefined) return fail(refusal);
   const { options, volumes } = configuration;
   const vm: VmRecord = {
     ...newRecord(vmid, host),
@@ -118,8 +121,7 @@ function newConfiguration(
   }
 }
 
-/** Storage is local to each host, so the disks move too. */
-async function migrate({ fleet, tasks, power, file, settings }: Datacenter, call: Call): Promise<string> {
+async function migrate({ fleet, tasks, power, settings }: Datacenter, call: Call): Promise<string> {
   const { path, input, user } = call;
   const vm = fleet.unlocked(path("host"), parseVmId(path("vmid")));
   const target = input.get("target") ?? "";
@@ -129,13 +131,6 @@ async function migrate({ fleet, tasks, power, file, settings }: Datacenter, call
     throw new ApiError(500, "can't migrate running VM without --online");
   }
   return tasks.begin({ host: vm.host, type: "qmigrate", id: String(vm.vmid), user }, () =>
-    power.queue.run(vm.vmid, async () => {
-      vm.host = target;
-      const { state } = file;
-      state.volumes = state.volumes.map((volume) =>
-        volume.vmid === vm.vmid ? { ...volume, host: target } : volume,
-      );
-      await file.save();
-    }),
+    power.queue.run(vm.vmid, () => fleet.move(vm, target)),
   );
 }

@@ -30,12 +30,14 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
     path: `nodes/:host/qemu/:vmid/status/${name}`,
     permission: onMachine("VM.PowerMgmt"),
     handle: async (call) => {
-      readTimeout(call.input);
+      const timeout = readTimeout(call.input);
       const [host, vmid] = [call.path("host"), parseVmId(call.path("vmid"))];
       if (needsPower && !(await power.isOn(vmid))) throw new ApiError(500, `VM ${vmid} not running`);
       if (request !== undefined && highAvailability.manages(vmid)) {
         const task = { host, type: request, id: String(vmid), user: call.user };
-        return tasks.begin(task, async () => highAvailability.request(vmid, request));
+        return tasks.begin(task, async () =>
+          highAvailability.request(vmid, request, name === "stop" ? 0 : timeout),
+        );
       }
       // The task finds out whether there is such a machine, and whether it can do this.
       return tasks.begin({ host, type: taskType, id: String(vmid), user: call.user }, (log) =>
