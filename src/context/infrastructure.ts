@@ -1,4 +1,5 @@
 import { findLab } from "../lab/daemon/launch.ts";
+import { homeOf } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { createLabInfrastructure } from "../lifecycle/infrastructure/lab.ts";
 import { readProxmoxToken } from "../machines/providers.ts";
@@ -11,7 +12,12 @@ export async function findInfrastructure(context: CastleContext): Promise<Infras
   if (hypervisor.kind !== "lab") {
     // Loaded on demand, because commands for a lab do not need it.
     const { createRackInfrastructure } = await import("../lifecycle/infrastructure/rack.ts");
-    return createRackInfrastructure(castle, hypervisor, () => readProxmoxToken(context));
+    return createRackInfrastructure(
+      castle,
+      hypervisor,
+      () => readProxmoxToken(context),
+      homeOf(context.folder, castle.name),
+    );
   }
   const lab = await findLab(labFoldersFor(context, hypervisor.lab));
   return lab === undefined ? undefined : createLabInfrastructure(castle, hypervisor, lab);

@@ -34,6 +34,8 @@ export interface MachineSurvey {
   /** Compares the machines with a spec, as `castle plan` will. Suggestions are pairs of node name and setting. */
   review(castle: Castle): {
     readonly obstacles: readonly string[];
+    /** What a deletion of the machines loses, and what prevents creating them again. */
+    readonly notes: readonly string[];
     readonly suggestions: readonly (readonly [string, string])[];
   };
 }

@@ -30,7 +30,7 @@ const tool = { path: (await partOrSkip("talosctl")) ?? "talosctl", folder };
 const secrets = join(folder, "secrets.yaml");
 await runTalosctl(tool, ["gen", "secrets", "--output-file", secrets]);
 const talos = partsStore.part("talosctl").version;
-const review = () => ({ obstacles: [], suggestions: [] });
+const review = () => ({ obstacles: [], notes: [], suggestions: [] });
 const SCHEMATIC = "ab".repeat(32);
 
 interface Home {

@@ -98,9 +98,9 @@ it("starts the machine after the API was unreachable, and after any other error"
 });
 
 it("names the jobs that a deleted machine leaves", async () => {
-  expect(await describeDroppedJobs(client, [node], signal)).toEqual([]);
+  expect(await describeDroppedJobs({ client, signal }, [node])).toEqual([]);
   for (const ids of Object.values(lab.settings.jobs ?? {})) ids.add(vmid);
-  expect(await describeDroppedJobs(client, [node], signal)).toEqual([
+  expect(await describeDroppedJobs({ client, signal }, [node])).toEqual([
     `Deleting ${name} (VM ${vmid}) removes it from high availability, the replication job ${vmid}-0, the backup job nightly`,
   ]);
 });

@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { type ProxmoxConnection, selectProviders } from "../../machines/providers.ts";
 import type { EndpointTrust } from "../../machines/providers.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
@@ -8,6 +9,7 @@ import { dial } from "../../support/dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
 import type { Endpoint } from "../../talos/client.ts";
 import { RACK_ENVIRONMENT } from "../../talos/node-environment.ts";
+import type { CastleHome } from "../home.ts";
 import { type Infrastructure, repositoryFromSpec } from "../infrastructure.ts";
 import { findHolder, isOnLocalNetwork, probeAddresses, listNetworkCards } from "./arp-probe.ts";
 
@@ -19,14 +21,16 @@ const ATTEMPT_DELAY_MS = 200;
 /**
  * The infrastructure of a cluster on real Proxmox hosts or physical machines, in the network of this machine.
  * @param token is called only for requests to the hypervisor: commands that talk to the cluster alone need none
+ * @param home records the APIs of the other hosts; without it, only the endpoint is used
  */
 export function createRackInfrastructure(
   castle: Castle,
   hypervisor: Exclude<Hypervisor, LabHypervisor>,
   token: () => Secret,
+  home?: CastleHome,
 ): Infrastructure {
   return {
-    provider: selectProviders(hypervisor.kind === "none" ? undefined : connectTo(hypervisor, token)),
+    provider: selectProviders(hypervisor.kind === "none" ? undefined : connectTo(hypervisor, token, home)),
     nodes: RACK_ENVIRONMENT,
     reach: (host, port) => Promise.resolve({ host, port }),
     dial,
@@ -57,11 +61,15 @@ export function createRackInfrastructure(
       const scheme = castle.ingress?.tls === undefined ? "http" : "https";
       return Promise.resolve(sites.map(({ host }) => `${scheme}://${host}/`));
     },
-    of: (edited) => createRackInfrastructure(edited, hypervisor, token),
+    of: (edited) => createRackInfrastructure(edited, hypervisor, token, home),
   };
 }
 
-function connectTo(hypervisor: ProxmoxHypervisor, token: () => Secret): ProxmoxConnection {
+function connectTo(
+  hypervisor: ProxmoxHypervisor,
+  token: () => Secret,
+  home: CastleHome | undefined,
+): ProxmoxConnection {
   const { endpoint, hosts, datastore, imageDatastore, bridge, pool } = hypervisor;
   return {
     endpoint,
@@ -74,6 +82,7 @@ function connectTo(hypervisor: ProxmoxHypervisor, token: () => Secret): ProxmoxC
     imageDatastore,
     bridge,
     pool,
+    hostsFile: home && join(home.folder, "proxmox-hosts.json"),
   };
 }
 

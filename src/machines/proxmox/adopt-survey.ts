@@ -9,7 +9,10 @@ import type { Machine } from "../provider.ts";
 import { describeMachine } from "./adopt-machine.ts";
 import { adaptHint } from "./fit/draft-spec.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
+import { findSecureBootFaults } from "./machine-faults.ts";
+import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findConflicts } from "./machine-settings.ts";
+import { listOptionFaults, type OptionAccess, readOptionAccess } from "./option-faults.ts";
 import { findCard } from "./option-parts.ts";
 import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
 import { type ApiAccess, ProxmoxClient, withProxmox } from "./proxmox-client.ts";
@@ -48,11 +51,19 @@ export function surveyMachines(
     }
     const [first] = machines.values();
     const storages = first === undefined ? [] : await client.storages(first.host, signal);
+    const optionAccess = await readOptionAccess(client, access, signal);
+    const losses = await describeDroppedJobs(
+      { client, signal },
+      [...found].map(([name, { vmid }]) => ({ name, vmid })),
+    );
     return {
       machines,
       hosts: [...hosts.keys()].filter((host) => hosts.get(host) === "online").sort(),
       imageDatastore: storages.find(({ content, shared }) => content.includes("import") && !shared)?.storage,
-      review: (castle) => review(castle, access, found),
+      review: (castle) => ({
+        ...review(castle, access, found),
+        notes: [...listRecreationNotes(castle, optionAccess), ...losses],
+      }),
     };
   });
 }
@@ -73,11 +84,23 @@ async function selectRunning(
   });
 }
 
+/** What would keep castle from creating these machines again. */
+function listRecreationNotes(castle: Castle, access: OptionAccess): readonly string[] {
+  const nodes = castle.nodes.filter(({ metal }) => !metal).map((node) => dropAdoption(castle, node));
+  return [
+    ...listOptionFaults(
+      access,
+      nodes.map((node) => ({ node })),
+    ),
+    ...findSecureBootFaults({ ...castle, nodes }),
+  ].map(({ message }) => `${message}; castle replace and castle down refuse until that is corrected`);
+}
+
 function review(
   castle: Castle,
   access: ApiAccess,
   found: ReadonlyMap<string, LiveMachine>,
-): ReturnType<MachineSurvey["review"]> {
+): Omit<ReturnType<MachineSurvey["review"]>, "notes"> {
   const connection = { ...castle.hypervisor, ...access };
   const obstacles: string[] = [];
   const suggestions: (readonly [string, string])[] = [];

@@ -14,6 +14,8 @@ export interface ProxmoxConnection {
   readonly bridge: string;
   /** The resource pool of the machines and the lock, to which the token may be limited. */
   readonly pool?: string | undefined;
+  /** Where the other hosts' APIs are recorded. Without it, only the endpoint is used. */
+  readonly hostsFile?: string | undefined;
 }
 
 /** How the endpoint's certificate is verified. */

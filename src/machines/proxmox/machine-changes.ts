@@ -81,6 +81,7 @@ export async function updateMachine(
   const before = await readOwnMachine(client, spec, signal);
   const machine = await writeSettings(client, spec, signal);
   if (!machine.isRunning) await startOrRevert(client, before, signal);
+  assertStored(spec, machine);
 }
 
 /** Disks cannot shrink or move back, and Proxmox maintains the others. */
@@ -121,15 +122,16 @@ export async function startOrRevert(
 
 /**
  * Writes all settings of a machine that is off, and leaves it off.
- * @throws CastleError infra/machine-running
+ * @throws CastleError infra/machine-running, infra/api-failed
  */
 export async function updateStoppedMachine(
   client: ProxmoxClient,
   spec: MachineSpec,
   signal?: AbortSignal,
 ): Promise<void> {
-  const { isRunning, vmid, host } = await writeSettings(client, spec, signal);
-  if (!isRunning) return;
+  const machine = await writeSettings(client, spec, signal);
+  const { isRunning, vmid, host } = machine;
+  if (!isRunning) return assertStored(spec, machine);
   throw new CastleError("infra/machine-running", {
     message: `${spec.node.name} (VM ${vmid} on ${host}) is running, but must be powered off for this change`,
     hint: "check whether high availability or another user starts it, then run castle up again",
@@ -162,6 +164,25 @@ async function writeSettings(
     for (const request of setting.write(next[setting.key] ?? ""))
       await client.changeMachine(machine, { ...request, form: { ...request.form, ...guard } }, signal);
   }
+}
+
+/**
+ * A value that reads back differently would restart the node at every `up`.
+ * @param machine as `writeSettings` has left it
+ * @throws CastleError infra/api-failed
+ */
+function assertStored(spec: MachineSpec, machine: LiveMachine): void {
+  const { vmid, host, next } = machine;
+  const values = listApplicable(spec, machine)
+    .filter((setting) => canWrite(setting, machine))
+    .flatMap((setting) => compareSetting(setting, { ...machine, current: next }));
+  if (values.length === 0) return;
+  const stored = values.map(({ name, from, to }) => `${name} as ${from} instead of ${to}`).join(", ");
+  throw new CastleError("infra/api-failed", {
+    message: `for ${spec.node.name} (VM ${vmid} on ${host}), Proxmox has stored ${stored}`,
+    hint: "write the value in castle.yaml as Proxmox stores it, or remove it; then run castle up",
+    details: { vmid, host, values },
+  });
 }
 
 /** @throws CastleError infra/api-failed if it does not exist, infra/foreign-machine */

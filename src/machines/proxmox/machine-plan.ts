@@ -62,7 +62,7 @@ export async function addMachineChanges(
 
 function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
   const { name } = node;
-  const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} in Proxmox; castle replace ${name} recreates it there with an empty system disk`;
+  const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} to ${node.host} in Proxmox; to leave it there, set nodes.overrides.${name}.host: ${host}`;
   const unlisted = [...findDataDisks(next, node)]
     .filter(([position]) => position > node.disks.length)
     .map(

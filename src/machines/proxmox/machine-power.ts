@@ -1,13 +1,17 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
-import { tryPoll } from "../../support/poll.ts";
+import { poll, tryPoll } from "../../support/poll.ts";
 import type { Machine, MachinePlace, MachinePower, ShutdownOptions } from "../provider.ts";
-import { isSuccess, type ProxmoxClient } from "./proxmox-client.ts";
+import { assertMachinesReachable } from "./offline-hosts.ts";
+import { type Guest, isSuccess, type ProxmoxClient } from "./proxmox-client.ts";
 
 /** Milliseconds that Proxmox may take to cut a machine's power, or its HA manager to act on a request. */
 const SWITCH_TIMEOUT_MS = 120_000;
 /** Longer than Proxmox's own timeout, which is 4 s for each GiB of a machine with PCI devices. */
 const START_TIMEOUT_MS = 3_600_000;
+/** Until the HA manager begins a shutdown: the cluster's manager and the host's each act every 10 s, then a task starts. */
+const HA_DELAY_MS = 25_000;
+const POLL_INTERVAL_MS = 500;
 
 export async function machinePower(
   client: ProxmoxClient,
@@ -65,7 +69,7 @@ async function waitForPower(
     const power = await machinePower(client, place, signal);
     return power === wanted || power === "missing" ? true : undefined;
   };
-  return (await tryPoll(check, { interval: 100, maxInterval: 500, timeout, signal })) === true;
+  return (await tryPoll(check, { interval: 100, maxInterval: POLL_INTERVAL_MS, timeout, signal })) === true;
 }
 
 /** @throws CastleError infra/api-failed */
@@ -86,33 +90,116 @@ export async function cutPower(
 /**
  * Shuts the guest down gracefully, and powers it off if that times out. Proxmox presses the power button only if the
  * machine has no guest agent. Otherwise it relies on the agent, which may not respond; the request is then sent
- * directly to the guest.
+ * directly to the guest. Afterward, high availability does not start the machine, even if it was off before.
  * @returns false: the power had to be cut
+ * @throws CastleError infra/host-offline; infra/machine-running if high availability would start it
  */
 export async function shutDown(
   client: ProxmoxClient,
   { vmid }: MachinePlace,
-  { askGuest, timeout, signal }: ShutdownOptions,
+  options: ShutdownOptions,
 ): Promise<boolean> {
-  const machine = await findMachine(client, vmid, signal);
+  const { askGuest, timeout, signal } = options;
+  const end = performance.now() + timeout;
+  const machine = await waitForRecovery(client, vmid, options);
   if (machine === undefined) return true;
-  if ((await client.status(machine.host, vmid, signal)) !== "running") return true;
-  const isQueued = await isManaged(client, machine, signal);
-  const isBegun =
-    !isQueued && (await client.hasAgent(machine.host, vmid, signal))
-      ? await askGuest().then(() => true, ignoreFailure)
-      : isSuccess(await client.changePower(machine, "shutdown", { timeout, signal }));
-  const waiting = { timeout: timeout + (isQueued ? SWITCH_TIMEOUT_MS : 0), signal };
-  if (isBegun === true && (await waitForPower(client, machine, "stopped", waiting))) return true;
+  const { status, ha } = (await client.load(machine.host, vmid, signal)) ?? {};
+  const isRunning = status === "running";
+  if (!isRunning && staysOff(machine)) return true;
+  if (ha?.managed === true && machine.haState !== "ignored")
+    return requestManagedShutdown(client, machine, { askGuest, end, signal });
+  const isBegun = (await client.hasAgent(machine.host, vmid, signal))
+    ? await askGuest().then(() => true, ignoreFailure)
+    : isSuccess(await client.changePower(machine, "shutdown", { timeout, signal }));
+  if (isBegun === true && (await waitForPower(client, machine, "stopped", { timeout, signal }))) return true;
   await cutPower(client, machine, signal);
   return false;
 }
 
-async function findMachine(
+/** Whether the HA manager leaves the machine off once it is off. */
+function staysOff({ haState = "ignored" }: Guest): boolean {
+  return ["stopped", "disabled", "error", "ignored"].includes(haState);
+}
+
+/**
+ * Finds the machine. The HA manager starts a machine of a lost host on another, and takes no request to stop it until then.
+ * @throws CastleError infra/host-offline, infra/machine-running
+ */
+async function waitForRecovery(
+  client: ProxmoxClient,
+  vmid: number,
+  { timeout, signal }: ShutdownOptions,
+): Promise<Guest | undefined> {
+  const check = async () => {
+    const [machine, hosts] = await Promise.all([findMachine(client, vmid, signal), client.hosts(signal)]);
+    if (machine === undefined || hosts.get(machine.host) === "online") return { machine };
+    if (staysOff(machine)) assertMachinesReachable(hosts, [machine]);
+    return undefined;
+  };
+  const onTimeout = () => stillManagedError(vmid, "its host is offline");
+  return (await poll(check, { interval: POLL_INTERVAL_MS, timeout, signal, onTimeout })).machine;
+}
+
+/**
+ * The HA manager cuts the power itself when the request's timeout ends, and ignores further requests until then. That
+ * timeout starts only when the manager acts.
+ *
+ * The guest is asked between the manager's two rounds. Earlier, it could be off in time to be restarted. Later, Proxmox
+ * has asked the guest agent, for which Talos first drains the node, for up to five minutes.
+ * @param end the `performance.now()` by which the power has to be off
+ * @returns false: the machine ran for the whole timeout
+ */
+async function requestManagedShutdown(
+  client: ProxmoxClient,
+  machine: Guest,
+  { askGuest, end, signal }: Omit<ShutdownOptions, "timeout"> & { readonly end: number },
+): Promise<boolean> {
+  const timeout = Math.max(1_000, end - performance.now() - HA_DELAY_MS);
+  const ended = await client.changePower(machine, "shutdown", { timeout, signal });
+  let request: Promise<unknown> | undefined;
+  const ask = () => (request ??= askGuest().catch(ignoreFailure));
+  if (!isSuccess(ended)) {
+    await ask();
+    throw stillManagedError(machine.vmid, ended);
+  }
+  const overdueAt = performance.now() + HA_DELAY_MS / 2;
+  let acceptedAt: number | undefined;
+  let isForced = false;
+  const check = async () => {
+    const now = await findMachine(client, machine.vmid, signal);
+    if (now === undefined) return true;
+    const isStopping = now.haState === "request_stop";
+    if (isStopping) acceptedAt ??= performance.now();
+    // A start that the manager began before it read the request may still be under way, so its confirmation is better.
+    if ((await powerAt(client, now, signal)) === "stopped")
+      return staysOff(now) || (isStopping && performance.now() >= end) || undefined;
+    isForced = acceptedAt !== undefined && performance.now() - acceptedAt >= timeout - POLL_INTERVAL_MS;
+    if (isStopping || performance.now() >= overdueAt) await ask();
+    return undefined;
+  };
+  const onTimeout = () => stillManagedError(machine.vmid, "the manager has not acted on the request");
+  await poll(check, {
+    interval: 100,
+    timeout: timeout + SWITCH_TIMEOUT_MS,
+    signal,
+    onTimeout,
+  });
+  return !isForced;
+}
+
+function stillManagedError(vmid: number, reason: string): CastleError {
+  return new CastleError("infra/machine-running", {
+    message: `high availability keeps VM ${vmid} running, or starts it again: ${reason}`,
+    hint: `run the same command again, or as root on a Proxmox host: ha-manager set vm:${vmid} --state stopped`,
+    details: { vmid },
+  });
+}
+
+export async function findMachine(
   client: ProxmoxClient,
   vmid: number,
   signal?: AbortSignal,
-): Promise<Machine | undefined> {
+): Promise<Guest | undefined> {
   return (await client.machines(signal)).find((machine) => machine.vmid === vmid);
 }
 

@@ -108,6 +108,5 @@ export async function resetMachine(
 ): Promise<void> {
   const before = await readOwnMachine(client, spec, signal);
   await cutPower(client, before, signal);
-  await updateStoppedMachine(client, spec, signal);
-  await startOrRevert(client, before, signal);
+  await updateStoppedMachine(client, spec, signal).finally(() => startOrRevert(client, before, signal));
 }

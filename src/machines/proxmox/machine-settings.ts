@@ -2,6 +2,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitNetwork } from "./cloud-init.ts";
 import { defineDevices, dropStaleTags } from "./device-settings.ts";
 import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
+import { normalizeBoolean } from "./option-parts.ts";
 import { joinTags, machineTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
@@ -104,6 +105,10 @@ function defineMemory({ memory }: CastleNode): Setting {
 /** Proxmox applies them without involving the guest. */
 const HARMLESS = new Set(["description", "onboot", "protection", "startup"]);
 
+/** Proxmox takes only 0 and 1 for them. */
+const BOOLEAN_OPTION =
+  /^(acpi|allow-ksm|autostart|ciupgrade|freeze|keephugepages|kvm|localtime|numa|onboot|protection|reboot|tablet|tdf)$/;
+
 /** The key `proxmox`. A part of a disk or a card applies once the machine has that device. */
 export function defineFurtherOptions(
   { proxmox = {} }: CastleNode,
@@ -117,14 +122,20 @@ export function defineFurtherOptions(
         ...definePart(key, key, part, wanted),
         ...harmless,
       }));
-    const read = (option: string) => (sortParts(option) === sortParts(value) ? value : option || undefined);
-    return [{ ...defineOption(key, key, value), read, ...harmless }];
+    const wanted = BOOLEAN_OPTION.test(key) ? normalizeBoolean(value) : value;
+    const read = (option: string) => (sortParts(option) === sortParts(wanted) ? wanted : option || undefined);
+    return [{ ...defineOption(key, key, wanted), read, ...harmless }];
   });
 }
 
-/** Proxmox may reorder the parts, and ends a description with a line break. */
+/** Proxmox may reorder the parts and rewrite their booleans, and ends a description with a line break. */
 function sortParts(option: string): string {
-  return option.trim().split(",").sort().join();
+  return option
+    .trim()
+    .replaceAll(/(?<==)[^,]+/g, normalizeBoolean)
+    .split(",")
+    .sort()
+    .join();
 }
 
 export function listStatedTags({ proxmox }: CastleNode): readonly string[] {

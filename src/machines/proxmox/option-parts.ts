@@ -28,3 +28,8 @@ export function findCard(options: Readonly<Record<string, string>>, mac: string)
     /^net\d+$/.test(key) && value.toUpperCase().includes(mac.toUpperCase());
   return Object.entries(options).find(isCard)?.[0];
 }
+
+/** Proxmox stores on, yes and true as 1, and off, no and false as 0. Other values are returned as they are. */
+export function normalizeBoolean(value: string): string {
+  return value.replace(/^(on|yes|true)$/i, "1").replace(/^(off|no|false)$/i, "0");
+}

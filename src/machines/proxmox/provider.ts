@@ -1,6 +1,7 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { getLab } from "../../spec/lab.ts";
+import { abortAfter } from "../../support/abort-after.ts";
 import type { MachineManager, MachineProvider, MachineQuery } from "../provider.ts";
 import { readCloudInitAddress } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
@@ -11,12 +12,13 @@ import {
   downloadImages,
   planMachines,
 } from "./create-machines.ts";
+import { discoverHosts } from "./discover-hosts.ts";
 import { findExtraDisks } from "./foreign-devices.ts";
 import { listReplaced, listTagged, releaseMachines, tagAdopted } from "./handover.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
 import { assertDeletable, assertWipeable } from "./machine-guards.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
-import { machinePower, powerOn, shutDown } from "./machine-power.ts";
+import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { sortTaggedMachines } from "./ownership.ts";
@@ -32,17 +34,26 @@ import { assertDisksOutliveMachines, ensureDataDisks } from "./storage/data-disk
 import { readDiskInventory } from "./storage/inventory.ts";
 import { listMaintenance, setMaintenance } from "./maintenance-tags.ts";
 
+const DISCOVERY_TIMEOUT_MS = 5_000;
+
 /** Virtual machines behind a Proxmox API, on real hosts or in a lab. @throws CastleError infra/token-missing */
 export function createProxmoxProvider(connection: ProxmoxConnection): MachineProvider {
   // It is never closed: idle connections end by themselves, and do not keep the process alive.
   const client = new ProxmoxClient(connection);
   const connect: Connect = (query) => ({ ...query, connection, client });
+  let discovery: Promise<void> | undefined;
+  // Best effort: after a failure, the hosts that are already recorded stay.
+  const discover = ({ signal }: MachineQuery) =>
+    (discovery ??= discoverHosts(client, connection, abortAfter(signal, DISCOVERY_TIMEOUT_MS)).catch(
+      () => undefined,
+    ));
   return {
     location: connection.hosts.join(", "),
-    list: (query) => listTagged(connect(query)),
+    list: async (query) => (await Promise.all([listTagged(connect(query)), discover(query)]))[0],
     readPower: (machine, signal) => machinePower(client, machine, signal),
-    readUsage: async ({ host, vmid }, signal) => {
-      const found = await client.load(host, vmid, signal);
+    readUsage: async ({ vmid }, signal) => {
+      const machine = await findMachine(client, vmid, signal);
+      const found = machine && (await client.load(machine.host, vmid, signal));
       if (found === undefined) return { power: "missing" };
       const { status: power, cpu: processors, mem: memory, maxmem: totalMemory } = found;
       return { power, load: { processors, memory, totalMemory } };
@@ -131,8 +142,8 @@ function createManager(
       readCloudInitAddress(machine, await client.options(machine, "current", signal)),
     warnOfDroppedJobs: async ({ castle, signal }, nodes, report) => {
       if (getLab(castle) !== undefined) return;
-      const hint = "afterward, add the new machine to them under Datacenter in Proxmox";
-      for (const message of await describeDroppedJobs(client, nodes, signal))
+      const hint = "note these settings first, and afterward set them for the new machine in Proxmox";
+      for (const message of await describeDroppedJobs({ client, signal, pool: connection.pool }, nodes))
         report({ type: "warning", message, hint });
     },
     remove: (run, step, nodes) => {

@@ -9,6 +9,7 @@ import { poll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { Machine } from "../provider.ts";
 import type { ProxmoxConnection } from "./connection.ts";
+import { createConnector } from "./failover.ts";
 import { parseTags } from "./ownership.ts";
 import { connectionFailure, quoteTaskLog, responseFailure } from "./proxmox-failure.ts";
 import {
@@ -41,12 +42,15 @@ export interface Guest extends Machine {
   /** The guest has an ID, but no name or tags yet. */
   readonly isBeingMade: boolean;
   readonly lock?: string | undefined;
+  readonly pool?: string | undefined;
+  /** Its state in the HA manager, if it is under high availability. */
+  readonly haState?: string | undefined;
 }
 
 /** Hosts by name; `offline`: off, or cut off from the others. */
 export type Hosts = ReadonlyMap<string, "online" | "offline">;
 
-export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust" | "pool">;
+export type ApiAccess = Pick<ProxmoxConnection, "endpoint" | "token" | "trust" | "pool" | "hostsFile">;
 
 /** A cluster on a Proxmox API, with an open client. */
 export interface ProxmoxQuery {
@@ -78,20 +82,17 @@ export class ProxmoxClient {
   readonly #connection: ApiAccess;
   readonly #token: Secret;
   readonly #agent: Agent;
+  /** Whether another host has responded instead of the endpoint. */
+  hasFailedOver = false;
 
   /** @throws CastleError infra/token-missing */
   constructor(connection: ApiAccess) {
     this.#connection = connection;
     this.#token = connection.token;
-    const { trust } = connection;
     this.#agent = new Agent({
       // Proxmox closes an idle connection after 5 s: a request at that moment would get no response.
       keepAliveMaxTimeout: 2_000,
-      connect: {
-        timeout: 5_000,
-        ...(trust.kind === "insecure" ? { rejectUnauthorized: false } : {}),
-        ...(trust.kind === "certificate" ? { ca: trust.pem } : {}),
-      },
+      connect: createConnector(connection, () => (this.hasFailedOver = true)),
     });
   }
 
@@ -109,7 +110,7 @@ export class ProxmoxClient {
   /** Every machine and container that the token may see; the hosts themselves are not queried. */
   async guests(signal?: AbortSignal): Promise<readonly Guest[]> {
     const rows = await this.get("cluster/resources?type=vm", GuestsResponse, signal);
-    return rows.map(({ vmid, node, type, name = "", tags, lock }) => ({
+    return rows.map(({ vmid, node, type, name = "", tags, lock, pool, hastate }) => ({
       vmid,
       host: node,
       name,
@@ -117,11 +118,13 @@ export class ProxmoxClient {
       kind: type === "lxc" ? "container" : "machine",
       isBeingMade: lock === "create",
       lock,
+      pool,
+      haState: hastate,
     }));
   }
 
   /** The virtual machines among the guests. */
-  async machines(signal?: AbortSignal): Promise<readonly Machine[]> {
+  async machines(signal?: AbortSignal): Promise<readonly Guest[]> {
     return (await this.guests(signal)).filter(({ kind }) => kind === "machine");
   }
 

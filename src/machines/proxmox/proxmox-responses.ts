@@ -13,13 +13,16 @@ export const NodesResponse = z.array(
   z.object({
     node: z.string(),
     status: z.string().optional(),
+    ssl_fingerprint: z.string().optional(),
     maxcpu: count.optional(),
     maxmem: count.optional(),
     mem: count.optional(),
   }),
 );
 
-export const ClusterStatusResponse = z.array(z.object({ ip: z.string().optional() }));
+export const ClusterStatusResponse = z.array(
+  z.object({ name: z.string().optional(), ip: z.string().optional() }),
+);
 
 /** The options of a guest, or a host's DNS settings. */
 export const OptionsResponse = z.record(z.string(), z.unknown());
@@ -33,6 +36,8 @@ export const GuestsResponse = z.array(
     status: z.string().optional(),
     tags: z.string().optional(),
     lock: z.string().optional(),
+    pool: z.string().optional(),
+    hastate: z.string().optional(),
   }),
 );
 

@@ -1,6 +1,6 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
-import { formatParts, parseParts } from "./option-parts.ts";
+import { formatParts, normalizeBoolean, parseParts } from "./option-parts.ts";
 import type { MachineRequest } from "./proxmox-client.ts";
 
 /** A value that castle sets on a machine: a Proxmox option, or a part of one. */
@@ -36,6 +36,10 @@ export interface MachineSpec {
 const UNNAMED_PARTS: Readonly<Record<string, string>> = {
   agent: "enabled",
   cpu: "cputype",
+  rng0: "source",
+  startup: "order",
+  vga: "type",
+  watchdog: "model",
 };
 
 export function defineOption(attribute: string, key: string, wanted: string): Setting {
@@ -55,7 +59,13 @@ export function definePart(
     key,
     attribute,
     wanted,
-    read: (option) => parseParts(option, unnamed).get(part),
+    // Only the comparison treats on as 1, because Proxmox takes nothing but on for `discard`.
+    read: (option) => {
+      const value = parseParts(option, unnamed).get(part);
+      return value !== undefined && normalizeBoolean(value) === normalizeBoolean(wanted ?? "")
+        ? wanted
+        : value;
+    },
     write: (option) => {
       const parts = parseParts(option, unnamed);
       if (wanted === undefined) parts.delete(part);

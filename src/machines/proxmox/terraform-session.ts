@@ -4,6 +4,7 @@ import type { Castle } from "../../spec/castle.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { translateTerraformError, needsInit } from "./terraform-errors.ts";
 import { clearEarlierRun, clearRunRecord, recordRun } from "./earlier-run.ts";
+import { selectEndpoint } from "./failover.ts";
 import { installProvider, terraformEnvironment } from "./provider-install.ts";
 import { ResourceProgress } from "./resource-progress.ts";
 import { protectState } from "./state-file.ts";
@@ -36,6 +37,7 @@ export interface CallOptions {
 export class TerraformSession {
   readonly #options: TerraformOptions;
   #certificate: string | undefined;
+  #selected: Promise<ProxmoxConnection> | undefined;
 
   constructor(options: TerraformOptions) {
     this.#options = options;
@@ -53,7 +55,8 @@ export class TerraformSession {
 
   /** Writes the configuration. @param adoptedImages HOST/VOLUME of images that are about to come into the state */
   async configure(adoptedImages: readonly string[]): Promise<void> {
-    const { castle, connection, directory } = this.#options;
+    const { castle, directory } = this.#options;
+    const connection = await (this.#selected ??= selectEndpoint(this.#options.connection));
     this.#certificate = await writeWorkspace(castle, connection, directory, adoptedImages);
   }
 

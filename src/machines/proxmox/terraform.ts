@@ -358,7 +358,7 @@ export class Terraform {
 function refusalHint({ replaces, destroys }: PlanSummary): string {
   if (destroys.some(isMachine))
     return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then remove it with castle scale`;
-  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones and an empty system disk: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
+  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones, which erases its system disk and those in disks: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
 }
 
 function namesOf(changes: readonly ResourceChange[]): readonly string[] {
