@@ -11,7 +11,7 @@ export const coreSuite: Suite = {
     "{src,bench}/**/*",
     "test/unit/!(package)",
     "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,maintenance,operators-lock}",
-    "test/contract/hypervisor-{api,disks,kill,power,recording,storage,strict}",
+    "test/contract/hypervisor-{adopted,api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
     "test/e2e/castle",
   ],

@@ -59,6 +59,7 @@ export async function reviewAdoption(
           listNotes(castle, node, live, cluster).map((note) => [node.name, note] as const),
         ),
       ),
+      ...(ofMachines?.notes ?? []),
       ...faults.map(
         ({ node, origin, keys, by, reason }) =>
           `${node}: before castle replace, correct ${formatPath(keys) || "a patch"} in ${origin?.file ?? "castle.yaml"}, which ${by} rejects on a new machine: ${reason}`,

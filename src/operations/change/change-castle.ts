@@ -20,7 +20,7 @@ import { assertConfigsValid } from "../../context/validate-configs.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { hasKvm } from "../../lab/machine/qemu/host.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { castleHome, type CastleHome, withScratchHome } from "../../lifecycle/home.ts";
+import { castleHome, type CastleHome, homeOf, withScratchHome } from "../../lifecycle/home.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { resolveReplaced } from "../../lifecycle/infrastructure/adopted-machines.ts";
 import { createLabInfrastructure } from "../../lifecycle/infrastructure/lab.ts";
@@ -286,7 +286,7 @@ async function openInfrastructure(
     case "proxmox": {
       // Read first, so that a missing token is reported before anything changes.
       const token = readProxmoxToken(context);
-      return createRackInfrastructure(castle, hypervisor, () => token);
+      return createRackInfrastructure(castle, hypervisor, () => token, homeOf(context.folder, castle.name));
     }
     case "none":
       return requireInfrastructure(context);
