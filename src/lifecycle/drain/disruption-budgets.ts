@@ -1,13 +1,13 @@
 import type { Finding } from "../../doctor/finding.ts";
-import { type Node, Nodes, PodDisruptionBudgets } from "../../kubernetes/model/core.ts";
+import { Nodes, PodDisruptionBudgets } from "../../kubernetes/model/core.ts";
 import type { ObjectOf } from "../../kubernetes/model/kind.ts";
-import { formatId, hasLabels, isTerminating, matchesSelector } from "../../kubernetes/model/meta.ts";
+import { formatId, isTerminating, matchesSelector } from "../../kubernetes/model/meta.ts";
 import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, list } from "../../kubernetes/model/read.ts";
 import { isMovable } from "../../kubernetes/node-removal.ts";
-import { MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
+import { isStranded } from "./placement.ts";
 
-type Budget = ObjectOf<typeof PodDisruptionBudgets>;
+export type Budget = ObjectOf<typeof PodDisruptionBudgets>;
 
 interface Drains {
   /** Names of the nodes that are drained, one at a time. */
@@ -20,8 +20,8 @@ interface Drains {
 }
 
 /**
- * castle's own budgets that a drain cannot satisfy, because no other node can run their pods. Other budgets cannot be
- * assessed in advance: an operator may release them when the node is cordoned.
+ * castle's own budgets that a drain cannot satisfy, because no other node can run their pods.
+ * `assertDrainable` assesses the others.
  */
 export async function findBlockingBudgets(
   api: Api,
@@ -53,13 +53,28 @@ export async function findBlockingBudgets(
 }
 
 /** A budget that covers pods of a node. */
-export interface NodeBudget {
+export interface BudgetSummary {
   /** NAMESPACE/NAME, like the pods. */
   readonly id: string;
   readonly pods: readonly string[];
   readonly state: string;
-  /** It belongs to Longhorn, whose pods serve the volumes of other pods. */
+  /** It belongs to a storage system, whose pods serve the volumes of other pods. */
   readonly isStorage: boolean;
+}
+
+export function summarizeBudget(budget: Budget, pods: readonly Pod[]): BudgetSummary {
+  const { currentHealthy, desiredHealthy } = budget.status;
+  return {
+    id: formatId(budget),
+    pods: pods.map(formatId),
+    state: `${currentHealthy} healthy, ${desiredHealthy} required`,
+    isStorage: isStorage(budget),
+  };
+}
+
+export interface NodeBudget extends BudgetSummary {
+  /** It belongs to castle's platform. */
+  readonly isOwn: boolean;
   /** It is castle's own, and waiting does not help: no other node can run its pods, or none of them is healthy. */
   readonly isFutile: boolean;
   /** None of its pods is healthy, on any node. */
@@ -84,12 +99,10 @@ export async function listNodeBudgets(
     .flatMap((budget) => {
       const covered = pods.filter((pod) => covers(budget, pod));
       if (covered.length === 0) return [];
-      const { currentHealthy, desiredHealthy, expectedPods } = budget.status;
+      const { currentHealthy, expectedPods } = budget.status;
       return {
-        id: formatId(budget),
-        pods: covered.map(formatId),
-        state: `${currentHealthy} healthy, ${desiredHealthy} required`,
-        isStorage: isStorage(budget),
+        ...summarizeBudget(budget, covered),
+        isOwn: isOwn(budget),
         // A budget expects no pods until Kubernetes has counted them.
         isDown: currentHealthy === 0 && expectedPods > 0,
         isFutile: isOwn(budget) && (currentHealthy === 0 || covered.every((pod) => isStranded(pod, nodes))),
@@ -107,51 +120,31 @@ async function readBudgets(api: Api, signal: AbortSignal, node?: string) {
   return { budgets, nodes, pods: pods.filter((pod) => isMovable(pod) && !isTerminating(pod)) };
 }
 
-function isOwn({ metadata }: Budget): boolean {
+export function isOwn({ metadata }: Budget): boolean {
   return metadata.labels["app.kubernetes.io/part-of"] === "castle";
 }
 
-function isStorage({ spec }: Budget): boolean {
-  return spec.selector?.matchLabels["longhorn.io/component"] !== undefined;
-}
+/** Matches the labels by which Longhorn, Rook, OpenEBS and Piraeus select the pods that serve volumes. */
+const STORAGE_LABEL =
+  /^(?:longhorn\.io\/|topology-location-|rook_|openebs\.io\/)|=(?:rook-ceph-|piraeus-datastore$)/;
 
-/** Whether none of the other nodes can run the pod. */
-export function isStranded(pod: Pod, nodes: readonly Node[]): boolean {
-  return !nodes.some(
-    (node) =>
-      node.metadata.name !== pod.spec.nodeName &&
-      !(MAINTENANCE_ANNOTATION in node.metadata.annotations) &&
-      fits(pod, node),
-  );
+export function isStorage({ metadata, spec: { selector } }: Budget): boolean {
+  const labels = [
+    ...Object.entries(selector?.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`),
+    ...(selector?.matchExpressions ?? []).map(({ key, values }) => `${key}=${values.join()}`),
+  ];
+  return metadata.name.startsWith("rook-ceph-") || labels.some((label) => STORAGE_LABEL.test(label));
 }
 
 function canLose({ status: { expectedPods, desiredHealthy } }: Budget, lost: readonly Pod[]): boolean {
   return lost.length === 0 || expectedPods === 0 || expectedPods - lost.length >= desiredHealthy;
 }
 
-function covers({ metadata, spec: { selector } }: Budget, { metadata: { namespace, labels } }: Pod): boolean {
+export function covers(
+  { metadata, spec: { selector } }: Budget,
+  { metadata: { namespace, labels } }: Pod,
+): boolean {
   return selector !== undefined && namespace === metadata.namespace && matchesSelector(labels, selector);
-}
-
-/** Built-in taints reflect a temporary node state, such as an interrupted drain. */
-const PASSING_TAINT = /^node\.kubernetes\.io\//;
-
-/** Considers only taints and nodeSelector; a rehearsal covers the other scheduling constraints. */
-function fits({ spec: { nodeSelector, tolerations } }: Pod, { metadata, spec }: Node): boolean {
-  const barring = spec.taints.filter(
-    ({ key, effect }) => effect !== "PreferNoSchedule" && !PASSING_TAINT.test(key),
-  );
-  return (
-    hasLabels(metadata.labels, nodeSelector) &&
-    barring.every((taint) =>
-      tolerations.some(
-        ({ key, operator, value, effect }) =>
-          ["", taint.key].includes(key) &&
-          ["", taint.effect].includes(effect) &&
-          (operator !== "Equal" || value === (taint.value ?? "")),
-      ),
-    )
-  );
 }
 
 /** Except for its name, the spare node's labels are unknown until it exists. */

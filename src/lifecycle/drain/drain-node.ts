@@ -1,4 +1,3 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -12,6 +11,7 @@ import { listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
 import { isReady } from "../../kubernetes/model/meta.ts";
 import { find } from "../../kubernetes/model/read.ts";
+import { blockedError } from "./blocked-drain.ts";
 
 type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets"> & {
   readonly castle: Pick<CastleRun["castle"], "nodes">;
@@ -79,7 +79,14 @@ export async function drainNode(run: DrainRun, api: KubernetesApi, name: string)
   };
   const left = await drainIngressFirst(api, name, { timeout, signal, selectOverridden, isLost });
   if (hasFailed) return warnOfLoss();
-  if (left.length > 0) throw blockedError(run, name, left, await listNodeBudgets(api, name, signal));
+  if (left.length === 0) return;
+  throw blockedError(run, {
+    summary: `${name} was not taken down, because these pods were still on it after ${timeout / 1000} s`,
+    node: name,
+    pods: left,
+    budgets: await listNodeBudgets(api, name, signal),
+    mayPass: true,
+  });
 }
 
 async function warnOfPinnedPods(
@@ -95,28 +102,5 @@ async function warnOfPinnedPods(
   report({
     type: "warning",
     message: `Pods that use ${claims.join(", ")} are stopped until ${name} is back, because their data is on its disk`,
-  });
-}
-
-function blockedError(
-  { timeout, ignoredBudgets = [] }: DrainRun,
-  node: string,
-  pods: readonly string[],
-  budgets: readonly NodeBudget[],
-): CastleError {
-  const ids = budgets.map(({ id }) => id);
-  const lines = pods.map((pod) => {
-    const reasons = budgets
-      .filter((budget) => budget.pods.includes(pod))
-      .map(({ id, state }) => `PodDisruptionBudget ${id} allows no eviction (${state})`);
-    return `  ${pod}: ${reasons.join("; ") || "it has not terminated"}`;
-  });
-  return new CastleError("lifecycle/drain-blocked", {
-    message: `${node} was not restarted, because these pods were still on it after ${timeout / 1000} s:\n${lines.join("\n")}`,
-    hint:
-      ids.length === 0
-        ? "check the pods' finalizers and grace periods, then run the same command again, if necessary with a longer --timeout"
-        : `run a replica on another node, or wait longer with --timeout; to accept the downtime, run castle up, upgrade, reboot or maintenance start with --ignore-budgets ${[...new Set([...ignoredBudgets, ...ids])].join(",")}`,
-    details: { node, pods, budgets: ids },
   });
 }
