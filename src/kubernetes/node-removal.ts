@@ -10,23 +10,6 @@ import { list, remove } from "./model/read.ts";
 /** How often to check which pods are still on the node. */
 const POLL_INTERVAL_MS = 500;
 
-/**
- * Marks a node as unschedulable.
- * @returns false if the Node does not exist
- */
-export async function cordon(api: KubernetesApi, node: string, signal?: AbortSignal): Promise<boolean> {
-  const { status } = await api.call({
-    method: "PATCH",
-    path: objectPath(Nodes, { name: node }),
-    body: { spec: { unschedulable: true } },
-    contentType: "application/merge-patch+json",
-    signal,
-  });
-  if (status === 404) return false;
-  if (status === 200) return true;
-  throw unexpectedStatusError(`cordon ${node}`, status);
-}
-
 export interface DrainOptions {
   readonly timeout: number;
   readonly signal?: AbortSignal | undefined;
@@ -34,7 +17,7 @@ export interface DrainOptions {
   readonly namespace?: string;
   /** Called when only pods are left whose eviction is refused. @returns those to delete anyway, as namespace/name */
   readonly selectOverridden?: (refused: readonly string[]) => Promise<readonly string[]>;
-  /** Called while pods are terminating. True ends the drain, because their node will never confirm their end. */
+  /** Called while pods are left. True ends the drain, because their node will never confirm their end. */
   readonly isLost?: () => Promise<boolean>;
 }
 
@@ -63,7 +46,7 @@ export async function drain(
           initial?.has(metadata.uid) === true &&
           (namespace === undefined || metadata.namespace === namespace),
       );
-      if (left.some(isTerminating) && (await isLost?.()) === true) left = [];
+      if (left.length > 0 && (await isLost?.()) === true) left = [];
       if (left.length === 0) return true;
       const staying = left.filter((pod) => !isTerminating(pod));
       const evicted = await Promise.all(staying.map((pod) => evict(api, pod, signal)));

@@ -4,6 +4,8 @@ import type { LockBackend } from "../support/lock-backend.ts";
 import type { ExtraDisk, StoredDisk } from "./disks.ts";
 import type { PlanSummary, PreflightFault, ResourceChange } from "./plan.ts";
 import type { TerraformProgram } from "./terraform-program.ts";
+import type { TalosClient } from "../talos/client.ts";
+import type { NodeOwnership } from "../talos/node-ownership.ts";
 
 /** What every call of a provider gets. The spec has only the nodes of that provider. */
 export interface MachineQuery {
@@ -54,10 +56,46 @@ export interface ShutdownOptions {
 }
 
 /**
- * Who manages a node's machine. A provider lists its machines and reports their power; the rest is optional. How
+ * Who manages a node's machine. A provider lists, restarts, shuts down and discards machines. How
  * Talos runs on a machine, and who provides DNS, Git and a registry, is not its concern.
  */
-export interface MachineProvider {
+export interface MachineProvider extends ManagedMachines {
+  /** Restarts the machine gracefully: Talos releases the VIP and stops etcd first. */
+  restart(run: MachineRun, node: CastleNode, options: RestartOptions): Promise<void>;
+  /** Reports a failure instead of throwing it. @param timeout milliseconds until the power is cut, if that is possible */
+  shutDown(query: MachineQuery, node: CastleNode, guest: Guest, timeout: number): Promise<ShutdownResult>;
+  /** Makes sure that the machine is found again after a wipe. @throws CastleError infra/plan-refused */
+  prepareWipe?(query: MachineQuery, node: CastleNode, guest: Guest): Promise<void>;
+  /** Deletes the machine of a node that has left the cluster, or else wipes it. It reports a step of its own. */
+  discard(run: MachineRun, node: CastleNode, options: DiscardOptions): Promise<void>;
+}
+
+/** Talos on a machine. */
+export interface Guest {
+  readonly client: TalosClient;
+  readonly readOwnership: () => Promise<NodeOwnership["kind"]>;
+}
+
+export interface RestartOptions extends ChangeOptions, Pick<ShutdownOptions, "timeout"> {
+  readonly guest: Guest;
+  /** Milliseconds for the boot, if only that shows that the machine has restarted. */
+  readonly bootTimeout: number;
+}
+
+export interface ShutdownResult {
+  /** `unconfirmed`: it no longer responds, and no hypervisor reports its power. */
+  readonly outcome: "shut down" | "was off" | "forced off" | "unconfirmed" | "failed";
+  readonly reason?: string;
+}
+
+export interface DiscardOptions {
+  readonly guest: Guest;
+  /** Resets Talos, and waits for its maintenance mode. */
+  readonly wipe: () => Promise<void>;
+}
+
+/** What a provider does without the help of Talos. */
+export interface ManagedMachines {
   /** Where the machines are, for messages. */
   readonly location: string;
   /** The machines that are marked as the cluster's. A copy of one has the mark too. */

@@ -1,6 +1,5 @@
 import type { Castle } from "../spec/castle.ts";
 import { machineAddress } from "./address.ts";
-import { physicalProvider } from "./physical.ts";
 import type { MachineSurvey } from "./adoption.ts";
 import { addNewDisks, type PlanSummary, summarizeCreation } from "./plan.ts";
 import type { MachineProvider, SelectProvider } from "./provider.ts";
@@ -21,10 +20,20 @@ export { readProxmoxToken } from "./proxmox/token.ts";
 
 /** Chooses the provider for each node. @param connection undefined: the cluster has no hypervisor */
 export function selectProviders(connection: ProxmoxConnection | undefined): SelectProvider {
-  if (connection === undefined) return () => Promise.resolve(physicalProvider);
+  if (connection === undefined) return loadPhysical;
   let proxmox: Promise<MachineProvider> | undefined;
-  const load = async () => (await import("./proxmox/provider.ts")).createProxmoxProvider(connection);
-  return (node) => (node?.metal ? Promise.resolve(physicalProvider) : (proxmox ??= load()));
+  const load = async () => {
+    const [{ manageMachines }, { createProxmoxProvider }] = await Promise.all([
+      import("./managed.ts"),
+      import("./proxmox/provider.ts"),
+    ]);
+    return manageMachines(createProxmoxProvider(connection));
+  };
+  return (node) => (node?.metal ? loadPhysical() : (proxmox ??= load()));
+}
+
+async function loadPhysical(): Promise<MachineProvider> {
+  return (await import("./physical.ts")).physicalProvider;
 }
 
 /** The plan for a hypervisor that does not run yet: everything is created but the data disks that a lab has kept. */

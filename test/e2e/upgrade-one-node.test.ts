@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { inspectCastle } from "../../src/operations/change/change-castle.ts";
-import { applyMachineChange } from "../../src/lifecycle/infrastructure/machines.ts";
 import { versions } from "../../src/versions.ts";
 import { killBeforeRestart } from "../fixtures/kill-before-restart.ts";
 import { canRunLab } from "../fixtures/parts.ts";
@@ -16,8 +15,7 @@ const WITH_AGENT = `${PLAIN}talos: { extensions: [siderolabs/qemu-guest-agent] }
 let castle: CastleCommand;
 
 /** One pod with a budget that allows no eviction, like those of Longhorn and CloudNativePG. */
-async function deployGuarded(name: string): Promise<void> {
-  const labels = { app: name };
+async function deployGuarded(name: string, labels: object = { app: name }): Promise<void> {
   const selector = { matchLabels: labels };
   const spec = {
     containers: [{ name, image: "registry.k8s.io/pause:3.10" }],
@@ -53,7 +51,8 @@ async function removeAgentDevice(): Promise<void> {
   const off = { askGuest: () => Promise.resolve(), timeout: 0 };
   await inspectCastle(await loadContext(castle), {}, async (run) => {
     if (run === undefined) throw new Error("the lab is not up");
-    for (const node of run.castle.nodes) await applyMachineChange(run, node, { ...off, guestAgent: false });
+    const { manager } = await run.infrastructure.provider();
+    for (const node of run.castle.nodes) await manager?.restart(run, node, { ...off, guestAgent: false });
   });
 }
 
@@ -113,7 +112,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
   });
 
   it("waits for a budget that is released on cordon, and gets as far as the installation", async () => {
-    await deployGuarded("instance-manager");
+    await deployGuarded("instance-manager", { "longhorn.io/component": "instance-manager" });
     await Promise.all([
       expect(patch.upgrade({ talos: nextPatch.talos }, killBeforeRestart)).rejects.toThrow("killed"),
       releaseOnCordon("instance-manager"),

@@ -7,12 +7,14 @@ import { isMovable } from "../../kubernetes/node-removal.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { queryRunningCluster, withApiRetry, withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { queryRunningCluster, withApiRetry } from "../infrastructure/cluster-access.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
 import { blockedError } from "./blocked-drain.ts";
 import { assertOsdsRemovable } from "./ceph.ts";
 import { type Budget, covers, isOwn, isStorage, summarizeBudget } from "./disruption-budgets.ts";
 import { isStranded, listPinnedVolumes, type Placement, readPlacement, runsOn } from "./placement.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { withDirectApi } from "../infrastructure/direct-api.ts";
 
 /** What else a change does, by node names. A drained node in none of the lists only restarts. */
 interface DrainScope {
@@ -81,7 +83,10 @@ export async function assertDrainable(
   };
   if (leaving.length === 0) return queryRunningCluster(run, check);
   const retry = { ...run, timeout: Math.min(run.timeout, API_TIMEOUT_MS) };
-  await withClusterAccess(run, async ({ api }) => api && withApiRetry(retry, () => check(api, run.signal)));
+  const staying = controlPlanes(run.castle).filter(({ name }) => !leaving.includes(name));
+  // The quorum guard refuses to remove the last one.
+  if (staying.length === 0) return;
+  await withDirectApi(run, staying, (api) => withApiRetry(retry, () => check(api, run.signal)));
 }
 
 /**

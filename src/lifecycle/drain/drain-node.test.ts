@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { labels } from "../../platform/labels.ts";
-import { withDrainedNode } from "./drain-node.ts";
+import { drainNode } from "./drain-node.ts";
 import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
 
 const POD_LABELS = { storage: { "longhorn.io/component": "instance-manager" }, db: { app: "db" } };
@@ -57,12 +57,12 @@ async function drain({
     signal: new AbortController().signal,
     report: () => undefined,
   };
-  await withDrainedNode(run, stub.api, "worker-1", async () => void events.push("restart"));
+  await drainNode(run, stub.api, "worker-1");
   return events;
 }
 
 test("with overridden budgets, storage pods stop after the pods that may use them", async () => {
-  expect(await drain({ ignoredBudgets: ["shop/storage", "shop/db"] })).toEqual(["db", "storage", "restart"]);
+  expect(await drain({ ignoredBudgets: ["shop/storage", "shop/db"] })).toEqual(["db", "storage"]);
 });
 
 test.each([
@@ -76,19 +76,19 @@ test.each([
 });
 
 test("castle's own budgets do not block the only node that takes their pods", async () => {
-  expect(await drain({ budgetLabels: labels("sites", "web") })).toEqual(["db", "storage", "restart"]);
+  expect(await drain({ budgetLabels: labels("sites", "web") })).toEqual(["db", "storage"]);
 });
 
 test("a node that is not Ready is not drained", async () => {
-  expect(await drain({ ready: "Unknown" })).toEqual(["restart"]);
+  expect(await drain({ ready: "Unknown" })).toEqual([]);
 });
 
 test("the drain of a node that is off but still Ready ends when Kubernetes notices", async () => {
-  expect(await drain({ isOff: true })).toEqual(["restart"]);
+  expect(await drain({ isOff: true })).toEqual([]);
 });
 
 test("a budget whose pods were never ready does not block", async () => {
-  expect(await drain({ status: { currentHealthy: 0 } })).toEqual(["db", "storage", "restart"]);
+  expect(await drain({ status: { currentHealthy: 0 } })).toEqual(["db", "storage"]);
 });
 
 test("a budget blocks if its pods were ready before an earlier drain, or are not counted yet", async () => {
@@ -105,5 +105,5 @@ test("a budget blocks if its pods were ready before an earlier drain, or are not
 
 test("no budget blocks the restart of a single node, and its storage stops last", async () => {
   const nodes = "{ controlPlanes: { count: 1, workloads: true }, workers: { count: 0 } }";
-  expect(await drain({ nodes })).toEqual(["db", "storage", "restart"]);
+  expect(await drain({ nodes })).toEqual(["db", "storage"]);
 });

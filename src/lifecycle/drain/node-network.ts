@@ -4,28 +4,12 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { listReadyAgents } from "../../kubernetes/network-agents.ts";
 import { poll } from "../../support/poll.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { withDrainedNode } from "./drain-node.ts";
 
 interface Restart {
   readonly node: string;
   /** What `listReadyAgents` returned before the restart. */
   readonly before: readonly string[];
   readonly command: "up" | "upgrade";
-}
-
-/** Drains a node for a restart, and keeps it cordoned until its pod network is ready again. */
-export async function drainAndRestart(
-  run: CastleRun,
-  api: KubernetesApi,
-  { node, command }: Omit<Restart, "before">,
-  restart: () => Promise<void>,
-): Promise<void> {
-  await withDrainedNode(run, api, node, async () => {
-    const before = await withApiRetry(run, () => listReadyAgents(api, node, run.signal));
-    await restart();
-    await waitForNodeNetwork(run, api, { node, before, command });
-  });
 }
 
 /**

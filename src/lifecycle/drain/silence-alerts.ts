@@ -116,7 +116,7 @@ async function renewSilence(
       startsAt: present?.startsAt ?? now.toISOString(),
       endsAt: new Date(now.getTime() + LEASE_MS).toISOString(),
       createdBy: CREATOR,
-      comment: `castle upgrade works on ${node.name}`,
+      comment: `castle works on ${node.name}`,
     },
     signal,
   });
@@ -141,7 +141,7 @@ const silencesShape = z.array(
   }),
 );
 
-/** Finds castle's own silence, including one from an interrupted upgrade. */
+/** Finds castle's own silence, including one from an interrupted run. */
 async function findSilence(api: KubernetesApi, { name, value }: Matcher, signal: AbortSignal) {
   const body = await callAlertmanager(api, { path: "/silences", signal });
   return silencesShape.safeParse(body).data?.find(({ createdBy, matchers: [first], status: { state } }) => {

@@ -9,13 +9,7 @@ import {
   type PlanSummary,
   type ResourceChange,
 } from "../../machines/plan.ts";
-import type {
-  ApplyHooks,
-  ChangeOptions,
-  Machine,
-  MachinePlan,
-  ShutdownOptions,
-} from "../../machines/provider.ts";
+import type { ApplyHooks, ChangeOptions, Machine, MachinePlan } from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { listPhysical } from "../../spec/metal.ts";
@@ -127,19 +121,6 @@ export async function planMachineChange(
 export async function assertMachineRestartable(run: CastleRun, node: CastleNode): Promise<void> {
   const { provider, run: own } = await getShare(run, node);
   await provider.manager?.assertRestartable(own, node);
-}
-
-/**
- * Restarts the node's machine, and makes that change while it is off.
- * @throws CastleError infra/machine-running, infra/foreign-machine, infra/start-failed, infra/unmanaged-machine
- */
-export async function applyMachineChange(
-  run: CastleRun,
-  node: CastleNode,
-  options: ChangeOptions & Omit<ShutdownOptions, "signal">,
-): Promise<void> {
-  const { manager, own } = await getManager(run, node);
-  await manager.restart(own, node, { ...options, signal: run.signal });
 }
 
 /**

@@ -6,6 +6,7 @@ import { known } from "../../spec/known.ts";
 import { listDataDisks } from "./data-disks.ts";
 import { deleteMachines, ensureMachines, planMachineChange, planMachines } from "./machines.ts";
 import { PowerControl, readPowers } from "./power-control.ts";
+import { physicalProvider } from "../../machines/physical.ts";
 
 const raise = fakeCastles();
 const UNMANAGED = { code: "infra/unmanaged-machine" };
@@ -14,6 +15,7 @@ const UNMANAGED = { code: "infra/unmanaged-machine" };
 async function openMixedCluster() {
   const { run } = await raise(() => undefined);
   const finder: MachineProvider = {
+    ...physicalProvider,
     location: "the shelf",
     list: async ({ castle }) => castle.nodes.map((node) => ({ ...node, tags: [] })),
     readPower: async () => "unknown",

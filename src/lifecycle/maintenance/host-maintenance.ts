@@ -15,26 +15,22 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { adviseEndingMaintenance, describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { cordonNode, patchNode, returnToService, unmarkMaintenance } from "../drain/cordon.ts";
-import { drainNode } from "../drain/drain-node.ts";
-import {
-  type ClusterAccess,
-  queryRunningCluster,
-  withApiRetry,
-  withClusterAccess,
-} from "../infrastructure/cluster-access.ts";
+import { patchNode, returnToService, unmarkMaintenance } from "../drain/cordon.ts";
+import { queryRunningCluster, withApiRetry, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { withDirectApi } from "../infrastructure/direct-api.ts";
 import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { listMachines } from "../infrastructure/machines.ts";
 import { findMaintenance, MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { getShare } from "../infrastructure/providers.ts";
-import { findVipHolder, handOverVip } from "../infrastructure/vip-holder.ts";
 import { SHUTDOWN_TIMEOUT_MS } from "../up/change-node.ts";
 import type { ExaminationSources } from "../up/examine-castle.ts";
 import { findOutages, type Outage } from "./outages.ts";
 import { assertAllOff, shutDownNode } from "./shut-down-node.ts";
 import { startNodes } from "./start-nodes.ts";
+import { takeDown } from "../drain/take-down.ts";
+import { forgetBaseline, loadBaseline, storeBaseline } from "./stored-baseline.ts";
+import { waitForRecovery } from "../drain/recovery.ts";
 
 export interface HostPlan {
   readonly host: string;
@@ -47,8 +43,9 @@ export interface HostPlan {
 export async function findHost(run: CastleRun, name: string): Promise<HostPlan> {
   const { castle } = run;
   const [machines, maintenance] = await Promise.all([listMachines(run), findMaintenance(run)]);
-  const locate = ({ metal, vmid, host }: CastleNode) =>
-    (metal ? undefined : machines.find((machine) => machine.vmid === vmid))?.host ?? host;
+  // High availability may have moved a machine since its host went into maintenance.
+  const locate = (node: CastleNode) =>
+    maintenance.get(node.name) ?? machines.find(({ vmid }) => vmid === node.vmid)?.host ?? node.host;
   const hosts = [...new Set([...castle.hypervisor.hosts, ...castle.nodes.map(locate)])];
   const host = hosts.find((one) => one.toLowerCase() === name.toLowerCase());
   if (host === undefined) {
@@ -139,56 +136,48 @@ function withApiWithout<T>(
  * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/still-running
  */
 export function startMaintenance(run: CastleRun, plan: HostPlan): Promise<void> {
-  return withClusterAccess(run, (access) =>
+  const { nodes } = plan;
+  return withClusterAccess(run, ({ clients }) =>
     withApiWithout(run, plan, async (api) => {
+      let canCancel = !plan.isInMaintenance;
+      const assertAllowed = () => assertQuorumWithout(run, clients, plan);
       try {
-        await vacateHost(run, { ...access, api }, plan);
+        await markHost(run, api, plan);
+        await takeDown(
+          { run, clients, api },
+          { nodes, absence: "maintenance", assertAllowed },
+          async (baseline) => {
+            // A repeated command finds the nodes drained already.
+            const stored = plan.isInMaintenance ? await loadBaseline(api, nodes, run.signal) : undefined;
+            await withApiRetry(run, () => storeBaseline(api, stored ?? baseline, run.signal));
+            canCancel = false;
+            assertAllOff(
+              await Promise.all(
+                nodes.map((node) => shutDownNode(run, { clients }, node, SHUTDOWN_TIMEOUT_MS)),
+              ),
+            );
+          },
+        );
       } catch (error) {
-        if (isFailure(error) && !plan.isInMaintenance)
-          await cancelMaintenance(run, api, plan).catch(ignoreFailure);
+        if (isFailure(error) && canCancel) await cancelMaintenance(run, api, plan).catch(ignoreFailure);
         throw error;
       }
-      assertAllOff(
-        await Promise.all(plan.nodes.map((node) => shutDownNode(run, access, node, SHUTDOWN_TIMEOUT_MS))),
-      );
     }),
   );
 }
 
-async function vacateHost(
-  run: CastleRun,
-  { clients, api }: ClusterAccess & { readonly api: KubernetesApi },
-  plan: HostPlan,
-): Promise<void> {
+async function markHost(run: CastleRun, api: KubernetesApi, { host, nodes }: HostPlan): Promise<void> {
   const { report, signal } = run;
-  const { host, nodes } = plan;
-  await runStep(report, { id: "maintenance", title: `${host}: marked and cordoned` }, async () => {
+  await runStep(report, { id: "maintenance", title: `${host}: marked` }, async () => {
     await setMarks(run, nodes, true);
     for (const { name } of nodes) {
       await withApiRetry(run, async () => {
-        if ((await find(api, Nodes, { name, signal })) === undefined) return;
-        await patchNode(api, name, { annotations: { [MAINTENANCE_ANNOTATION]: host } }, signal);
-        await cordonNode(api, name, signal);
+        if ((await find(api, Nodes, { name, signal })) !== undefined)
+          await patchNode(api, name, { annotations: { [MAINTENANCE_ANNOTATION]: host } }, signal);
       });
     }
     return undefined;
   });
-  // The next candidate may be on this host too.
-  for (const _ of nodes.filter(({ role }) => role === "controlplane")) {
-    const holder = await findVipHolder(run, clients);
-    if (holder === undefined || !nodes.includes(holder)) break;
-    await runStep(report, { id: `vip-${holder.name}`, title: `${holder.name}: VIP released` }, () =>
-      handOverVip(run, clients, holder, true),
-    );
-  }
-  for (const { name } of nodes) {
-    await runStep(report, { id: `drain-${name}`, title: `${name}: drained, ingress first` }, async () => {
-      await withApiRetry(run, () => drainNode(run, api, name));
-      return undefined;
-    });
-  }
-  // The drains may have taken minutes.
-  await assertQuorumWithout(run, clients, plan);
 }
 
 async function cancelMaintenance(
@@ -199,6 +188,7 @@ async function cancelMaintenance(
   await runStep(run.report, { id: "cancel", title: `${host}: back in service` }, async () => {
     await setMarks(run, nodes, false);
     await returnToService(api, nodes, run.signal);
+    await forgetBaseline(api, nodes, run.signal);
     return undefined;
   });
 }
@@ -231,4 +221,9 @@ export async function endMaintenance(
     return undefined;
   });
   await startNodes(run, nodes, environment);
+  await withDirectApi(run, controlPlanes(run.castle), async (api) => {
+    const baseline = await withApiRetry(run, () => loadBaseline(api, nodes, run.signal));
+    if (baseline !== undefined) await waitForRecovery(run, api, baseline, "warning");
+    await withApiRetry(run, () => forgetBaseline(api, nodes, run.signal));
+  });
 }

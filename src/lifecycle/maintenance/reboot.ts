@@ -18,7 +18,6 @@ import { changeNode, uncordonLeftovers } from "../up/change-node.ts";
 import { type NodeChange, planNodeChange } from "../up/node-change.ts";
 import { listChecks, waitForChecks } from "../up/node-health.ts";
 import { orderNodes } from "../up/rolling-update.ts";
-import { withSilencedAlerts } from "../drain/silence-alerts.ts";
 
 /** Milliseconds without an improvement after which a node counts as unhealthy. It is restarted either way. */
 const QUIET_PERIOD_MS = 3_000;
@@ -92,21 +91,18 @@ async function planRestart(run: CastleRun, clients: NodeClients, node: CastleNod
  * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/timed-out
  */
 export function rebootNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<readonly CastleNode[]> {
-  return withClusterAccess(run, async ({ clients, api }) => {
+  return withClusterAccess(run, async ({ clients }) => {
     const context = { run, clients, quietPeriod: QUIET_PERIOD_MS, hint: "castle doctor shows the cause" };
     const ordered = await orderNodes(context, nodes);
     for (const node of ordered) {
       const step = `restart-${machineAddress(node.name)}`;
-      const restart = async () => {
+      await runStep(run.report, { id: step, title: `${node.name}: restarted` }, async () => {
         const result = await changeNode(context, node, await planRestart(run, clients, node), step);
         // A node that hung had no checks to pass again.
         const required = (other: CastleNode) => (other === node ? listChecks(node) : []);
         await waitForChecks(run, clients, { required, stablePeriod: 0, step, hint: context.hint });
         return result;
-      };
-      await runStep(run.report, { id: step, title: `${node.name}: restarted` }, () =>
-        api === undefined ? restart() : withSilencedAlerts({ run, api }, node, restart),
-      );
+      });
     }
     await uncordonLeftovers(run);
     return ordered;

@@ -84,7 +84,7 @@ async function powerOn(run: CastleRun, { clients, power }: ClusterAccess, node: 
   const { report, signal, timeout } = run;
   const { name } = node;
   await runStep(report, { id: `start-${name}`, title: `${name}: started` }, async () => {
-    if (node.metal !== undefined) {
+    if ((await run.infrastructure.provider(node)).power === undefined) {
       const responds = async () =>
         machineState(await clients.trusted(node), { signal, deadline: PHYSICAL_GRACE_MS }).catch(
           ignoreFailure,

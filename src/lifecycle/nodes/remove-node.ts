@@ -1,28 +1,29 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import { runStep, type StepResult } from "../../journal/step.ts";
-import { cordon, deleteNode } from "../../kubernetes/node-removal.ts";
+import { runStep } from "../../journal/step.ts";
+import { deleteNode } from "../../kubernetes/node-removal.ts";
 import type { Step } from "../../quorum/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { etcdLeave } from "../../talos/etcd.ts";
-import { type NodeOwnership, queryOwnership } from "../../talos/node-ownership.ts";
+import type { NodeOwnership } from "../../talos/node-ownership.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { drainIngressFirst } from "../drain/ingress-first.ts";
 import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { forgetInDiscovery } from "../infrastructure/discovery.ts";
 import { type EtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
 import { assertQuorumSafe } from "../infrastructure/etcd/quorum-guard.ts";
 import { waitUntilRemoved } from "../infrastructure/etcd/remove-member.ts";
-import { deleteMachines } from "../infrastructure/machines.ts";
-import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
-import { handOverVip } from "../infrastructure/vip-holder.ts";
 import { waitUntilWiped, wipeNode } from "../reset/wipe-node.ts";
 import { openApiWithout } from "../infrastructure/direct-api.ts";
+import type { Baseline } from "../drain/baseline.ts";
+import { takeDown } from "../drain/take-down.ts";
+import { openGuest } from "../infrastructure/guest.ts";
+import type { UnfinishedOperation } from "../infrastructure/ledger/ledger.ts";
+import { trackOperation } from "../infrastructure/ledger/unfinished.ts";
+import { getShare } from "../infrastructure/providers.ts";
+import { keepAddress } from "../infrastructure/physical/keep-address.ts";
+import { assertPlanned } from "../effects.ts";
 
-/** Milliseconds for the ingress, and then for the other pods, to move before their node is removed anyway. */
-const DRAIN_TIMEOUT_MS = 20_000;
 /** Milliseconds for a control plane to leave etcd by itself before it is removed. */
 const LEAVE_TIMEOUT_MS = 20_000;
 
@@ -30,39 +31,43 @@ const LEAVE_TIMEOUT_MS = 20_000;
  * Removes a node and every record of it: its pods and the VIP move, its etcd member, its Node and its machine with the
  * disk are deleted, and it is removed from discovery. A physical machine is wiped instead. The node itself need not
  * respond. Finished steps are skipped, so that the next run resumes an interrupted removal.
- * @throws CastleError lifecycle/quorum before anything is touched
+ * @param operation recorded as unfinished once the node is drained; until then, a failure leaves the node in service
+ * @returns what was ready before
+ * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/storage-at-risk
  */
-export async function removeNode(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<void> {
-  if (node.role === "worker" || run.castle.network.vip !== undefined || access.api === undefined)
-    return runRemoval(run, access, node);
-  // Without a VIP that moves away, the client may use the node's own API server, which hangs once it has left etcd.
-  const api = await openApiWithout(run, node);
-  try {
-    await runRemoval(run, { ...access, api }, node);
-  } finally {
-    api.close();
-  }
+export async function removeNode(
+  run: CastleRun,
+  access: ClusterAccess,
+  node: CastleNode,
+  operation: UnfinishedOperation,
+): Promise<Baseline> {
+  const { clients } = access;
+  const { manager } = await run.infrastructure.provider(node);
+  if (manager !== undefined) assertPlanned(run, "delete-machine", [node]);
+  const found = await queryNode(run, access, node);
+  // Only a node that accepts this cluster's credentials is asked to cooperate.
+  const isAlive = found === "ours";
+  const assertAllowed = async () => {
+    if (node.role === "controlplane")
+      await assertQuorumSafe(run, clients, { what: `Removing ${node.name}`, step: removalStep(node) });
+    if (isAlive) await keepAddress(run, clients, node);
+  };
+  const absence = operation.verb === "scale" ? "removal" : "replacement";
+  const isDead = found === "off" || found === "new";
+  // The node's own API server hangs once it has left etcd.
+  const api = access.api && (await openApiWithout(run, node));
+  return takeDown({ run, clients, api }, { nodes: [node], absence, assertAllowed, isDead }, () =>
+    trackOperation(run.home, operation, () => deleteDrainedNode(run, { ...access, api }, node, isAlive)),
+  ).finally(() => api?.close());
 }
 
-async function runRemoval(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<void> {
+async function deleteDrainedNode(
+  run: CastleRun,
+  access: ClusterAccess,
+  node: CastleNode,
+  isAlive: boolean,
+): Promise<void> {
   const { name } = node;
-  // Only a node that accepts this cluster's credentials is asked to cooperate.
-  const isAlive = (await queryNode(run, access, node)) === "ours";
-  if (node.role === "controlplane") {
-    // First of all: if etcd does not allow the removal, the node is not even drained.
-    await assertQuorumSafe(run, access.clients, { what: `Removing ${name}`, step: removalStep(node) });
-  }
-  if (isAlive) {
-    await keepAddress(run, access.clients, node);
-    await runStep(run.report, { id: `drain-${name}`, title: `${name}: pods evicted` }, () =>
-      drainNode(run, access, name),
-    );
-  }
-  if (isAlive && node.role === "controlplane" && run.castle.network.vip !== undefined) {
-    await runStep(run.report, { id: `vip-${name}`, title: `${name}: VIP released` }, () =>
-      handOverVip(run, access.clients, node),
-    );
-  }
   if (node.role === "controlplane") {
     await runStep(run.report, { id: `etcd-${name}`, title: `${name}: removed from etcd` }, () =>
       removeFromEtcd(run, access, node, isAlive),
@@ -72,39 +77,19 @@ async function runRemoval(run: CastleRun, access: ClusterAccess, node: CastleNod
   await runStep(run.report, { id: `node-${name}`, title: `${name}: Node deleted` }, () =>
     deleteKubernetesNode(run, access, name),
   );
-  const title = `${name}: machine ${node.metal ? "wiped" : "deleted"}`;
-  await runStep(run.report, { id: `machine-${name}`, title }, async () => {
-    if (node.metal !== undefined) return wipePhysical(run, access, node);
-    const gone = await deleteMachines(run, `machine-${name}`, [node]);
-    const detail = node.storage === undefined ? "with its disk" : "with its system disk";
-    return { detail: gone.length === 0 ? "not found" : detail };
+  const { provider, run: own } = await getShare(run, node);
+  await provider.discard(own, node, {
+    guest: await openGuest(run, access.clients, node),
+    wipe: async () => {
+      await wipeNode({ ...access, run }, node);
+      await waitUntilWiped({ ...access, run }, node);
+    },
   });
   await runStep(run.report, { id: `forget-${name}`, title: `${name}: references removed` }, async () => {
     // The kubelet may have registered again before its machine was deleted.
     await deleteKubernetesNode(run, access, name);
     return forgetInDiscovery(run, access.clients, node);
   });
-}
-
-/** Leaves the machine in maintenance mode, with Talos and its other disks. */
-async function wipePhysical(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<StepResult> {
-  const context = { ...access, run };
-  const found = await queryNode(run, access, node);
-  if (found === "ours") {
-    await keepAddress(run, access.clients, node);
-    await wipeNode(context, node);
-    await waitUntilWiped(context, node);
-  }
-  if (found === "ours" || found === "new")
-    return { detail: `it waits in maintenance mode at ${node.address}` };
-  if (found === "silent") {
-    run.report({
-      type: "warning",
-      message: `${node.name} does not respond, so it was not wiped: its disk has the cluster's credentials, and it rejoins if it starts`,
-      hint: "before you use it again, select the reset entry in its boot menu",
-    });
-  }
-  return { detail: "not wiped", incomplete: true };
 }
 
 /** The removal as a step for etcd; undefined if the node is no longer a member. */
@@ -121,26 +106,9 @@ export async function queryNode(
   { clients, power }: Pick<ClusterAccess, "clients" | "power">,
   node: CastleNode,
 ): Promise<NodeOwnership["kind"] | "off"> {
-  if (node.metal === undefined && (await power.state(node)) !== "running") return "off";
-  const { credentials } = clients;
-  const endpoint = await clients.endpoint(node);
-  return (await queryOwnership({ endpoint, name: node.name, credentials, signal })).kind;
-}
-
-async function drainNode({ signal }: CastleRun, { api }: ClusterAccess, name: string) {
-  if (api === undefined) return { detail: "no cluster" };
-  try {
-    if (!(await cordon(api, name, signal))) return { detail: "not registered as a Node" };
-    const left = await drainIngressFirst(api, name, { timeout: DRAIN_TIMEOUT_MS, signal });
-    return {
-      detail: left.length === 0 ? "drained" : `not evicted: ${left.join(", ")}`,
-      incomplete: left.length > 0,
-    };
-  } catch (error) {
-    if (error instanceof CastleError && error.code.startsWith("kubernetes/"))
-      return { detail: error.message, incomplete: true };
-    throw error;
-  }
+  const state = await power.state(node);
+  if (state === "stopped" || state === "missing") return "off";
+  return (await openGuest({ signal }, clients, node)).readOwnership();
 }
 
 async function removeFromEtcd(

@@ -4,9 +4,11 @@ import type { CastleRun } from "../castle-run.ts";
 import { type UpResult, up } from "../up/up.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findInterrupted, markRemoved, changeLedger, readLedger } from "../infrastructure/ledger/ledger.ts";
-import { trackOperation, assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
 import { assertUpWillSucceed } from "../up/preconditions.ts";
 import { queryNode, removeNode } from "./remove-node.ts";
+import type { Baseline } from "../drain/baseline.ts";
+import { bringBack } from "../drain/take-down.ts";
+import { assertDrainable } from "../drain/drain-guard.ts";
 
 /** @throws CastleError lifecycle/no-such-node */
 export function getNode({ castle }: Pick<CastleRun, "castle">, name: string): CastleNode {
@@ -21,15 +23,15 @@ export function getNode({ castle }: Pick<CastleRun, "castle">, name: string): Ca
 /**
  * Recreates one node with its name and address, whether or not it is running: it is removed, and `up` creates what is
  * missing.
- * @throws CastleError lifecycle/quorum, lifecycle/unfinished, lifecycle/upgrade-order, lifecycle/foreign-node
+ * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/upgrade-order, lifecycle/foreign-node
  */
 export async function replaceNode(run: CastleRun, node: CastleNode): Promise<UpResult> {
-  // A recreated node no longer needs an unfinished cure either.
-  await assertNothingUnfinished(run, (other) => "node" in other && other.node === node.name);
-  await withClusterAccess(run, async (access) => {
-    if (!(await isReplacementPending(run, access, node))) await removeForReplacement(run, access, node);
-  });
-  return up(run);
+  const baseline = await withClusterAccess(run, async (access) =>
+    (await isReplacementPending(run, access, node)) ? undefined : removeAndRecord(run, access, node),
+  );
+  if (baseline === undefined) return up(run);
+  // An error would invite running the command again, which would replace the new machine.
+  return withClusterAccess(run, ({ api }) => bringBack({ run, api }, baseline, "warning", () => up(run)));
 }
 
 /**
@@ -42,11 +44,18 @@ export async function removeForReplacement(
   access: ClusterAccess,
   node: CastleNode,
 ): Promise<void> {
+  await removeAndRecord(run, access, node);
+}
+
+async function removeAndRecord(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<Baseline> {
   const { castle, home } = run;
   const { name } = node;
+  // A cure and a failed upgrade decide on a replacement only after the guards have run.
   await assertUpWillSucceed(run, access, { leaving: [node], raised: castle.nodes });
-  await trackOperation(home, { verb: "replace", node: name }, () => removeNode(run, access, node));
+  await assertDrainable(run, [node], { leaving: [name], returning: [name] });
+  const baseline = await removeNode(run, access, node, { verb: "replace", node: name });
   await changeLedger(home, (ledger) => markRemoved(ledger, name));
+  return baseline;
 }
 
 /**

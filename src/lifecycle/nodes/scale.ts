@@ -6,23 +6,23 @@ import { isSameMachine } from "../infrastructure/ledger/unlisted-machines.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { assertHypervisorReady } from "../infrastructure/machines.ts";
 import { up, type UpResult } from "../up/up.ts";
-import { withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { withClusterAccess, type ClusterAccess } from "../infrastructure/cluster-access.ts";
 import {
   changeLedger,
+  markRemoved,
   quarantineNodes,
   releaseLeases,
   setUnfinished,
   type UnfinishedOperation,
 } from "../infrastructure/ledger/ledger.ts";
-import {
-  resumeCommand,
-  trackOperation,
-  assertNothingUnfinished,
-} from "../infrastructure/ledger/unfinished.ts";
 import { assertUpWillSucceed } from "../up/preconditions.ts";
 import { checkLeavingDisks, deleteEmptyDisk } from "./data-guard.ts";
 import { removeNode } from "./remove-node.ts";
 import { runForCastle, type SpecEdit, writeSpec } from "./spec-edit.ts";
+import { isFailure } from "../../errors/failure.ts";
+import type { Baseline } from "../drain/baseline.ts";
+import { waitForRecovery } from "../drain/recovery.ts";
+import { bringBack } from "../drain/take-down.ts";
 
 /** The nodes that the edited spec no longer has, the last one first. */
 export function findRemovedNodes(
@@ -74,25 +74,20 @@ export function describeScale(run: CastleRun, edit: SpecEdit): UnfinishedOperati
  * Changes the number of nodes. Nodes are removed one after the other while castle.yaml still contains them, so that the
  * same command resumes after an interruption. Then the file is edited, and `up` does the rest: new control planes join
  * one at a time.
- * @throws CastleError lifecycle/quorum, lifecycle/unfinished, lifecycle/upgrade-order, lifecycle/foreign-node,
+ * @throws CastleError lifecycle/quorum, lifecycle/drain-blocked, lifecycle/upgrade-order, lifecycle/foreign-node,
  *   lifecycle/quarantined, infra/host-offline, infra/preflight, volume/node-has-data, volume/unreachable
  */
 export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<UpResult> {
   const run = includePruned(listed, edit);
   const { home, report, now } = run;
   const operation = describeScale(listed, edit);
-  await assertNothingUnfinished(listed, (other) => resumeCommand(other) === resumeCommand(operation));
   const leaving = findRemovedNodes(run, edit);
+  let baseline: Baseline | undefined;
   if (leaving.length > 0) {
-    await withClusterAccess(run, async (access) => {
+    baseline = await withClusterAccess(run, async (access) => {
       await assertUpWillSucceed(run, access, { leaving, raised: edit.castle.nodes });
       const disks = await checkLeavingDisks(run, leaving, edit.castle);
-      await trackOperation(home, operation, async () => {
-        for (const node of leaving) {
-          await removeNode(run, access, node);
-          if (disks.includes(node.name)) await deleteEmptyDisk(run, access, node.name);
-        }
-      });
+      return removeInTurn(run, access, leaving, { operation, disks });
     });
     // As in a replacement, a renamed node gets its address back immediately.
     const vacated = leaving.filter(({ address }) =>
@@ -112,5 +107,39 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
     await changeLedger(home, (ledger) => setUnfinished(ledger, undefined));
     return { detail: edit.before === edit.text ? "unchanged" : "edited" };
   });
-  return up(runForCastle(run, edit));
+  const edited = runForCastle(run, edit);
+  if (baseline === undefined) return up(edited);
+  return withClusterAccess(edited, ({ api }) =>
+    bringBack({ run: edited, api }, baseline, "warning", () => up(edited)),
+  );
+}
+
+/** The errors that end a scale between two nodes, when none is partially removed. */
+const HELD_UP: ReadonlySet<string> = new Set(["lifecycle/drain-blocked", "lifecycle/storage-at-risk"]);
+
+/** Waits between the nodes for what was ready before. @returns what was ready before the last one */
+async function removeInTurn(
+  run: CastleRun,
+  access: ClusterAccess,
+  leaving: readonly CastleNode[],
+  { operation, disks }: { readonly operation: UnfinishedOperation; readonly disks: readonly string[] },
+): Promise<Baseline | undefined> {
+  let baseline: Baseline | undefined;
+  for (const [index, node] of leaving.entries()) {
+    let hasRecovered = false;
+    try {
+      if (baseline !== undefined && access.api !== undefined)
+        await waitForRecovery(run, access.api, baseline, "lifecycle/timed-out");
+      hasRecovered = true;
+      baseline = await removeNode(run, access, node, operation);
+    } catch (error) {
+      // The same command continues from here, and `up` creates the removed nodes again.
+      if (isFailure(error) && (!hasRecovered || HELD_UP.has(error.code)))
+        for (const { name } of leaving.slice(0, index))
+          await changeLedger(run.home, (ledger) => markRemoved(ledger, name));
+      throw error;
+    }
+    if (disks.includes(node.name)) await deleteEmptyDisk(run, access, node.name);
+  }
+  return baseline;
 }

@@ -1,6 +1,5 @@
 import { runStep } from "../../journal/step.ts";
 import { listPhysical } from "../../spec/metal.ts";
-import { assertAddressesSurviveWipe } from "../infrastructure/adopted-machines.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { askProviders } from "../infrastructure/providers.ts";
@@ -34,7 +33,6 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
       hint: "restore the secret store's file if it was lost; otherwise castle down deletes the machines with their system disks",
     });
   }
-  await assertAddressesSurviveWipe(original, original.castle.nodes);
   const { run, all } = failFast(original);
   const { castle, report } = run;
   const clients = new NodeClients(run, readCredentials(talosconfig));

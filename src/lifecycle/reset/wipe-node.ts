@@ -14,9 +14,11 @@ import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { explainForeign } from "../infrastructure/physical/installer.ts";
 import type { PowerControl } from "../infrastructure/power-control.ts";
+import { type BootWatch, withBootWatchdog } from "../infrastructure/boot-watchdog.ts";
+import { assertPlanned } from "../effects.ts";
 
 export interface WipeContext {
-  readonly run: Pick<CastleRun, "castle" | "timeout" | "signal">;
+  readonly run: BootWatch["run"] & Pick<CastleRun, "timeout" | "effects">;
   readonly clients: NodeClients;
   readonly power: PowerControl;
 }
@@ -79,6 +81,7 @@ export async function waitForNode(
  * @throws CastleError talos/unreachable, lifecycle/foreign-node
  */
 export async function wipeNode(context: WipeContext, node: CastleNode): Promise<void> {
+  assertPlanned(context.run, "STATE", [node]);
   const { castle, timeout, signal } = context.run;
   const client = await context.clients.trusted(node);
   let last = "not queried yet";
@@ -115,7 +118,7 @@ async function listPartitions(client: TalosClient, signal: AbortSignal): Promise
   return labels.has("STATE") ? wanted.filter((label) => labels.has(label)) : wanted;
 }
 
-function foreignNodeError(node: CastleNode): CastleError {
+export function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets, so castle cannot reset it`,
     hint: "check that no other machine has this address, and restore the secret store's file if it was lost, or pull it after castle rotate talos-ca; otherwise castle down deletes all machines with their system disks",
@@ -144,34 +147,41 @@ const POLL_INTERVAL_MS = 200;
 
 /**
  * Waits until a wiped node is back in maintenance mode without a configuration. If the hypervisor leaves it off after
- * the Reset, as the lab does with a container, it is powered on.
+ * the Reset, as the lab does with a container, it is powered on. If its boot hangs, it is power-cycled.
  * @throws CastleError lifecycle/timed-out
  */
 export async function waitUntilWiped(context: WipeContext, node: CastleNode): Promise<void> {
   const { timeout, signal } = context.run;
   let last = "not queried yet";
-  await poll(
-    async () => {
-      const found = await readNodeState(context, node);
-      if (found === "stopped") {
-        await context.power.on(node);
+  let isUnreachable = false;
+  const wait = () =>
+    poll(
+      async () => {
+        const found = await readNodeState(context, node);
+        isUnreachable = found === "stopped" || found.kind === "silent";
+        if (found === "stopped") {
+          await context.power.on(node);
+          return undefined;
+        }
+        if (found.kind === "new") return true;
+        last = found.kind === "silent" ? found.reason : "it still has its configuration";
         return undefined;
-      }
-      if (found.kind === "new") return true;
-      last = found.kind === "silent" ? found.reason : "it still has its configuration";
-      return undefined;
-    },
-    {
-      interval: POLL_INTERVAL_MS,
-      timeout,
-      signal,
-      onTimeout: () =>
-        new CastleError("lifecycle/timed-out", {
-          message: `${node.name} was not empty within ${timeout / 1000} s after its reset: ${last}`,
-          hint: "run the same command again to continue",
-          details: { node: node.name },
-        }),
-    },
+      },
+      {
+        interval: POLL_INTERVAL_MS,
+        timeout,
+        signal,
+        onTimeout: () =>
+          new CastleError("lifecycle/timed-out", {
+            message: `${node.name} was not empty within ${timeout / 1000} s after its reset: ${last}`,
+            hint: "run the same command again to continue",
+            details: { node: node.name },
+          }),
+      },
+    );
+  await withBootWatchdog(
+    { run: context.run, node, readOrigin: () => "wiped", isUnreachable: () => isUnreachable },
+    wait,
   );
 }
 

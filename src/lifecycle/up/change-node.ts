@@ -7,7 +7,7 @@ import { applyConfig } from "../../talos/machine.ts";
 import { getService, restartService } from "../../talos/services.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { listCordoned, uncordonNode } from "../drain/cordon.ts";
-import { drainAndRestart } from "../drain/node-network.ts";
+import { drainAndRestart } from "../drain/take-down.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import { assertMachineRestartable } from "../infrastructure/machines.ts";
@@ -18,6 +18,7 @@ import type { NodeChange } from "./node-change.ts";
 import { type NodeCheck, readPassedChecks, waitForChecks } from "./node-health.ts";
 import { tryConfig } from "./try-config.ts";
 import { restartMachine } from "./restart-machine.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 
 /** Talos restarts services a moment after it has accepted a change. */
 const STABLE_PERIOD_MS = 4_000;
@@ -49,13 +50,14 @@ export async function changeNode(
   const before = await readPassedChecks(run, clients);
   const passed = ({ name }: CastleNode) => before.get(name) ?? [];
   const voters = controlPlanes(run.castle).filter((plane) => passed(plane).includes("etcd"));
-  const guard = async () => {
+  let isWarned = !change.restarts;
+  const assertAllowed = async () => {
     if (change.restarts) await assertMachineRestartable(run, node);
-    return guardQuorum(context, node, voters.length > 0);
-  };
-  const outage = await guard();
-  if (outage !== undefined && change.restarts)
+    const outage = await guardQuorum(context, node, voters.length > 0);
+    if (outage === undefined || isWarned) return;
+    isWarned = true;
     run.report({ type: "warning", message: `${node.name}: ${outage}` });
+  };
   const verify = async () => {
     // Other nodes' static pods do not count: for some seconds after a kubelet starts, Talos reports no failing one.
     const required = (other: CastleNode): readonly NodeCheck[] =>
@@ -69,21 +71,21 @@ export async function changeNode(
     await assertApplied(context, node, change);
   };
   if (!change.restarts) {
+    await assertAllowed();
     await sendConfig(context, node, change);
     await verify();
     if (await retryStaticPods(context, node, passed(node))) await verify();
     return undefined;
   }
-  run.report({ type: "progress", id: step, message: "draining" });
   const servers = voters.filter((plane) => passed(plane).includes("api"));
-  return withDrain(context, node, servers, async () => {
-    // The drain may have taken minutes.
-    await guard();
+  const api = await openDrainApi(context, node, servers);
+  await drainAndRestart({ run, clients, api }, { node, command: "up", assertAllowed }, async () => {
     await sendConfig(context, node, change);
     run.report({ type: "progress", id: step, message: "restarting" });
     await restartMachine(run, clients, node, { guestAgent: change.guestAgent, timeout: SHUTDOWN_TIMEOUT_MS });
     await verify();
-  });
+  }).finally(() => api?.close());
+  return api === undefined ? { detail: "not drained: the Kubernetes API was not available" } : undefined;
 }
 
 /**
@@ -105,25 +107,16 @@ async function guardQuorum(
 }
 
 /** @param servers the control planes whose Kubernetes API works */
-async function withDrain(
+async function openDrainApi(
   { run, beforeDrain }: ChangeContext,
   node: CastleNode,
   servers: readonly CastleNode[],
-  work: () => Promise<void>,
-): Promise<StepResult | undefined> {
-  if (servers.length > 0) await beforeDrain?.();
-  if (servers.length === 0 || (await run.store.get("kubeconfig")) === undefined) {
-    await work();
-    return { detail: "not drained: the Kubernetes API was not available" };
-  }
+): Promise<KubernetesApi | undefined> {
+  if (servers.length === 0) return undefined;
+  await beforeDrain?.();
+  if ((await run.store.get("kubeconfig")) === undefined) return undefined;
   await uncordonLeftovers(run, servers, node);
-  const api = await openApiWithout(run, node, servers);
-  try {
-    await drainAndRestart(run, api, { node: node.name, command: "up" }, work);
-    return undefined;
-  } finally {
-    api.close();
-  }
+  return openApiWithout(run, node, servers);
 }
 
 /** Uncordons the nodes that an interrupted run has cordoned. @param next stays cordoned, because it is drained next */

@@ -19,17 +19,18 @@ export class NodeConfiguration {
   readonly #run: CastleRun;
   readonly #startup: MachineStartup;
   readonly #machines: Promise<unknown>;
-  #hasMachines = false;
+  /** Undefined until all machines exist. */
+  #isCreated: ((node: string) => boolean) | undefined;
   #joinQueue: JoinQueue | undefined;
 
   /** @param machines resolves once all machines exist. Each node is configured as soon as its own machine runs. */
-  constructor(run: CastleRun, startup: MachineStartup, machines: Promise<unknown>) {
+  constructor(run: CastleRun, startup: MachineStartup, machines: Promise<(node: string) => boolean>) {
     this.found = new FoundControlPlanes(run.castle);
     this.#run = run;
     this.#startup = startup;
     this.#machines = machines;
     machines.then(
-      () => (this.#hasMachines = true),
+      (isCreated) => (this.#isCreated = isCreated),
       () => undefined,
     );
   }
@@ -94,8 +95,9 @@ export class NodeConfiguration {
       },
       // A machine that stops after all were started was reset by an interrupted run.
       powerOn: async (node) => {
-        if (this.#hasMachines && (await power.state(node)) === "stopped") await power.on(node);
+        if (this.#isCreated !== undefined && (await power.state(node)) === "stopped") await power.on(node);
       },
+      isCreated: (name) => this.#isCreated?.(name) === true,
       prepareEmpty: (node) => updateEmptyMachine(run, node, this.#machines),
     };
     const nodes = run.castle.nodes.filter((node) => node.role === role);

@@ -12,11 +12,12 @@ import type { Installation } from "../infrastructure/physical/survey.ts";
 import type { JoinQueue } from "./join-queue.ts";
 import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { type BootWatch, withBootWatchdog } from "../infrastructure/boot-watchdog.ts";
 
 export type ConfigureOutcome = "new" | "already-ours";
 
 export interface ConfigureContext {
-  readonly run: Pick<CastleRun, "castle" | "signal" | "timeout">;
+  readonly run: BootWatch["run"] & Pick<CastleRun, "timeout">;
   readonly clients: NodeClients;
   readonly joinQueue: JoinQueue;
   readonly installer: PhysicalInstaller;
@@ -24,6 +25,8 @@ export interface ConfigureContext {
   readonly onFound?: (node: CastleNode, found: "ours" | "new") => void;
   /** Runs before an empty node gets its configuration, and may restart its machine. */
   readonly prepareEmpty?: (node: CastleNode) => Promise<void>;
+  /** Whether this run is known to have created the node's machine, so that cutting its power is harmless. */
+  readonly isCreated?: (node: string) => boolean;
   /** Powers on the machine of an unresponsive node if it is off. */
   readonly powerOn?: (node: CastleNode) => Promise<void>;
   /** Resolves once the node's machine runs, which may take long. The timeout counts from then. */
@@ -36,7 +39,17 @@ export interface ConfigureContext {
  * @throws CastleError lifecycle/foreign-node, talos/unreachable, talos/config-rejected
  */
 export async function configureNode(
-  { run, clients, joinQueue, installer, onFound, prepareEmpty, powerOn, whenRunning }: ConfigureContext,
+  {
+    run,
+    clients,
+    joinQueue,
+    installer,
+    onFound,
+    prepareEmpty,
+    isCreated,
+    powerOn,
+    whenRunning,
+  }: ConfigureContext,
   node: CastleNode,
   config: Secret,
 ): Promise<ConfigureOutcome> {
@@ -72,7 +85,17 @@ export async function configureNode(
         onTimeout: () => unreachableError(run, node, last),
       },
     );
-  const found = await whenAnswering((found) => Promise.resolve(found));
+  const waitForBoot = (isEmpty: () => boolean) =>
+    withBootWatchdog(
+      {
+        run,
+        node,
+        readOrigin: () => (isEmpty() ? "created" : undefined),
+        isUnreachable: () => last.kind === "silent",
+      },
+      () => whenAnswering((found) => Promise.resolve(found)),
+    );
+  const found = await waitForBoot(() => isCreated?.(node.name) === true);
   onFound?.(node, found);
   if (found === "ours") {
     if (isInstalling()) await installer.waitUntilInstalled(clients, node);
@@ -80,6 +103,8 @@ export async function configureNode(
     return "already-ours";
   }
   await prepareEmpty?.(node);
+  // Attaching a data disk restarts the machine.
+  if (node.storage !== undefined) await waitForBoot(() => true);
   return joinQueue.join(node, async () => {
     let installation: Installation | undefined;
     const outcome = await whenAnswering<ConfigureOutcome>(async (now) => {

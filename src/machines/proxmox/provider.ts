@@ -2,7 +2,7 @@ import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { getLab } from "../../spec/lab.ts";
 import { abortAfter } from "../../support/abort-after.ts";
-import type { MachineManager, MachineProvider, MachineQuery } from "../provider.ts";
+import type { MachineManager, ManagedMachines, MachineQuery } from "../provider.ts";
 import { readCloudInitAddress } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import {
@@ -37,7 +37,7 @@ import { listMaintenance, setMaintenance } from "./maintenance-tags.ts";
 const DISCOVERY_TIMEOUT_MS = 5_000;
 
 /** Virtual machines behind a Proxmox API, on real hosts or in a lab. @throws CastleError infra/token-missing */
-export function createProxmoxProvider(connection: ProxmoxConnection): MachineProvider {
+export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMachines {
   // It is never closed: idle connections end by themselves, and do not keep the process alive.
   const client = new ProxmoxClient(connection);
   const connect: Connect = (query) => ({ ...query, connection, client });

@@ -8,7 +8,7 @@ import type { ClusterAccess } from "../../lifecycle/infrastructure/cluster-acces
 import { examineCastle } from "../../lifecycle/up/examine-castle.ts";
 import { SELF_HEALING_CHECKS } from "../../lifecycle/up/health.ts";
 import { listNodesWithoutDevice } from "./guest-agent.ts";
-import { findFailingUserChecks } from "./user-checks.ts";
+import { findFailingUserChecks } from "../../lifecycle/drain/user-checks.ts";
 
 /** The ID under which the checks from castle.yaml are listed with those of `castle health`. */
 const USER_CHECKS = "upgrade-checks";

@@ -11,7 +11,8 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import type { PowerControl } from "../../lifecycle/infrastructure/power-control.ts";
 import { openApiWithout } from "../../lifecycle/infrastructure/direct-api.ts";
-import { drainAndRestart } from "../../lifecycle/drain/node-network.ts";
+import { drainAndRestart } from "../../lifecycle/drain/take-down.ts";
+import { readEtcdCrash } from "../../talos/etcd-crash.ts";
 
 export interface RestartContext {
   readonly run: CastleRun;
@@ -24,7 +25,7 @@ interface SystemChange {
   /** The Talos that has to run afterward; undefined: any. */
   readonly to: string | undefined;
   /**
-   * Called after the node was drained, which can take a while.
+   * Called before the drain and after it.
    * @throws CastleError if the node can no longer be restarted safely
    */
   readonly assertAllowed: () => Promise<void>;
@@ -33,7 +34,7 @@ interface SystemChange {
 }
 
 /**
- * Drains a node, restarts it with another Talos version, and uncordons it, even after a failure.
+ * Drains a node, restarts it with another Talos version, uncordons it, and waits for what was ready before.
  * @throws CastleError lifecycle/upgrade-failed; `isSilentNode` detects a node that did not come back
  */
 export async function restartNode(
@@ -45,8 +46,7 @@ export async function restartNode(
   const { signal } = run;
   const api = await openApiWithout(run, node);
   try {
-    await drainAndRestart(run, api, { node: node.name, command: "upgrade" }, async () => {
-      await assertAllowed();
+    await drainAndRestart({ run, clients, api }, { node, command: "upgrade", assertAllowed }, async () => {
       const before = await readBootId(await clients.trusted(node), { signal });
       await begin(api, before);
       await waitForRestart(context, node, { before, to });
@@ -112,7 +112,11 @@ export async function waitForSystem(
           machineState(client, settings),
         ]);
         if (state.stage !== "running" || !state.ready) {
-          last = describeStage(state, await listServices(client, settings));
+          const services = await listServices(client, settings);
+          const isEtcdDown = services.some(({ id, health }) => id === "etcd" && health !== "healthy");
+          const crash = isEtcdDown ? await readEtcdCrash(client, settings) : undefined;
+          if (crash?.hasNewerData === true) throw newerDataError(node, talos, crash.message);
+          last = `${describeStage(state, services)}${crash === undefined ? "" : `; etcd exits with: ${crash.message}`}`;
           return undefined;
         }
         if (to === undefined || talos === to) return true;
@@ -145,6 +149,14 @@ export const PHYSICAL_HINT =
 const BOOT_TIMEOUT_FACTOR = 2;
 /** Milliseconds for a node that may be restarting. */
 const ANSWER_TIMEOUT_MS = 5_000;
+
+function newerDataError({ name }: CastleNode, talos: string, reason: string): CastleError {
+  return new CastleError("lifecycle/upgrade-failed", {
+    message: `${name} runs Talos ${talos}, whose etcd cannot open the data of a newer one: ${reason}`,
+    hint: "castle upgrade returns it to the newer Talos; the data is intact",
+    details: { node: name },
+  });
+}
 
 function wentBackError({ name, address }: CastleNode, from: string, to: string): CastleError {
   return new CastleError("lifecycle/upgrade-failed", {

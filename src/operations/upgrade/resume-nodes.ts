@@ -11,7 +11,6 @@ import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-
 import { createInstaller } from "./lab-installer.ts";
 import { listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
 import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
-import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
 import { bootNewerTalos, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
@@ -91,8 +90,5 @@ async function bootDefaultSlot(
     await assertInterruptible(run, clients, node, `Restarting ${node.name}`);
   };
   await installer.waitUntilIdle(node, before);
-  await assertAllowed();
-  await withSilencedAlerts(context, node, () =>
-    restartNode(context, node, { to: undefined, assertAllowed, begin: () => installer.reboot(node) }),
-  );
+  await restartNode(context, node, { to: undefined, assertAllowed, begin: () => installer.reboot(node) });
 }

@@ -24,7 +24,6 @@ import { powerCycle, restartNode } from "./restart-node.ts";
 import { resumeNodes } from "./resume-nodes.ts";
 import { readRunningNodes } from "./running-versions.ts";
 import { readRunningSchematic, type SchematicContext } from "./schematics.ts";
-import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
 import type { UpgradeTools } from "./upgrade.ts";
 import { editConfig, recordInstallers, type TalosContext } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
@@ -137,10 +136,8 @@ export async function undoUpgrade(
         run.report,
         { id: `undo-${name}`, title: `${name}: rollback to Talos ${to}` },
         async () => {
-          await withSilencedAlerts(context, node, async () => {
-            await rollBackNode(context, node, kept);
-            await context.assertHealthy();
-          });
+          await rollBackNode(context, node, kept);
+          await context.assertHealthy();
           return undefined;
         },
       );

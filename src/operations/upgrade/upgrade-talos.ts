@@ -25,7 +25,6 @@ import {
   readRunningSchematic,
   type SchematicContext,
 } from "./schematics.ts";
-import { withSilencedAlerts } from "../../lifecycle/drain/silence-alerts.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
 
 export interface TalosContext extends RecoveryContext {
@@ -67,10 +66,8 @@ export async function upgradeTalos(context: TalosContext, step: TalosStep): Prom
     if (node === undefined || image === undefined) throw new Error(`the cluster has no node ${name}`);
     await assertNotPaused(run.home);
     await runStep(run.report, { id: `${step.id}-${name}`, title: `${name}: Talos ${step.to}` }, async () => {
-      await withSilencedAlerts(context, node, async () => {
-        await upgradeNode(context, node, { to: step.to, image });
-        await context.assertHealthy();
-      });
+      await upgradeNode(context, node, { to: step.to, image });
+      await context.assertHealthy();
       return undefined;
     });
   }

@@ -123,7 +123,9 @@ describe("a physical machine that runs", () => {
 
   it("is wiped instead of deleted, and keeps its address, its boot partitions and its other disks", async () => {
     const { run, node, machine } = await openRunning();
-    await withClusterAccess(run, (access) => removeNode(run, access, node));
+    await withClusterAccess(run, (access) =>
+      removeNode(run, access, node, { verb: "replace", node: node.name }),
+    );
     const systemPartitionsToWipe = [{ label: "EPHEMERAL" }, { label: "STATE" }];
     expect(machine.calls.at(-1)).toMatchObject(["reset", { reboot: true, systemPartitionsToWipe }]);
     expect(machine.calls[0]).toMatchObject(["meta", { key: 0x0a }]);
@@ -174,7 +176,9 @@ describe("a physical machine that is switched off", () => {
   it("is removed with a warning that it was not wiped", async () => {
     const { run, node, machine, reports } = await open();
     await machine.enter("off");
-    await withClusterAccess(run, (access) => removeNode(run, access, node));
+    await withClusterAccess(run, (access) =>
+      removeNode(run, access, node, { verb: "replace", node: node.name }),
+    );
     expect(reports).toContainEqual(
       expect.objectContaining({ type: "warning", message: expect.stringContaining("not wiped") }),
     );

@@ -1,0 +1,51 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { LonghornReplicas } from "../../kubernetes/model/operators.ts";
+import { type Api, listIfServed } from "../../kubernetes/model/read.ts";
+import { poll } from "../../support/poll.ts";
+import type { CastleRun } from "../castle-run.ts";
+
+export async function listReplicas(api: Api, signal: AbortSignal) {
+  const replicas = ((await listIfServed(api, LonghornReplicas, { signal })) ?? [])
+    .map(({ spec, status }) => ({ ...spec, ...status }))
+    .filter(({ failedAt }) => failedAt === "");
+  return {
+    healthy: replicas.filter(({ healthyAt }) => healthyAt !== ""),
+    rebuilding: replicas.filter(
+      ({ healthyAt, currentState }) => healthyAt === "" && currentState === "running",
+    ),
+  };
+}
+
+/**
+ * Waits while Longhorn copies a volume from these nodes to another one. Its budgets protect only the last replica, and
+ * a command that is run again would take the degraded volume for one that was broken before.
+ * @throws CastleError lifecycle/storage-at-risk
+ */
+export async function waitForRebuilds(
+  { report, signal, timeout }: Pick<CastleRun, "report" | "signal" | "timeout">,
+  api: Api,
+  nodes: readonly string[],
+): Promise<void> {
+  let last = "";
+  const check = async () => {
+    const { healthy, rebuilding } = await listReplicas(api, signal);
+    const sources = new Set(
+      healthy.filter(({ nodeID }) => nodes.includes(nodeID)).map(({ volumeName }) => volumeName),
+    );
+    const volumes = rebuilding.filter(
+      ({ volumeName, nodeID }) => sources.has(volumeName) && !nodes.includes(nodeID),
+    );
+    if (volumes.length === 0) return true;
+    const message = `Longhorn is rebuilding ${volumes.map(({ volumeName }) => volumeName).join(", ")}`;
+    if (last === "") report({ type: "warning", message: `${message}. Waiting before the drain` });
+    last = message;
+    return undefined;
+  };
+  const onTimeout = () =>
+    new CastleError("lifecycle/storage-at-risk", {
+      message: `${nodes.join(", ")} was not taken down: after ${timeout / 1000} s, ${last}`,
+      hint: "wait until the volumes are healthy, then run the same command again, if necessary with a longer --timeout",
+      details: { nodes },
+    });
+  await poll(check, { interval: 1_000, maxInterval: 5_000, timeout, signal, onTimeout });
+}

@@ -1,0 +1,34 @@
+import { ignoreFailure, isFailure } from "../errors/failure.ts";
+import { tryPoll } from "../support/poll.ts";
+import { shutdown } from "../talos/machine.ts";
+import { machineState } from "../talos/stage.ts";
+import type { Guest, ShutdownResult } from "./provider.ts";
+
+const REQUEST_TIMEOUT_MS = 5_000;
+
+/** Asks Talos to shut down without a drain. */
+export function requestShutdown({ client }: Guest, signal: AbortSignal): Promise<void> {
+  return shutdown(client, { signal, deadline: REQUEST_TIMEOUT_MS });
+}
+
+/** Shuts down a machine whose power cannot be read, and waits until it no longer responds. */
+export async function shutDownGuest(
+  guest: Guest,
+  timeout: number,
+  signal: AbortSignal,
+): Promise<ShutdownResult> {
+  const end = performance.now() + timeout;
+  const isGone = () =>
+    machineState(guest.client, { signal, deadline: REQUEST_TIMEOUT_MS }).then(() => undefined, isUnreachable);
+  if ((await isGone()) === true) return { outcome: "unconfirmed", reason: "it does not respond" };
+  await requestShutdown(guest, signal).catch(ignoreFailure);
+  if ((await tryPoll(isGone, { interval: 500, timeout: end - performance.now(), signal })) === undefined)
+    return { outcome: "failed", reason: `it still responds after ${Math.round(timeout / 1000)} s` };
+  return { outcome: "unconfirmed", reason: "it no longer responds" };
+}
+
+/** A node that refuses castle's credentials is still running. */
+function isUnreachable(error: unknown): true | undefined {
+  if (!isFailure(error)) throw error;
+  return error.code === "talos/refused" ? undefined : true;
+}
