@@ -42,6 +42,9 @@ function Machine({ node, isPlanned, now }: MachineProps) {
       <p class="badges">
         {etcd !== undefined && <span class="badge">{`etcd ${etcd}`}</span>}
         {vip && <span class="badge">VIP</span>}
+        {node.unknown?.map((field) => (
+          <span key={field} class="badge">{`${field === "vip" ? "VIP" : "etcd"} unknown`}</span>
+        ))}
       </p>
       {load !== undefined && (
         <>

@@ -8,9 +8,12 @@ import { localKubeconfig } from "../lifecycle/infrastructure/client-config.ts";
 import { readMaintenance } from "../lifecycle/infrastructure/maintenance.ts";
 import { NodeClients } from "../lifecycle/infrastructure/node-clients.ts";
 import { readPowers } from "../lifecycle/infrastructure/power-control.ts";
+import type { MachineSources } from "../lifecycle/infrastructure/providers.ts";
+import { locateNodes } from "../lifecycle/infrastructure/zones.ts";
 import type { StatusSources } from "../lifecycle/nodes/status.ts";
 import { examineCastle as examine } from "../lifecycle/up/examine-castle.ts";
 import type { Maintenance } from "../spec/maintenance.ts";
+import { abortAfter } from "../support/abort-after.ts";
 import { readCredentials } from "../talos/talosconfig.ts";
 import { addStoredAccess, examineBackups } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
@@ -18,6 +21,7 @@ import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
 
 const POWER_TIMEOUT_MS = 1_000;
+const HOSTS_TIMEOUT_MS = 5_000;
 
 /** Opens what is needed to read a cluster's state: the running infrastructure and the stored credentials. */
 export async function openStatusSources(context: CastleContext): Promise<StatusSources> {
@@ -56,20 +60,31 @@ export async function examineCastle(
   const home = homeOf(context.folder, castle.name);
   const { env: environment, now } = context;
   try {
-    const [examination, backups] = await Promise.all([
+    const [examination, backups, hosts] = await Promise.all([
       examine(
         { castle, infrastructure, home, store, clients, kubeconfig, environment, now, signal },
         thorough,
       ),
       addStoredAccess(context, store).then(examineBackups),
+      examineHosts({ castle, infrastructure, signal }),
     ]);
     const [powers, maintenance] = await Promise.all([
       readPowerStates(examination, infrastructure, signal),
       examineMaintenance(examination, infrastructure, signal),
     ]);
-    return { ...examination, backups, powers, maintenance };
+    return { ...examination, backups, hosts, powers, maintenance };
   } finally {
     clients?.close();
+  }
+}
+
+async function examineHosts(sources: MachineSources): Promise<Examination["hosts"]> {
+  const signal = abortAfter(sources.signal, HOSTS_TIMEOUT_MS);
+  try {
+    return (await locateNodes({ ...sources, signal })) ?? "unknown";
+  } catch (error) {
+    if (sources.signal.aborted || !signal.aborted) throw error;
+    return "unknown";
   }
 }
 

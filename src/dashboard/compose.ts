@@ -84,7 +84,7 @@ function describeNode(
     role,
     pool,
     address,
-    host,
+    host: known?.host ?? host,
     power,
     ...versionsOf(known),
     ...(isInMaintenance && { maintenance: true }),
@@ -103,11 +103,21 @@ function describeNode(
     ...place,
     ...(failed === undefined ? {} : { silentSince: failed.since.toISOString() }),
     stage: known?.talos ?? "unknown",
-    ...(known?.etcd === undefined ? {} : { etcd: known.etcd }),
-    vip: known?.vip === true,
+    ...describeRoles(name, status.value),
     kubernetes: known?.kubernetes ?? "unknown",
     ...describeUsage(name, readings),
   };
+}
+
+function describeRoles(
+  name: string,
+  status: CastleStatus | undefined,
+): Pick<DashboardNode, "etcd" | "vip" | "unknown"> {
+  const { etcd, vip = false } = status?.nodes.find((node) => node.name === name) ?? {};
+  const unknown = (["etcd", "vip"] as const).filter(
+    (field) => status?.[field].unknown?.includes(name) === true,
+  );
+  return { ...(etcd !== undefined && { etcd }), vip, ...(unknown.length > 0 && { unknown }) };
 }
 
 function describeUsage(

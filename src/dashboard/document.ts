@@ -72,6 +72,8 @@ export interface DashboardNode {
   readonly stage: string;
   readonly etcd?: "leader" | "voter" | "learner";
   readonly vip: boolean;
+  /** The fields that the node did not report, so it may still be a member of etcd or hold the VIP. */
+  readonly unknown?: readonly ("etcd" | "vip")[];
   readonly kubernetes: "ready" | "not-ready" | "missing" | "unknown";
   /** Without the leading v. */
   readonly talos?: string;

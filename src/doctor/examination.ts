@@ -18,6 +18,8 @@ export interface Examination {
   readonly nodes: readonly NodeExamination[];
   /** Only for nodes that did not respond, and only if the hypervisor did. */
   readonly powers?: PowerStates | undefined;
+  /** The hosts that have the machines now, by node name. Absent: the hypervisor was not asked. */
+  readonly hosts?: ReadonlyMap<string, string> | "unknown" | undefined;
   readonly maintenance?: Maintenance | undefined;
   readonly cluster: ClusterExamination | { readonly silent: string };
   /** The objects that the rules inspect, as the API returns them. */

@@ -19,6 +19,7 @@ import { kubeletHealthy } from "./checks/kubelet-healthy.ts";
 import { loadBalancers } from "./checks/load-balancers.ts";
 import { memory } from "./checks/memory.ts";
 import { nodesReady } from "./checks/nodes-ready.ts";
+import { quorumHosts } from "./checks/quorum-hosts.ts";
 import { releases } from "./checks/releases.ts";
 import { staticPods } from "./checks/static-pods.ts";
 import { systemWorkloads } from "./checks/system-workloads.ts";
@@ -42,6 +43,7 @@ const checks: readonly Check[] = [
   etcdHealthy,
   etcdMembers,
   etcdSpace,
+  quorumHosts,
   vipHolder,
   kubeletHealthy,
   staticPods,
@@ -82,7 +84,9 @@ export interface Health {
 /** Runs all checks on an examination. */
 export function judgeHealth(examination: Examination): Health {
   const { maintenance = new Map<string, string>() } = examination;
-  const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
+  const applicable = checks
+    .filter((check) => check !== quorumHosts || examination.hosts !== undefined)
+    .filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
   const results = applicable.map(({ id, title, requires, explainSkip, explainLimit, judge }): CheckResult => {
     const skipped = explainSkip?.(examination) ?? false;
     if (skipped !== false) return { id, title, verdict: "healthy", findings: [], skipped };

@@ -34,7 +34,7 @@ const HEADER = [
 /** Stages of Talos in which etcd should run on a control plane. */
 const ETCD_STAGES: ReadonlySet<string> = new Set(["booting", "running"]);
 
-function statusText({
+export function statusText({
   castle,
   healthy,
   maintenance = [],
@@ -45,11 +45,6 @@ function statusText({
   podNetwork,
   platform,
 }: CastleStatus): string {
-  const withoutVote = nodes.flatMap(({ name, role, talos, etcd: member }) =>
-    role === "controlplane" && ETCD_STAGES.has(talos) && member !== "leader" && member !== "voter"
-      ? [name]
-      : [],
-  );
   const hasPools = nodes.some(({ role, pool }) => role === "worker" && pool !== "workers");
   const rows = nodes.map((node) => [
     node.name,
@@ -61,8 +56,8 @@ function statusText({
       ? `${node.machine}, in maintenance`
       : node.machine,
     node.talos === "silent" ? "not responding" : node.talos,
-    node.etcd ?? "-",
-    node.vip ? "active" : "-",
+    node.etcd ?? formatAbsent(node.name, etcd.unknown),
+    node.vip ? "active" : formatAbsent(node.name, vip.unknown),
     node.kubernetes,
     [node.talosVersion, node.kubeletVersion].filter((version) => version !== undefined).join(" / "),
   ]);
@@ -70,10 +65,8 @@ function statusText({
     maintenance.length === 0
       ? `Cluster ${castle} is ${healthy ? "healthy" : "not healthy"}`
       : `Cluster ${castle}: ${describeMaintenance(maintenance)}. Next: ${adviseEndingMaintenance(maintenance)}`,
-    `  etcd: ${etcd.voters.length} voters, leader ${etcd.leader ?? "none"}${withoutVote.length === 0 ? "" : `; not voting: ${withoutVote.join(", ")} (castle ghosts shows why)`}`,
-    vip.off
-      ? `  No VIP: the API is at ${vip.address}`
-      : `  VIP ${vip.address}: ${vip.holder ?? "no node holds it"}`,
+    `  etcd: ${describeEtcd({ etcd, nodes })}`,
+    `  ${describeVip(vip)}`,
     `  Kubernetes API: ${kubernetes ?? "not responding"}`,
     ...(podNetwork === undefined
       ? []
@@ -83,6 +76,38 @@ function statusText({
     formatTable([HEADER.filter((title) => hasPools || title !== "POOL"), ...rows]),
     ...(platform === undefined ? [] : ["", platformTables(platform)]),
   ].join("\n");
+}
+
+function formatAbsent(node: string, unknown: readonly string[] = []): string {
+  return unknown.includes(node) ? "unknown" : "-";
+}
+
+function describeEtcd({
+  etcd: { voters, leader, unknown = [] },
+  nodes,
+}: Pick<CastleStatus, "etcd" | "nodes">): string {
+  const withoutVote = nodes
+    .filter(({ role, talos }) => role === "controlplane" && ETCD_STAGES.has(talos))
+    .map(({ name }) => name)
+    .filter((name) => !voters.includes(name));
+  const notVoting = withoutVote.filter((name) => !unknown.includes(name));
+  const count = `${voters.length} ${voters.length === 1 ? "voter" : "voters"}`;
+  const parts =
+    unknown.length === 0
+      ? [`${count}, leader ${leader ?? "none"}`]
+      : [
+          voters.length === 0 ? "unknown" : `at least ${count}, leader ${leader ?? "unknown"}`,
+          `no response from ${unknown.join(", ")}`,
+        ];
+  if (notVoting.length > 0) parts.push(`not voting: ${notVoting.join(", ")}`);
+  return `${parts.join("; ")}${withoutVote.length === 0 ? "" : " (castle ghosts shows why)"}`;
+}
+
+function describeVip({ address, holder, off, unknown }: CastleStatus["vip"]): string {
+  if (off) return `No VIP: the API is at ${address}`;
+  const otherwise =
+    unknown === undefined ? "no node holds it" : `holder unknown; no response from ${unknown.join(", ")}`;
+  return `VIP ${address}: ${holder ?? otherwise}`;
 }
 
 function platformSummary({

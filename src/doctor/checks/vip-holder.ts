@@ -13,6 +13,12 @@ export const vipHolder: Check = {
     const holders = reachable.filter(({ addresses }) => addresses.includes(vip)).map(({ node }) => node.name);
     if (holders.length === 1) return [];
     if (holders.length === 0) {
+      const candidates = examination.nodes
+        .filter(({ node, silent }) => node.role === "controlplane" && silent !== undefined)
+        .map(({ node }) => node.name)
+        .filter((name) => !["stopped", "missing"].includes(examination.powers?.get(name) ?? "unknown"));
+      if (candidates.length > 0)
+        return { unknown: `${candidates.join(", ")} did not respond, and may hold it` };
       return [
         {
           severity: "critical",

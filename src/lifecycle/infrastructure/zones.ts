@@ -2,6 +2,18 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import { ZONE_LABEL } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { listMachines } from "./machines.ts";
+import type { MachineSources } from "./providers.ts";
+
+/** The hosts that have the nodes' machines now, by node name; undefined: the hypervisor does not respond. */
+export async function locateNodes(sources: MachineSources): Promise<ReadonlyMap<string, string> | undefined> {
+  const machines = await listMachines(sources).catch(ignoreFailure);
+  if (machines === undefined) return undefined;
+  return new Map(
+    sources.castle.nodes.flatMap(({ name, vmid }) =>
+      machines.filter((one) => one.vmid === vmid).map(({ host }) => [name, host] as const),
+    ),
+  );
+}
 
 /**
  * The run with each node's zone set to the host that has its machine. That differs from the spec after a migration or
@@ -11,9 +23,9 @@ import { listMachines } from "./machines.ts";
 export async function resolveZones(run: CastleRun): Promise<CastleRun> {
   const { castle } = run;
   // The operation itself reports a hypervisor that does not respond.
-  const machines = await listMachines(run).catch(ignoreFailure);
+  const hosts = await locateNodes(run);
   const nodes = castle.nodes.map((node) => {
-    const host = machines?.find(({ vmid }) => vmid === node.vmid)?.host;
+    const host = hosts?.get(node.name);
     if (host === undefined || node.labels[ZONE_LABEL] !== node.host) return node;
     return { ...node, labels: { ...node.labels, [ZONE_LABEL]: host } };
   });

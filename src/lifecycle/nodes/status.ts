@@ -16,10 +16,11 @@ import { holdsAddress } from "../../talos/vip.ts";
 import type { Infrastructure } from "../infrastructure.ts";
 import { readMaintenance } from "../infrastructure/maintenance.ts";
 import { readPowers } from "../infrastructure/power-control.ts";
+import { locateNodes } from "../infrastructure/zones.ts";
 import { type PlatformStatus, readPlatformStatus } from "../platform/status.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 
 /** Milliseconds for each node: a dead one must not delay the status for long. */
 const NODE_TIMEOUT_MS = 2_500;
@@ -29,6 +30,7 @@ export interface NodeStatus {
   readonly role: Role;
   readonly pool: string;
   readonly address: string;
+  /** Where its machine is now; that of castle.yaml if the hypervisor does not report it. */
   readonly host: string;
   readonly machine: "running" | "stopped" | "missing" | "unknown";
   /** The Talos stage, or why it is unknown. */
@@ -40,6 +42,11 @@ export interface NodeStatus {
   readonly kubeletVersion: string | undefined;
 }
 
+interface Uncertain {
+  /** The control planes that did not answer this question, and are not known to be off. Absent: there are none. */
+  readonly unknown?: readonly string[];
+}
+
 export interface CastleStatus {
   readonly castle: string;
   /** Everything is healthy and matches the spec. */
@@ -47,8 +54,12 @@ export interface CastleStatus {
   /** Absent: no host is in maintenance. */
   readonly maintenance?: readonly HostInMaintenance[];
   readonly nodes: readonly NodeStatus[];
-  readonly etcd: { readonly voters: readonly string[]; readonly leader: string | undefined };
-  readonly vip: { readonly address: string; readonly holder: string | undefined; readonly off?: true };
+  readonly etcd: Uncertain & { readonly voters: readonly string[]; readonly leader: string | undefined };
+  readonly vip: Uncertain & {
+    readonly address: string;
+    readonly holder: string | undefined;
+    readonly off?: true;
+  };
   /** Undefined: the API does not respond. */
   readonly kubernetes: string | undefined;
   /** The agents of a CNI other than flannel. Nodes stay Ready without them. */
@@ -70,8 +81,9 @@ export interface StatusSources {
 /** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as silent. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
-  const [maintenance, machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
+  const [maintenance, hosts, machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
     readSourcesMaintenance(sources),
+    locateNodes(sources),
     readPowers(sources, castle.nodes),
     readTalos(sources),
     readKubernetes(sources),
@@ -85,14 +97,14 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
       role: node.role,
       pool: node.pool,
       address: node.address,
-      host: node.host,
+      host: hosts?.get(node.name) ?? node.host,
       // A physical machine shows its power only by responding.
       machine:
         node.metal && state && state.stage !== "silent" ? "running" : (machines?.get(node.name) ?? "unknown"),
       talos: state?.stage ?? "unknown",
       talosVersion: state?.version,
-      etcd: member,
-      vip: state?.vip ?? false,
+      etcd: member === "unknown" ? undefined : member,
+      vip: state?.vip === true,
       kubernetes: cluster === undefined ? "unknown" : kubernetesState(registered),
       kubeletVersion: registered?.kubeletVersion,
     };
@@ -113,12 +125,32 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
       (castle.network.cni === "flannel" || isNetworkReady(castle, podNetwork)) &&
       (castle.gitops === undefined || platform?.healthy === true),
     nodes,
-    etcd: { voters, leader: nodes.find(({ etcd }) => etcd === "leader")?.name },
-    vip: { address: apiAddress(castle), holder, ...(castle.network.vip === undefined ? { off: true } : {}) },
+    etcd: {
+      voters,
+      leader: nodes.find(({ etcd }) => etcd === "leader")?.name,
+      ...listUnknown(nodes, talos, "etcd"),
+    },
+    vip: {
+      address: apiAddress(castle),
+      holder,
+      ...(castle.network.vip === undefined ? { off: true } : listUnknown(nodes, talos, "vip")),
+    },
     kubernetes: cluster?.version,
     ...(podNetwork === undefined ? {} : { podNetwork }),
     ...(platform === undefined ? {} : { platform }),
   };
+}
+
+function listUnknown(
+  nodes: readonly NodeStatus[],
+  talos: readonly TalosState[],
+  question: "etcd" | "vip",
+): Uncertain {
+  const unknown = nodes
+    .filter((_, index) => talos[index] === undefined || talos[index][question] === "unknown")
+    .filter(({ role, machine }) => role === "controlplane" && machine !== "stopped" && machine !== "missing")
+    .map(({ name }) => name);
+  return unknown.length === 0 ? {} : { unknown };
 }
 
 export function readSourcesMaintenance(sources: Omit<StatusSources, "now">): Promise<Maintenance> {
@@ -141,8 +173,8 @@ function isNetworkReady({ network }: Castle, agents: AgentCount | undefined): bo
 interface TalosState {
   readonly stage: string;
   readonly version: string | undefined;
-  readonly etcd: NodeStatus["etcd"];
-  readonly vip: boolean;
+  readonly etcd: NodeStatus["etcd"] | "unknown";
+  readonly vip: boolean | "unknown";
 }
 
 async function readTalos({
@@ -178,12 +210,14 @@ async function queryNode(
       castle.network.vip === undefined
         ? undefined
         : holdsAddress(client, castle.network.vip, settings).catch(ignoreFailure),
-      etcdRole(client, node, settings).catch(ignoreFailure),
+      etcdRole(client, node, settings).catch((error: unknown) =>
+        isFailure(error) && error.code === "talos/unreachable" ? ("unknown" as const) : ignoreFailure(error),
+      ),
     ]);
-    return { stage, version: running.talos, etcd, vip: vip ?? false };
+    return { stage, version: running.talos, etcd, vip: vip ?? "unknown" };
   } catch (error) {
     ignoreFailure(error);
-    return { stage: stageOf(error), version: undefined, etcd: undefined, vip: false };
+    return { stage: stageOf(error), version: undefined, etcd: "unknown", vip: "unknown" };
   }
 }
 
