@@ -22,6 +22,6 @@ export const upgradeSection = section({
   checks: z
     .array(check, { error: "a list of checks" })
     .describe(
-      "Additional checks that castle upgrade runs between nodes: URLs that must return a page, and commands that must exit with code 0.",
+      "Additional checks that castle runs between nodes when it upgrades, restarts, or replaces them: URLs that must return a page, and commands that must exit with code 0.",
     ),
 }).partial();

@@ -33,6 +33,20 @@ const moveShape = z.object({
   ),
 });
 
+function renderPinned(name: string, node: string): object {
+  const labels = { app: name };
+  const spec = {
+    nodeSelector: { "kubernetes.io/hostname": node },
+    containers: [{ name, image: "registry.k8s.io/pause:3.10" }],
+  };
+  return {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name },
+    spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
+  };
+}
+
 /** Another number of nodes, and nodes made anew, on one castle; each verb is killed once and run again. */
 describe.skipIf(!canRunLab)(`a cluster whose nodes change (CASTLE_TEST_SEED=${seed.value})`, () => {
   let castle: CastleCommand;
@@ -122,6 +136,53 @@ describe.skipIf(!canRunLab)(`a cluster whose nodes change (CASTLE_TEST_SEED=${se
     expect(await countMembers()).toEqual({ voters: 3, nodes: 5 });
   });
 
+  it("keeps a node whose pod a budget protects, until the budget is ignored", async () => {
+    const node = `${NAME}-worker-2`;
+    await castle.kubectl("apply", "-f", await castle.file("db.json", renderPinned("db", node)));
+    await castle.kubectl("create", "pdb", "db", "--selector=app=db", "--min-available=1");
+    await castle.kubectl("wait", "pdb/db", "--for=jsonpath={.status.currentHealthy}=1", "--timeout=240s");
+    const readUid = (object: string) => castle.kubectl("get", object, "-o=jsonpath={.metadata.uid}");
+    const [spec, uid] = [await text(), await readUid(`node/${node}`)];
+    const expectBlocked = async (reason: string, ...args: readonly string[]) => {
+      const { exitCode, stdout } = await castle.try(...args, "--yes", "-o", "json");
+      expect([exitCode, JSON.parse(stdout)]).toMatchObject([
+        4,
+        {
+          code: "lifecycle/drain-blocked",
+          message: expect.stringContaining(reason),
+          hint: expect.stringContaining("--ignore-budgets default/db"),
+        },
+      ]);
+      expect([await text(), await readUid(`node/${node}`)]).toEqual([spec, uid]);
+      expect(await castle.kubectl("get", "nodes", "-o=jsonpath={..unschedulable}")).toBe("");
+    };
+    expect(await plan("replace", node)).toMatchObject({ allowed: false });
+    await expectBlocked("cannot be drained", "replace", node);
+
+    // An operator may release its budget, so only the drain shows that this one blocks.
+    const owner = {
+      apiVersion: "apps/v1",
+      kind: "Deployment",
+      name: "db",
+      uid: await readUid("deployment/db"),
+    };
+    await castle.kubectl(
+      "patch",
+      "pdb/db",
+      "--type=merge",
+      "-p",
+      JSON.stringify({ metadata: { ownerReferences: [owner] } }),
+    );
+    await expectBlocked("still on it", "scale", "--workers", "1", "--timeout", "10");
+
+    // An unfinished scale would refuse this.
+    const output = await castle.run("replace", node, "--yes", "--ignore-budgets", "default/db");
+    expect(output).toContain("despite PodDisruptionBudget default/db");
+    expect(await castle.kubectl("get", "deployment/db", "-o=jsonpath={.status.readyReplicas}")).toBe("1");
+    // The Deployment stays, and must not hold up the removal of its only node below.
+    await castle.kubectl("delete", "pdb/db");
+  });
+
   it("requires confirmation to remove nodes, and an odd number of control planes", async () => {
     expect((await castle.try("scale", "--workers", "1")).exitCode).toBe(2);
     expect((await castle.try("scale", "--control-planes", "2", "--yes")).exitCode).toBe(2);
@@ -131,12 +192,13 @@ describe.skipIf(!canRunLab)(`a cluster whose nodes change (CASTLE_TEST_SEED=${se
     const down = ["scale", "--control-planes", "1", "--workers", "1", "--yes"];
     const { quorum } = await plan(...down);
     expect(quorum.map(({ verdict }) => verdict)).toEqual(["safe", "safe"]);
-    // At the second step's start: the ledger has the departure as begun, castle.yaml does not know of it.
+    // After the first drain: the ledger has the departure as begun, castle.yaml does not know of it.
     const { at } = await killCommand(castle, down, 2 + seed.next(MIN_STEP_EVENTS - 2));
     expect(at).toBeDefined();
     const { exitCode, stdout } = await castle.try("up", "-o", "json");
     expect([exitCode, JSON.parse(stdout)]).toMatchObject([1, { code: "lifecycle/unfinished" }]);
     await castle.run(...down);
+    await castle.kubectl("delete", "deployment/db");
     expect(await text()).toBe(written.replace("count: 3", "count: 1"));
     expect(await countMembers()).toEqual({ voters: 1, nodes: 2 });
   });

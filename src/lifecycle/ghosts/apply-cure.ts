@@ -70,7 +70,8 @@ async function applyCureStep(
       return;
     case "reprovision": {
       const node = getNode(run, cure.node);
-      if (node.metal !== undefined) throw new CastleError("lifecycle/foreign-node", explainForeign(node));
+      if ((await run.infrastructure.provider(node)).manager === undefined)
+        throw new CastleError("lifecycle/foreign-node", explainForeign(node));
       await assertNoExtraDisks(run, node);
       await removeForReplacement(run, access, node);
       return;

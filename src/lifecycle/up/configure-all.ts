@@ -104,7 +104,7 @@ export class NodeConfiguration {
     const outcomes = await Promise.all(
       nodes.map(async (node) => {
         if (run.isRestore === true && run.absentNodes?.has(node.name) === true) return "absent";
-        if (node.metal !== undefined) {
+        if ((await run.infrastructure.provider(node)).manager === undefined) {
           // No disk is erased while the creation of the other machines can still be refused.
           await Promise.all([this.#machines, before]);
           // A restore has just restarted it.

@@ -19,8 +19,9 @@ const RESPONSE_TIMEOUT_MS = 30_000;
 /** Waits for a physical worker, and records it as absent if it stays silent and the cluster can do without it. */
 export async function markIfAbsent(run: CastleRun, clients: NodeClients, node: CastleNode): Promise<boolean> {
   const { absentNodes, signal } = run;
-  const { name, metal, role } = node;
-  if (absentNodes === undefined || metal === undefined || role !== "worker") return false;
+  const { name, role } = node;
+  const { power } = await run.infrastructure.provider(node);
+  if (absentNodes === undefined || power !== undefined || role !== "worker") return false;
   const query = { endpoint: await clients.endpoint(node), name, credentials: clients.credentials, signal };
   const { kind } = await queryOwnershipWithRetry(query, Math.min(run.timeout, RESPONSE_TIMEOUT_MS));
   const [first, second] = listWorkloadNodes(omitAbsent(run).castle);
