@@ -5,7 +5,7 @@ import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
 import { renderInstallers } from "../../src/operations/upgrade/rendered-images.ts";
 import type { Versions } from "../../src/spec/versions.ts";
 import { undoUpgrade } from "../../src/operations/upgrade/undo-upgrade.ts";
-import { upgradeCastle, type UpgradeTools } from "../../src/operations/upgrade/upgrade.ts";
+import { upgradeCastle } from "../../src/operations/upgrade/upgrade.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { API_PORT } from "../../src/spec/control-planes.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
@@ -16,6 +16,7 @@ import { fakeCastles, respondWith, streamMessages } from "../fixtures/talos/fake
 import { talosconfig } from "../fixtures/talos/node.ts";
 import { configOf, UpgradableNodes } from "../fixtures/talos/upgradable-nodes.ts";
 import { SystemsDaemon } from "./hypervisor/systems-daemon.ts";
+import type { UpgradeTools } from "../../src/operations/upgrade/options.ts";
 
 const SPEC = `castle: fortress
 hypervisor: lab

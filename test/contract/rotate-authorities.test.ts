@@ -13,7 +13,7 @@ import {
 } from "../../src/lifecycle/infrastructure/ca-rotation.ts";
 import { parseClientCertificate } from "../../src/lifecycle/infrastructure/saved-credentials.ts";
 import { restoreSecrets } from "../../src/operations/restore/restore-secrets.ts";
-import { CREDENTIAL_NAMES, type CaCluster, runPhases } from "../../src/operations/rotate/ca-phases.ts";
+import { CREDENTIAL_NAMES, type CaCluster, runPhases } from "../../src/operations/rotate/ca/phases.ts";
 import { compareConfigs } from "../../src/lifecycle/up/config-diff.ts";
 import { withClientCertificate } from "../../src/kubernetes/kubeconfig.ts";
 import { type SecretStore, assertSameCastle } from "../../src/secrets/store.ts";

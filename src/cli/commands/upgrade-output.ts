@@ -2,14 +2,16 @@ import type { Finding } from "../../doctor/finding.ts";
 import { describeCoverage, type Rehearsal } from "../../operations/rehearsal/rehearse.ts";
 import { formatProduct } from "../../operations/upgrade/path.ts";
 import type { PlannedStep, UpgradePlan } from "../../operations/upgrade/plan.ts";
-import type { CastleNode } from "../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatWarnings, type ResultOf, type Warning } from "../output.ts";
 
 export function formatVersions({ targets }: UpgradePlan): string {
   return `Talos ${targets.talos} and Kubernetes ${targets.kubernetes}`;
 }
 
-export interface Preparation {
+interface Preparation {
+  readonly notes?: readonly string[];
+  readonly warnings?: readonly Warning[];
   readonly spare?: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
   /** Why the backup is not verified; undefined if it is. */
@@ -19,7 +21,7 @@ export interface Preparation {
 export function formatPlan(
   castle: string,
   plan: UpgradePlan,
-  { obstacles, unverified, spare }: Preparation,
+  { obstacles, unverified, spare, notes = [], warnings = [] }: Preparation,
 ): ResultOf<"CastleUpgrade"> {
   const { targets, steps, agentDevices } = plan;
   const minutes = steps.reduce((sum, step) => sum + step.minutes, 0);
@@ -41,7 +43,7 @@ export function formatPlan(
       obstacles,
       ...(spare === undefined ? {} : { spare: spare.name }),
       ...(steps.length === 0 ? {} : { backup: describeVerification(unverified) }),
-      warnings: [],
+      warnings,
     },
     text:
       steps.length === 0
@@ -61,11 +63,33 @@ export function formatPlan(
             unverified === undefined
               ? "The pre-upgrade backup will be verified in a temporary cluster on this machine."
               : `The pre-upgrade backup will not be verified: ${unverified}.`,
+            ...notes,
+            ...formatWarnings(warnings),
             ...(obstacles.length === 0 ? [] : ["The upgrade is blocked by:"]),
             ...obstacles.flatMap(obstacleLines),
           ].join("\n"),
     exit: steps.length === 0 ? 0 : 3,
   };
+}
+
+/** The dry run of a cluster that needs repairs first. @param castle with the requested versions */
+export function formatRepairs(
+  castle: Castle,
+  plan: UpgradePlan | undefined,
+  preparation: Preparation,
+): ResultOf<"CastleUpgrade"> {
+  const targets = { talos: castle.talos.version, kubernetes: castle.kubernetes.version };
+  const shown = formatPlan(
+    castle.name,
+    plan ?? { running: targets, targets, steps: [], agentDevices: { add: [], remove: [] } },
+    preparation,
+  );
+  if (shown.data.steps.length > 0) return shown;
+  const lines = [
+    `castle upgrade would finish an earlier run on cluster ${castle.name}:`,
+    ...(preparation.notes ?? []),
+  ];
+  return { ...shown, text: lines.join("\n  "), exit: 3 };
 }
 
 function describeVerification(unverified: string | undefined) {

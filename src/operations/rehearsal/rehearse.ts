@@ -8,7 +8,7 @@ import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { up } from "../../lifecycle/up/up.ts";
 import type { Versions } from "../../spec/versions.ts";
-import { upgradeCastle, type UpgradeTools } from "../upgrade/upgrade.ts";
+import { upgradeCastle } from "../upgrade/upgrade.ts";
 import { runWithVersions } from "../upgrade/versions-edit.ts";
 import { type ClusterContent, findChangedObjects, readContent } from "./cluster-objects.ts";
 import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-objects.ts";
@@ -16,6 +16,7 @@ import { waitForTwinNetwork } from "./twin-network.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
 import { toSecretValues } from "../verify/throwaway-castle.ts";
+import type { UpgradeTools } from "../upgrade/options.ts";
 
 export interface RehearsalOptions {
   readonly backup: BackupContents;

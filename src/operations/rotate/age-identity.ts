@@ -9,8 +9,7 @@ import { addIdentityKey, findIdentityFile } from "../../secrets/identity.ts";
 import { type CastleContext, resolvePaths } from "../../context/context.ts";
 import { listStoreFiles, loadUserIdentity } from "../../context/secret-store.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
-import { planNothing, remindToCommit, requireRun } from "./common.ts";
-import type { Rotation } from "./rotation.ts";
+import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
 
 const NAME = "age-identity";
 

@@ -1,9 +1,26 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { authorityRotations } from "./authorities.ts";
-import { keyRotations } from "./keys.ts";
+import { authorityRotations } from "./ca/rotation.ts";
+import { ageIdentityRotation } from "./age-identity.ts";
+import { gitRotation } from "./flux/git.ts";
 import type { Rotation } from "./rotation.ts";
+import { s3Rotation } from "./s3.ts";
+import { sopsKeyRotation } from "./flux/sops-key.ts";
+import { volumeBackupKeyRotation } from "./volume-backup-key.ts";
+import type { CastleContext } from "../../context/context.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { affectNodes, type Effect } from "../../lifecycle/effects.ts";
+import { type ChangeFlags, runChange } from "../change/run-change.ts";
 
-const ROTATIONS = new Map(Object.entries({ ...authorityRotations, ...keyRotations }));
+const ROTATIONS = new Map(
+  Object.entries({
+    ...authorityRotations,
+    "age-identity": ageIdentityRotation,
+    "volume-backup-key": volumeBackupKeyRotation,
+    "sops-key": sopsKeyRotation,
+    git: gitRotation,
+    s3: s3Rotation,
+  }),
+);
 
 /** @throws CastleError command/usage */
 export function findRotation(credential: string): Rotation {
@@ -12,5 +29,25 @@ export function findRotation(credential: string): Rotation {
   throw new CastleError("command/usage", {
     message: `castle cannot rotate ${JSON.stringify(credential.slice(0, 40))}`,
     hint: `specify one of ${[...ROTATIONS.keys()].join(", ")}`,
+  });
+}
+
+/** `castle rotate`. @throws CastleError command/usage, lifecycle/needs-yes */
+export function runRotation(context: CastleContext, flags: ChangeFlags, credential: string) {
+  const rotation = findRotation(credential);
+  const planRotation = async (run?: CastleRun) => {
+    const { steps, resumes, notes: advice } = await rotation.plan(context, run);
+    const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;
+    const effects: readonly Effect[] = steps.length === 0 ? [] : [{ kind: "rotate" }];
+    const question = steps.length === 0 ? undefined : `${what} (${steps.join("; ")})`;
+    return { steps, resumes, advice, what, effects, question, isEmpty: steps.length === 0 };
+  };
+  return runChange(context, flags, {
+    verb: "rotate",
+    overwrite: rotation.changesPlatform ? false : undefined,
+    effects: affectNodes("configure", rotation.needsAllNodes ? context.castle.nodes : []),
+    plan: planRotation,
+    planWithoutLab: planRotation,
+    apply: (run) => rotation.apply({ ...context, report: run.report, signal: run.signal }, run),
   });
 }

@@ -8,8 +8,7 @@ import { readGivenAccess } from "../change/backup-schedule.ts";
 import { addAccess, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
-import { planNothing, remindToCommit, requireRun } from "./common.ts";
-import type { Rotation } from "./rotation.ts";
+import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
 
 const NAME = "s3";
 

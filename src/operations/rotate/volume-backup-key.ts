@@ -13,8 +13,7 @@ import type { CastleContext } from "../../context/context.ts";
 import { findRestic } from "../../context/programs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { assertBackupsReady, openBackupPlace, recordSecrets, updateSchedule } from "./backups.ts";
-import { planNothing, remindToCommit, requireRun } from "./common.ts";
-import type { Rotation } from "./rotation.ts";
+import { planNothing, remindToCommit, requireRun, type Rotation } from "./rotation.ts";
 import { randomBytes } from "node:crypto";
 
 const NAME = "volume-backup-key";

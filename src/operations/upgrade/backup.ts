@@ -3,10 +3,10 @@ import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { asSubsteps } from "../../journal/step.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import type { BackupTools } from "./upgrade.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
 import { explainUnverifiable, isVerified, verifyBackup } from "../verify/verify-backup.ts";
 import { takeBackup } from "../backup/take-backup.ts";
+import type { BackupTools } from "./options.ts";
 
 /** Creates and verifies the pre-upgrade backup. */
 export function createBackupTools(

@@ -12,6 +12,7 @@ import { newestRelease, releasesFor } from "./releases.ts";
 import { readRunningNodes } from "./running-versions.ts";
 import { addReinstallation, findOtherSchematics } from "./schematics.ts";
 import { isOlder } from "../../support/version.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 
 export interface UpgradePlan {
   /** The oldest versions that run now. */
@@ -142,4 +143,27 @@ function estimateMinutes(step: UpgradeStep): number {
   return step.product === "talos"
     ? step.nodes.length * TALOS_NODE_MINUTES
     : Math.ceil(step.components.length * COMPONENT_MINUTES);
+}
+
+/** @throws CastleError command/usage */
+export function selectSteps(
+  { steps, targets }: UpgradePlan,
+  until: string | undefined,
+): readonly UpgradeStep[] {
+  const all = steps.map(({ step }) => step);
+  if (until === undefined) return all;
+  const last = all.findIndex(({ id }) => id === until);
+  if (last !== -1) return all.slice(0, last + 1);
+  if (isDone(until, targets)) return [];
+  throw new CastleError("command/usage", {
+    message: `This upgrade has no step ${until}, only ${all.map(({ id }) => id).join(", ") || "none"}`,
+    hint: "castle upgrade --dry-run shows the steps",
+  });
+}
+
+/** A step toward the targets that is no longer in the plan has already been completed. */
+function isDone(id: string, targets: Versions): boolean {
+  const [, product, minor] = /^(talos|kubernetes)-1\.(\d+)$/.exec(id) ?? [];
+  if (product !== "talos" && product !== "kubernetes") return false;
+  return Number(minor) <= minorOf(targets[product]);
 }

@@ -22,6 +22,8 @@ import { hasSplitUpgrade } from "./talos-installer.ts";
 import { isSingleNode } from "../../spec/workload-nodes.ts";
 import { findOutdatedEtcd } from "./etcd-versions.ts";
 import { findTupprUpgrades } from "./tuppr.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 
 /** Required free space in /var: one version's unpacked images, in addition to the current ones. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
@@ -29,7 +31,7 @@ const VAR = "/var";
 
 type Access = Pick<ClusterAccess, "clients" | "api">;
 
-export interface Preflight {
+interface Preflight {
   readonly steps: readonly UpgradeStep[];
   /** Whether a spare worker is added before the first step. */
   readonly surge: boolean;
@@ -49,7 +51,7 @@ export async function findObstacles(
   if (steps.length === 0) return [];
   const kubernetes = steps.flatMap(({ product, to }) => (product === "kubernetes" ? [to] : []));
   const findings = await Promise.all([
-    findQuorumProblems(run, access),
+    findQuorumProblems(run, access, steps),
     findOutdatedEtcd(run, access.clients, steps),
     findTupprUpgrades(requireApi(run.castle.name, access.api), run.signal),
     findFullDisks(run, access),
@@ -63,11 +65,21 @@ export async function findObstacles(
 }
 
 /** Each control plane restarts, so etcd must keep quorum without any one of them. */
-async function findQuorumProblems(run: CastleRun, { clients }: Access): Promise<readonly Finding[]> {
+async function findQuorumProblems(
+  run: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
   const membership = await readEtcdMembership(run, clients);
   if (membership === undefined) {
     const message = "no control plane reports its members";
     return [{ severity: "critical", object: "etcd", message, fix: "castle status" }];
+  }
+  const restarts = ({ name }: CastleNode) =>
+    steps.some(({ product, nodes }) => product === "talos" && nodes.includes(name));
+  if (membership.members.length === 2 && controlPlanes(run.castle).some(restarts)) {
+    const message = "it has only two members and needs both for quorum";
+    return [{ severity: "critical", object: "etcd", message, fix: "castle scale --control-planes 3" }];
   }
   return controlPlanes(run.castle).flatMap((node): Finding[] => {
     const member = findMember(membership, node);
@@ -165,4 +177,15 @@ async function findDrainProblems(
     ...(isSingleNode(castle) ? [] : await findBlockingBudgets(api, { drained, surge, ignored, signal })),
     ...(await findBarePods(api, signal)),
   ];
+}
+
+export function blockedError(obstacles: readonly Finding[]): CastleError {
+  const lines = obstacles.map(
+    ({ object, message, fix }) => `  ${object}: ${message}${fix === undefined ? "" : `\n    → ${fix}`}`,
+  );
+  return new CastleError("lifecycle/upgrade-blocked", {
+    message: `Nothing was changed, because these problems would stop the upgrade halfway:\n${lines.join("\n")}`,
+    hint: "fix the listed problems, then run the same command again",
+    details: { findings: obstacles },
+  });
 }

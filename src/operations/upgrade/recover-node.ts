@@ -3,7 +3,7 @@ import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { readBootId } from "../../talos/upgrade.ts";
-import { listLostVolumes } from "../../volumes/foreign.ts";
+import { listLostVolumes } from "../../volumes/locations.ts";
 import { PHYSICAL_HINT, type RestartContext, waitForSystem } from "./restart-node.ts";
 import type { TalosInstaller } from "./talos-installer.ts";
 import { assertDowngradable, downgradeEtcd, planEtcdDowngrade } from "./etcd-downgrade.ts";

@@ -11,9 +11,64 @@ import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-
 import { createInstaller } from "./lab-installer.ts";
 import { listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
 import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
-import { bootNewerTalos, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
+import { bootNewerTalos, describeStranded, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
+import { affectNodes, type Effect } from "../../lifecycle/effects.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
+
+/** What an earlier run has left. It is done first, because the cluster cannot be judged in that state. */
+export interface Repair {
+  readonly note: string;
+  readonly effects: readonly Effect[];
+}
+
+export function listRestarts(names: readonly string[]): readonly Effect[] {
+  return names.flatMap((node): Effect[] => [
+    { kind: "drain", node },
+    { kind: "restart", node },
+  ]);
+}
+
+/** What `resumeNodes` would do. Changes nothing. */
+export async function planResume(
+  run: CastleRun,
+  { api, clients, power }: Access,
+): Promise<readonly Repair[]> {
+  const { castle, signal } = run;
+  const stranded = await findStrandedNodes(run, clients);
+  const records = Promise.all([listCordoned(api, signal), listPreviousSystems(api, signal)]);
+  const found = await (stranded.length === 0 ? records : records.catch(ignoreFailure));
+  const repairs = stranded.map(
+    (one): Repair => ({
+      note: `${describeStranded(one)}. It first restarts with the newer Talos.`,
+      effects: found === undefined ? affectNodes("restart", [one.node]) : listRestarts([one.node.name]),
+    }),
+  );
+  const [cordoned = [], previous = []] = found ?? [];
+  for (const node of castle.nodes) {
+    const { name } = node;
+    const installedIn = previous.find((one) => one.node === name)?.bootId;
+    if (installedIn === undefined && !cordoned.includes(name)) continue;
+    const boot = await readBootId(await clients.trusted(node), { signal }).catch(ignoreFailure);
+    if (boot !== undefined && boot === installedIn) {
+      repairs.push({
+        note: `${name} first restarts to finish an interrupted installation.`,
+        effects: listRestarts([name]),
+      });
+    } else if (cordoned.includes(name)) {
+      const isOff = boot === undefined && (await power.state(node).catch(ignoreFailure)) === "stopped";
+      repairs.push({
+        note: `${name} first returns to service after an interruption.`,
+        effects: affectNodes("start", isOff ? [node] : []),
+      });
+    }
+  }
+  return repairs;
+}
+
+export function describeRepairs(repairs: readonly Repair[]): readonly string[] {
+  return [...repairs.map(({ note }) => note), "The remaining work is planned and checked after that."];
+}
 
 /**
  * Completes the restarts of an interrupted run, and uncordons its nodes. Afterward every node runs the system in its

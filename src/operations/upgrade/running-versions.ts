@@ -35,8 +35,6 @@ export async function readRunningNodes(
   return interruptionOrder(nodes, holder?.name);
 }
 
-export { requireApi };
-
 async function readKubernetes(
   api: KubernetesApi,
   signal: AbortSignal,

@@ -5,7 +5,8 @@ import { parseOrThrow } from "../../spec/edit/spec-edit.ts";
 import { changeLedger, setUnfinished } from "../../lifecycle/infrastructure/ledger/ledger.ts";
 import { planScaleEdit } from "../../lifecycle/nodes/spec-edit.ts";
 import { addSpare, forgetRemovedSpare, planSpare, readSpare, removeSpare } from "./spare-worker.ts";
-import { type UpgradeOptions, upgradeCastle } from "./upgrade.ts";
+import { upgradeCastle } from "./upgrade.ts";
+import type { UpgradeOptions } from "./options.ts";
 
 const openCastle = upgradableCastles();
 const SPEC = rackSpec(1);

@@ -25,6 +25,7 @@ import type { UpgradeStep } from "./path.ts";
 import type { Versions } from "../../spec/versions.ts";
 import { runWithVersions, withVersions } from "./versions-edit.ts";
 import { turnStorageOff } from "../../spec/edit/spec-edit.ts";
+import type { Effect } from "../../lifecycle/effects.ts";
 
 const noteShape = z.object({
   /** The worker's name. */
@@ -195,9 +196,32 @@ function restoreSpec({ run, source }: SpareContext, { before, after }: SpareWork
 /** Milliseconds for a spare worker to respond before it counts as partially added. */
 const ANSWER_TIMEOUT_MS = 6_000;
 
+/** A spare worker that an interruption has left partially added or partially removed. */
+export async function findPartialSpare(
+  { castle, home, signal }: CastleRun,
+  clients: NodeClients,
+): Promise<CastleNode | undefined> {
+  const spare = await readSpare(home);
+  const node = castle.nodes.find(({ name }) => name === spare?.name);
+  if (node === undefined || isRemoval(findInterrupted(await readLedger(home), castle), node.name))
+    return node;
+  const { credentials } = clients;
+  const query = { endpoint: await clients.endpoint(node), name: node.name, credentials, signal };
+  return (await queryOwnershipWithRetry(query, ANSWER_TIMEOUT_MS)).kind === "ours" ? undefined : node;
+}
+
+/** The effects of `removeSpare`. @param nodes of castle.yaml, with the spare */
+export function listSpareRemoval(nodes: readonly CastleNode[], name: string | undefined): readonly Effect[] {
+  const spare = nodes.find((node) => node.name === name);
+  if (spare === undefined || spare !== nodes.findLast(({ pool }) => pool === spare.pool)) return [];
+  return [
+    { kind: "drain", node: spare.name },
+    { kind: "delete-machine", node: spare.name, temporary: true },
+  ];
+}
+
 /**
- * Removes a spare worker that an interruption has left partially added or partially removed: no upgrade can work with
- * it.
+ * Removes a partial spare worker, with which no upgrade can work.
  * @param readRunning the oldest versions that the nodes of a cluster run
  */
 export async function settleSpare(
@@ -205,17 +229,9 @@ export async function settleSpare(
   clients: NodeClients,
   readRunning: (run: CastleRun) => Promise<Versions>,
 ): Promise<ChangedCastle> {
-  const { castle, home, signal } = run;
-  const spare = await readSpare(home);
-  const node = castle.nodes.find(({ name }) => name === spare?.name);
+  const { castle } = run;
+  const node = await findPartialSpare(run, clients);
   if (node === undefined) return { run, source };
-  const isHalfRemoved = isRemoval(findInterrupted(await readLedger(home), castle), node.name);
-  if (!isHalfRemoved) {
-    const { credentials } = clients;
-    const query = { endpoint: await clients.endpoint(node), name: node.name, credentials, signal };
-    const { kind } = await queryOwnershipWithRetry(query, ANSWER_TIMEOUT_MS);
-    if (kind === "ours") return { run, source };
-  }
   const others = castle.nodes.filter((other) => other !== node);
   const running = await readRunning({ ...run, castle: { ...castle, nodes: others } });
   return removeSpare({ run, source, scale, running });

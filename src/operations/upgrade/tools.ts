@@ -17,8 +17,17 @@ import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
 import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
 import { findFailingChecks } from "./health.ts";
 import { renderImages, renderInstallers } from "./rendered-images.ts";
-import type { UpgradeTools } from "./upgrade.ts";
 import { ensureCastleParts } from "../../context/prerequisites.ts";
+import { listCreations } from "../../lifecycle/up/effects.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import {
+  requireApi,
+  withApiRetry,
+  withClusterAccess,
+} from "../../lifecycle/infrastructure/cluster-access.ts";
+import { listLostVolumes } from "../../volumes/locations.ts";
+import type { UpgradeTools } from "./options.ts";
 
 export function createUpgradeTools(context: CastleContext, backups: UpgradeTools["backups"]): UpgradeTools {
   return {
@@ -33,17 +42,35 @@ export function createUpgradeTools(context: CastleContext, backups: UpgradeTools
     syncGuestAgent,
     replaceNode: async (run, node) => {
       await assertNoExtraDisks(run, node);
+      await run.extendPlan?.([
+        { kind: "delete-machine", node: node.name, temporary: true },
+        ...listCreations([node]),
+      ]);
       return replaceNode(await withPlatform(context, run), node);
     },
     scale: async (run, edit) => {
       for (const node of findRemovedNodes(run, edit))
-        await assertNoExtraDisks(run, node, resumeCommand(describeScale(run, edit)), { isSpare: true });
+        await assertSpareEmpty(run, node, resumeCommand(describeScale(run, edit)));
       const scaling = await withPlatform(context, run);
       await assertNoHandEdits(scaling);
       return scaleCastle(scaling, edit);
     },
     buildSystem: (versions) => buildSystem(context, versions),
   };
+}
+
+/** A provisioner may have created a volume on the spare worker. @param command removes the worker after a question */
+async function assertSpareEmpty(run: CastleRun, node: CastleNode, command: string): Promise<void> {
+  await assertNoExtraDisks(run, node, command, { isSpare: true });
+  const volumes = await withClusterAccess(run, ({ api }) =>
+    withApiRetry(run, () => listLostVolumes(requireApi(run.castle.name, api), run.signal, [node.name])),
+  );
+  if (volumes.length === 0) return;
+  throw new CastleError("volume/node-has-data", {
+    message: `${node.name}, the spare worker, was not removed because it has the data of ${volumes.join(", ")}`,
+    hint: `move that data, then run castle upgrade again; to discard it: ${command}`,
+    details: { node: node.name, volumes },
+  });
 }
 
 /**

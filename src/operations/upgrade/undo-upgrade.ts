@@ -21,13 +21,24 @@ import { kubernetesVersions } from "./path.ts";
 import { assertNotPaused, forgetPause } from "./pause.ts";
 import { forgetPreviousSystem, listPreviousSystems, type PreviousSystem } from "./previous-systems.ts";
 import { powerCycle, restartNode } from "./restart-node.ts";
-import { resumeNodes } from "./resume-nodes.ts";
+import { describeRepairs, listRestarts, planResume, resumeNodes } from "./resume-nodes.ts";
 import { readRunningNodes } from "./running-versions.ts";
 import { readRunningSchematic, type SchematicContext } from "./schematics.ts";
-import type { UpgradeTools } from "./upgrade.ts";
 import { editConfig, recordInstallers, type TalosContext } from "./upgrade-talos.ts";
 import { runWithVersions, writeVersions } from "./versions-edit.ts";
-import { assertDowngradable, downgradeEtcd, planEtcdDowngrade } from "./etcd-downgrade.ts";
+import {
+  assertDowngradable,
+  downgradeEtcd,
+  type EtcdDowngrade,
+  planEtcdDowngrade,
+} from "./etcd-downgrade.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { collectProblems } from "../../context/preflight.ts";
+import { blockedError } from "./preflight.ts";
+import { assertAccepted } from "./review.ts";
+import { findTupprUpgrades } from "./tuppr.ts";
+import type { UpgradeTools } from "./options.ts";
 
 /** A node that is rolled back to the Talos version in its other boot slot. */
 export interface UndoneNode {
@@ -43,7 +54,7 @@ export interface UndoneNode {
  * The nodes that the last Talos step changed, in rollback order. Changes nothing.
  * @throws CastleError lifecycle/upgrade-order if there is nothing to roll back to
  */
-export async function planUndo(
+async function listUndoneNodes(
   run: Pick<CastleRun, "castle" | "signal">,
   access: Pick<ClusterAccess, "clients" | "api">,
 ): Promise<readonly UndoneNode[]> {
@@ -83,6 +94,60 @@ async function hasOtherExtensions(
   return schematic !== undefined && schematic !== (await readRunningSchematic(context, node));
 }
 
+/** A rollback with its effects and refusals. The dry run and the real run both work from it. */
+export interface UndoReview extends ChangePlan {
+  /** Empty if the cluster cannot be read before its repairs. */
+  readonly nodes: readonly UndoneNode[];
+  readonly etcd?: EtcdDowngrade | undefined;
+  readonly needsRepair?: true;
+}
+
+/** Changes nothing. @throws CastleError lifecycle/upgrade-order, lifecycle/unfinished */
+export async function reviewUndo(run: CastleRun): Promise<UndoReview> {
+  // Before the nodes are read, because another operation may have left one half removed.
+  await assertNothingUnfinished(run);
+  return withClusterAccess(run, async (access) => {
+    const repairs = await planResume(run, { ...access, api: requireApi(run.castle.name, access.api) });
+    if (repairs.length === 0) return checkUndo(run, access);
+    const {
+      nodes = [],
+      effects = [],
+      notes = [],
+    } = (await checkUndo(run, access).catch(ignoreFailure)) ?? {};
+    return {
+      nodes,
+      needsRepair: true,
+      effects: [...repairs.flatMap((repair) => repair.effects), ...effects],
+      notes: [...describeRepairs(repairs), ...notes],
+    };
+  });
+}
+
+async function checkUndo(run: CastleRun, access: ClusterAccess): Promise<UndoReview> {
+  const nodes = await listUndoneNodes(run, access);
+  const etcd = await planEtcdDowngrade(run, access.clients, nodes);
+  const tuppr = await findTupprUpgrades(requireApi(run.castle.name, access.api), run.signal);
+  return {
+    nodes,
+    etcd,
+    effects: listRestarts(nodes.filter(needsRestart).map(({ name }) => name)),
+    notes:
+      etcd === undefined
+        ? []
+        : [
+            `etcd is downgraded from ${etcd.from} to ${etcd.to} before the first rollback, and keeps its data.`,
+          ],
+    refusals: [
+      ...(await collectProblems(() => etcd && assertDowngradable(run, access.clients, etcd))),
+      ...(tuppr.length === 0 ? [] : [blockedError(tuppr)]),
+    ],
+  };
+}
+
+function needsRestart({ from, to, extensions }: UndoneNode): boolean {
+  return from !== to || extensions === true;
+}
+
 type UndoContext = Omit<TalosContext, "replaceNode">;
 
 export interface UndoOptions {
@@ -101,17 +166,20 @@ export interface UndoOptions {
 export async function undoUpgrade(
   run: CastleRun,
   { source, tools }: UndoOptions,
+  reviewed?: UndoReview,
 ): Promise<readonly UndoneNode[]> {
   const { castle, signal } = run;
-  await assertNothingUnfinished(run);
+  let review = assertAccepted(reviewed ?? (await reviewUndo(run)));
   await forgetPause(run.home);
   return withClusterAccess(run, async (access) => {
     const { clients } = access;
     const api = requireApi(castle.name, access.api);
-    await resumeNodes(run, { ...access, api });
-    const nodes = await planUndo(run, access);
-    const etcd = await planEtcdDowngrade(run, clients, nodes);
-    if (etcd !== undefined) await assertDowngradable(run, clients, etcd);
+    if (review.needsRepair === true) {
+      await resumeNodes(run, { ...access, api });
+      review = assertAccepted(await checkUndo(run, access));
+      await run.extendPlan?.(review.effects);
+    }
+    const { nodes, etcd } = review;
     const findFailing = () => tools.findFailingChecks(run, clients);
     const before = new Set((await findFailing()).map(({ id }) => id));
     const context: UndoContext = {
@@ -126,11 +194,10 @@ export async function undoUpgrade(
     };
     const previous = await listPreviousSystems(api, signal);
     if (etcd !== undefined) await downgradeEtcd(run, clients, etcd);
-    for (const { name, from, to, extensions = false } of nodes) {
+    for (const { name, to } of nodes.filter(needsRestart)) {
       const node = castle.nodes.find((one) => one.name === name);
       const kept = previous.find((one) => one.node === name);
       if (node === undefined || kept === undefined) throw new Error(`${name} has no earlier system`);
-      if (from === to && !extensions) continue;
       await assertNotPaused(run.home);
       await runStep(
         run.report,

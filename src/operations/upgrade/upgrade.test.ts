@@ -6,8 +6,9 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { schematicId } from "../../talos/schematic.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { undoUpgrade } from "./undo-upgrade.ts";
-import { type UpgradeOptions, upgradeCastle } from "./upgrade.ts";
+import { upgradeCastle } from "./upgrade.ts";
 import { runWithVersions } from "./versions-edit.ts";
+import type { UpgradeOptions } from "./options.ts";
 
 const openCastle = upgradableCastles();
 const SPEC = rackSpec(0);

@@ -1,17 +1,16 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type Phase, PHASES, readCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { CREDENTIAL_NAMES } from "./ca-phases.ts";
-import { checkCaRotation, rotateCa } from "./ca.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { ignoreFailure } from "../../../errors/failure.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import { type Phase, PHASES, readCaRotation } from "../../../lifecycle/infrastructure/ca-rotation.ts";
+import { CREDENTIAL_NAMES } from "./phases.ts";
+import { checkCaRotation, rotateCa } from "./rotate-ca.ts";
 import { adviseRestarts } from "./kubernetes-clients.ts";
-import { AUTHORITY_TITLES, type AuthorityName } from "../../talos/authorities.ts";
-import { addScheduleUpdate } from "../change/backup-schedule.ts";
-import type { Rotation } from "./rotation.ts";
-import { withApi } from "./progress.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { findRemainingWorkers, finishWithoutCluster } from "./ca-deleted.ts";
-import { remindToCommit } from "./common.ts";
+import { AUTHORITY_TITLES, type AuthorityName } from "../../../talos/authorities.ts";
+import { updateScheduleAfter } from "../../change/backup-schedule.ts";
+import { remindToCommit, type Rotation } from "../rotation.ts";
+import { withApi } from "../progress.ts";
+import { openSecretStore } from "../../../context/secret-store.ts";
+import { findRemainingWorkers, finishWithoutCluster } from "./without-cluster.ts";
 
 const NOT_REVOKED =
   "An administrator could also read keys and tokens that a rotation does not revoke; SECURITY.md lists them";
@@ -59,8 +58,7 @@ function createRotation(name: AuthorityName): Rotation {
         await finishWithoutCluster(run, pending, workers);
         return [NO_CLUSTER, ...remindToCommit(context)];
       }
-      const updateSchedule = await addScheduleUpdate(context, "rotate", () => Promise.resolve());
-      await rotateCa(run, name, () => updateSchedule(run));
+      await rotateCa(run, name, () => updateScheduleAfter(context, run));
       return listNotes(run, name);
     },
   };

@@ -1,14 +1,14 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import { poll } from "../../support/poll.ts";
-import { activeConfig } from "../../talos/active-config.ts";
-import type { AuthorityName } from "../../talos/authorities.ts";
-import { TalosClient } from "../../talos/client.ts";
-import type { Credentials } from "../../talos/talosconfig.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type CaRotation, issueAdmin } from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { APID_PORT } from "../../lifecycle/infrastructure/client-config.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { isFailure } from "../../../errors/failure.ts";
+import type { CastleNode } from "../../../spec/castle.ts";
+import { poll } from "../../../support/poll.ts";
+import { activeConfig } from "../../../talos/active-config.ts";
+import type { AuthorityName } from "../../../talos/authorities.ts";
+import { TalosClient } from "../../../talos/client.ts";
+import type { Credentials } from "../../../talos/talosconfig.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import { type CaRotation, issueAdmin } from "../../../lifecycle/infrastructure/ca-rotation.ts";
+import { APID_PORT } from "../../../lifecycle/infrastructure/client-config.ts";
 
 /** Uses a new connection, because an open one outlives the certificates that it was made with. */
 export async function withNode<T>(

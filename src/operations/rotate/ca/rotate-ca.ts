@@ -1,10 +1,10 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreSilentApi } from "../../errors/failure.ts";
-import { runStep } from "../../journal/step.ts";
-import { type Node, Nodes } from "../../kubernetes/model/core.ts";
-import { isReady } from "../../kubernetes/model/meta.ts";
-import type { Castle } from "../../spec/castle.ts";
-import { Secret } from "../../support/secret.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { ignoreSilentApi } from "../../../errors/failure.ts";
+import { runStep } from "../../../journal/step.ts";
+import { type Node, Nodes } from "../../../kubernetes/model/core.ts";
+import { isReady } from "../../../kubernetes/model/meta.ts";
+import type { Castle } from "../../../spec/castle.ts";
+import { Secret } from "../../../support/secret.ts";
 import {
   assertAuthoritiesCurrent,
   AUTHORITY_TITLES,
@@ -12,26 +12,26 @@ import {
   listTrusted,
   readAuthority,
   replaceAuthority,
-} from "../../talos/authorities.ts";
-import { clusterIdentity } from "../../talos/cluster-identity.ts";
-import { type CastleConfigs, configContract, renderConfigs } from "../../talos/config.ts";
-import { generateSecrets } from "../../talos/secrets.ts";
-import { readCredentials } from "../../talos/talosconfig.ts";
-import { list } from "../../kubernetes/model/read.ts";
-import type { Talosctl } from "../../talos/talosctl.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+} from "../../../talos/authorities.ts";
+import { clusterIdentity } from "../../../talos/cluster-identity.ts";
+import { type CastleConfigs, configContract, renderConfigs } from "../../../talos/config.ts";
+import { generateSecrets } from "../../../talos/secrets.ts";
+import { readCredentials } from "../../../talos/talosconfig.ts";
+import { list } from "../../../kubernetes/model/read.ts";
+import type { Talosctl } from "../../../talos/talosctl.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
 import {
   assertNoCaRotation,
   type CaRotation,
   readCaRotation,
-} from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
-import { renderIdentity } from "../../lifecycle/up/identity.ts";
-import { readNodeConfig } from "./ca-nodes.ts";
-import { readConfigs, requireSecret, runPhases } from "./ca-phases.ts";
-import { openKubernetesCluster } from "./kubernetes-ca.ts";
-import { openTalosCluster } from "./talos-ca.ts";
+} from "../../../lifecycle/infrastructure/ca-rotation.ts";
+import { withClusterAccess } from "../../../lifecycle/infrastructure/cluster-access.ts";
+import { assertNothingUnfinished } from "../../../lifecycle/infrastructure/ledger/unfinished.ts";
+import { renderIdentity } from "../../../lifecycle/up/identity.ts";
+import { readNodeConfig } from "./nodes.ts";
+import { readConfigs, requireSecret, runPhases } from "./phases.ts";
+import { openKubernetesCluster } from "./kubernetes.ts";
+import { openTalosCluster } from "./talos.ts";
 
 /**
  * Checks that every node can take part in a new rotation, without changing anything.

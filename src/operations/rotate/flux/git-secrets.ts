@@ -1,12 +1,12 @@
-import { findDeployer, GitRepositories, type GitRepository } from "../../flux/model.ts";
-import { normalizeAddress } from "../../gitops/address.ts";
-import { applyObjects } from "../../kubernetes/apply.ts";
-import { ownSecret } from "../../kubernetes/castle-secrets.ts";
-import { formatId } from "../../kubernetes/model/meta.ts";
-import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
-import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { GIT_SECRET } from "../../lifecycle/platform/gitops/git-access.ts";
-import { CREDENTIAL_ENTRIES, getGitCredential } from "../../lifecycle/platform/retired-credentials.ts";
+import { findDeployer, GitRepositories, type GitRepository } from "../../../flux/model.ts";
+import { normalizeAddress } from "../../../gitops/address.ts";
+import { applyObjects } from "../../../kubernetes/apply.ts";
+import { ownSecret } from "../../../kubernetes/castle-secrets.ts";
+import { formatId } from "../../../kubernetes/model/meta.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { withApiRetry } from "../../../lifecycle/infrastructure/cluster-access.ts";
+import { GIT_SECRET } from "../../../lifecycle/platform/gitops/git-access.ts";
+import { CREDENTIAL_ENTRIES, getGitCredential } from "../../../lifecycle/platform/retired-credentials.ts";
 import {
   fetchSources,
   type FluxRun,
@@ -15,7 +15,7 @@ import {
   patchSecret,
   readSecretsAt,
   retireCredentials,
-} from "./flux-objects.ts";
+} from "./objects.ts";
 
 type Login = Readonly<Record<string, string>>;
 

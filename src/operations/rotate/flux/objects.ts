@@ -1,23 +1,23 @@
-import type { FluxObject } from "../../flux/model.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { GitRepositories, type GitRepository } from "../../flux/model.ts";
-import { assessAttempt } from "../../flux/readiness.ts";
-import { isHandled, requestReconcile } from "../../flux/request.ts";
-import { KubernetesApi } from "../../kubernetes/api.ts";
-import { decodeSecret, Secrets } from "../../kubernetes/model/core.ts";
-import { objectPath, type ResourceKind } from "../../kubernetes/model/kind.ts";
-import { formatId, type Metadata } from "../../kubernetes/model/meta.ts";
-import { find, listIfServed } from "../../kubernetes/model/read.ts";
-import { changeIfExists } from "../../kubernetes/read-resource.ts";
-import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
-import { poll } from "../../support/poll.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import type { FluxObject } from "../../../flux/model.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { GitRepositories, type GitRepository } from "../../../flux/model.ts";
+import { assessAttempt } from "../../../flux/readiness.ts";
+import { isHandled, requestReconcile } from "../../../flux/request.ts";
+import { KubernetesApi } from "../../../kubernetes/api.ts";
+import { decodeSecret, Secrets } from "../../../kubernetes/model/core.ts";
+import { objectPath, type ResourceKind } from "../../../kubernetes/model/kind.ts";
+import { formatId, type Metadata } from "../../../kubernetes/model/meta.ts";
+import { find, listIfServed } from "../../../kubernetes/model/read.ts";
+import { changeIfExists } from "../../../kubernetes/read-resource.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { poll } from "../../../support/poll.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import { withApiRetry } from "../../../lifecycle/infrastructure/cluster-access.ts";
 import {
   fingerprint,
   listRetired,
   RETIRED_ANNOTATION,
-} from "../../lifecycle/platform/retired-credentials.ts";
+} from "../../../lifecycle/platform/retired-credentials.ts";
 
 export interface FluxRun extends Pick<CastleRun, "signal" | "timeout" | "now"> {
   readonly api: KubernetesApi;

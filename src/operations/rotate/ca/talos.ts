@@ -1,11 +1,15 @@
-import { writeFileAtomic } from "../../support/write-file.ts";
-import type { Authority } from "../../talos/authorities.ts";
-import { applyConfig, getVersion } from "../../talos/machine.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type CaRotation, issueAdmin, issuePhaseAdmin } from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { localTalosconfig } from "../../lifecycle/infrastructure/client-config.ts";
-import { probePhase, readNodeConfig, waitUntilRotated, withNode } from "./ca-nodes.ts";
-import type { CaCluster } from "./ca-phases.ts";
+import { writeFileAtomic } from "../../../support/write-file.ts";
+import type { Authority } from "../../../talos/authorities.ts";
+import { applyConfig, getVersion } from "../../../talos/machine.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import {
+  type CaRotation,
+  issueAdmin,
+  issuePhaseAdmin,
+} from "../../../lifecycle/infrastructure/ca-rotation.ts";
+import { localTalosconfig } from "../../../lifecycle/infrastructure/client-config.ts";
+import { probePhase, readNodeConfig, waitUntilRotated, withNode } from "./nodes.ts";
+import type { CaCluster } from "./phases.ts";
 
 /**
  * Rotates the CA of the Talos API. No pod restarts. Talos itself renews the talosconfigs of its ServiceAccounts, such as

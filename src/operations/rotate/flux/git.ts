@@ -1,24 +1,23 @@
 import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import { isSshAddress } from "../../gitops/address.ts";
-import type { GitAccess } from "../../lifecycle/platform/gitops/git-access.ts";
-import { runStep } from "../../journal/step.ts";
-import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import type { PlatformEndpoints } from "../../lifecycle/infrastructure.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { isFailure } from "../../../errors/failure.ts";
+import { isSshAddress } from "../../../gitops/address.ts";
+import type { GitAccess } from "../../../lifecycle/platform/gitops/git-access.ts";
+import { runStep } from "../../../journal/step.ts";
+import { readSecrets } from "../../../lifecycle/backup/create-backup.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import type { PlatformEndpoints } from "../../../lifecycle/infrastructure.ts";
 import {
   createGitEntries,
   openRepository,
   readGitAccess,
-} from "../../lifecycle/platform/gitops/git-access.ts";
+} from "../../../lifecycle/platform/gitops/git-access.ts";
 import { switchFluxLogin } from "./git-secrets.ts";
-import { readProgress, runPhase, saveProgress, withApi } from "./progress.ts";
-import { Secret } from "../../support/secret.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { assertBackupsReady, recordSecrets, updateSchedule } from "./backups.ts";
-import { planNothing, remindToCommit, requireRun } from "./common.ts";
-import type { Rotation, RotationPlan } from "./rotation.ts";
+import { readProgress, runPhase, saveProgress, withApi } from "../progress.ts";
+import { Secret } from "../../../support/secret.ts";
+import type { CastleContext } from "../../../context/context.ts";
+import { assertBackupsReady, recordSecrets, updateSchedule } from "../backups.ts";
+import { planNothing, remindToCommit, requireRun, type Rotation, type RotationPlan } from "../rotation.ts";
 
 const NAME = "git";
 const ENTRIES = ["gitops-credentials", "gitops-read-token"] as const;

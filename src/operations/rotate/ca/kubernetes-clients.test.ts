@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { fortress } from "../../../test/fixtures/talos/castle.ts";
-import { formatClient } from "../../kubernetes/api-clients.ts";
-import type { Api } from "../../kubernetes/model/read.ts";
+import { fortress } from "../../../../test/fixtures/talos/castle.ts";
+import { formatClient } from "../../../kubernetes/api-clients.ts";
+import type { Api } from "../../../kubernetes/model/read.ts";
 import { adviseRestarts, groupApiClients } from "./kubernetes-clients.ts";
 
 const TOKEN = {

@@ -1,13 +1,13 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import { runStep } from "../../journal/step.ts";
-import { withClientCertificate } from "../../kubernetes/kubeconfig.ts";
-import { formerName, type SecretName } from "../../secrets/store.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import { Secret } from "../../support/secret.ts";
-import { type AuthorityName, readAuthority, replaceAuthority } from "../../talos/authorities.ts";
-import { type Credentials, replaceCredentials } from "../../talos/talosconfig.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { isFailure } from "../../../errors/failure.ts";
+import { runStep } from "../../../journal/step.ts";
+import { withClientCertificate } from "../../../kubernetes/kubeconfig.ts";
+import { formerName, type SecretName } from "../../../secrets/store.ts";
+import type { CastleNode } from "../../../spec/castle.ts";
+import { Secret } from "../../../support/secret.ts";
+import { type AuthorityName, readAuthority, replaceAuthority } from "../../../talos/authorities.ts";
+import { type Credentials, replaceCredentials } from "../../../talos/talosconfig.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
 import {
   applyPhase,
   type CaRotation,
@@ -18,8 +18,8 @@ import {
   issuePhaseAdmin,
   type Phase,
   PHASES,
-} from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { saveDurably } from "./progress.ts";
+} from "../../../lifecycle/infrastructure/ca-rotation.ts";
+import { saveDurably } from "../progress.ts";
 
 /** What differs between the Talos CA and the Kubernetes CA. */
 export interface CaCluster {

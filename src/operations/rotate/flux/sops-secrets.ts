@@ -1,19 +1,19 @@
-import type { Kustomization } from "../../flux/model.ts";
-import { findReferenced, GitRepositories, Kustomizations } from "../../flux/model.ts";
-import { assessAttempt, isWaitingForDependency, NO_ARTIFACT } from "../../flux/readiness.ts";
-import { normalizeAddress } from "../../gitops/address.ts";
-import type { RemoteName } from "../../gitops/failure.ts";
-import { applyObjects } from "../../kubernetes/apply.ts";
-import { formatId } from "../../kubernetes/model/meta.ts";
-import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
-import { SOPS_SECRET } from "../../platform/flux-sync.ts";
-import { addFormerKeys, includesKey, joinKeys } from "../../secrets/former-keys.ts";
-import { findKeys, OWN_KEYS, readOwnKeys, removeOwnKeys } from "../../secrets/own-keys.ts";
-import { SOPS_KEY } from "../../secrets/sops.ts";
-import { Secret } from "../../support/secret.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { buildSopsSecret } from "../../lifecycle/platform/sops-secret.ts";
+import type { Kustomization } from "../../../flux/model.ts";
+import { findReferenced, GitRepositories, Kustomizations } from "../../../flux/model.ts";
+import { assessAttempt, isWaitingForDependency, NO_ARTIFACT } from "../../../flux/readiness.ts";
+import { normalizeAddress } from "../../../gitops/address.ts";
+import type { RemoteName } from "../../../gitops/failure.ts";
+import { applyObjects } from "../../../kubernetes/apply.ts";
+import { formatId } from "../../../kubernetes/model/meta.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { SOPS_SECRET } from "../../../platform/flux-sync.ts";
+import { addFormerKeys, includesKey, joinKeys } from "../../../secrets/former-keys.ts";
+import { findKeys, OWN_KEYS, readOwnKeys, removeOwnKeys } from "../../../secrets/own-keys.ts";
+import { SOPS_KEY } from "../../../secrets/sops.ts";
+import { Secret } from "../../../support/secret.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import { withApiRetry } from "../../../lifecycle/infrastructure/cluster-access.ts";
+import { buildSopsSecret } from "../../../lifecycle/platform/sops-secret.ts";
 import {
   fetchSources,
   type FluxRun,
@@ -23,7 +23,7 @@ import {
   readSecretsAt,
   reconcileAll,
   retireCredentials,
-} from "./flux-objects.ts";
+} from "./objects.ts";
 
 /** The entry that castle adds to the user's own Secrets. */
 const ADDED_ENTRY = "castle-rotated.agekey";

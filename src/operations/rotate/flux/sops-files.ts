@@ -1,9 +1,9 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { commitToTip } from "../../gitops/commit-to-tip.ts";
-import { Repository, type Tip } from "../../gitops/repository.ts";
-import { isFile } from "../../gitops/tree-entry.ts";
-import { detectAnySopsFormat, rotateSopsFile } from "../../secrets/sops-file.ts";
-import { Secret } from "../../support/secret.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { commitToTip } from "../../../gitops/commit-to-tip.ts";
+import { Repository, type Tip } from "../../../gitops/repository.ts";
+import { isFile } from "../../../gitops/tree-entry.ts";
+import { detectAnySopsFormat, rotateSopsFile } from "../../../secrets/sops-file.ts";
+import { Secret } from "../../../support/secret.ts";
 
 /** An age key, and the one that takes its place. */
 export interface Replacement {

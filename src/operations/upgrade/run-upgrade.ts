@@ -1,0 +1,70 @@
+import type { CastleContext } from "../../context/context.ts";
+import { assertLabVersions } from "../../context/lab.ts";
+import { assertConfigsValid } from "../../context/validate-configs.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { getLab } from "../../spec/lab.ts";
+import { type ChangeFlags, runChange } from "../change/run-change.ts";
+import { createBackupTools } from "./backup.ts";
+import type { UpgradeOptions } from "./options.ts";
+import type { UpgradePlan } from "./plan.ts";
+import { reviewUpgrade, type UpgradeReview } from "./review.ts";
+import { createUpgradeTools } from "./tools.ts";
+import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
+import { upgradeCastle } from "./upgrade.ts";
+import { withVersions } from "./versions-edit.ts";
+
+export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
+  readonly noProve: boolean;
+}
+
+export interface UpgradeOutcome {
+  readonly review: UpgradeReview;
+  /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
+  readonly plan: UpgradePlan | undefined;
+  /** Why the backup is not verified; undefined if it is. */
+  readonly unverified: string | undefined;
+}
+
+const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
+
+/**
+ * `castle upgrade`. A dry run returns its obstacles instead of throwing them.
+ * @param waits whether the checks wait for a cluster that is still recovering
+ */
+export async function runUpgrade(
+  context: CastleContext,
+  request: UpgradeRequest,
+  waits = !request.dryRun,
+): Promise<UpgradeOutcome> {
+  const { castle } = context;
+  await assertConfigsValid(context);
+  const backups = createBackupTools(context, request);
+  const options = { ...request, tools: createUpgradeTools(context, backups), waits };
+  const { plan: review, result } = await runChange(context, request, {
+    ...CHANGE,
+    plan: async (run: CastleRun) => {
+      const found = await reviewUpgrade(run, options);
+      if (getLab(castle) !== undefined && found.upgrade !== undefined && found.upgrade.steps.length > 0)
+        assertLabVersions(withVersions(castle, found.upgrade.targets));
+      return found;
+    },
+    reports: ({ code }) => code === "lifecycle/upgrade-blocked",
+    apply: (run, reviewed) => upgradeCastle(run, options, reviewed),
+  });
+  const plan = result ?? review.upgrade;
+  return {
+    review,
+    plan,
+    unverified: await backups.explainUnverified({ castle: withVersions(castle, plan?.running ?? {}) }),
+  };
+}
+
+/** `castle upgrade --undo`. */
+export function runUndo(context: CastleContext, request: ChangeFlags & Pick<UpgradeOptions, "source">) {
+  const options = { source: request.source, tools: createUpgradeTools(context, undefined) };
+  return runChange(context, request, {
+    ...CHANGE,
+    plan: reviewUndo,
+    apply: (run, reviewed) => undoUpgrade(run, options, reviewed),
+  });
+}
