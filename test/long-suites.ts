@@ -118,6 +118,16 @@ export const longSuites: readonly Suite[] = [
     versions: FROM_OLDEST,
   },
   {
+    name: "long-undo",
+    tests: ["test/long/undo"],
+    covers: ["src/operations/upgrade/**", "src/talos/etcd*"],
+    sets: BARE,
+    versions: [
+      { talos: "v1.13.9", kubernetes: "v1.36.8" },
+      { talos: "v1.14.1", kubernetes: "v1.36.8" },
+    ],
+  },
+  {
     name: "long-rehearsal",
     tests: ["test/long/rehearsal"],
     covers: ["src/operations/rehearsal/**"],

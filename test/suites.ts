@@ -179,7 +179,7 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/{backup,lifecycle/backup,lifecycle/lock}/**",
       "src/cli/commands/{backup,restore}.*",
-      "src/operations/{restore,verify}/**",
+      "src/operations/{backup,restore,verify}/**",
       "src/context/backups.ts",
     ],
     sets: PLATFORM,
