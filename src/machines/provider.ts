@@ -36,6 +36,11 @@ export interface Machine {
   readonly tags: readonly string[];
 }
 
+/** castle's tags on a machine, which its ID and MAC address identify. */
+export interface MachineMark extends Omit<Machine, "host"> {
+  readonly mac: string;
+}
+
 /** The host on which a machine was created; it may have been migrated since. Without a host, it is looked up. */
 export type MachinePlace = Pick<Machine, "vmid"> & Partial<Pick<Machine, "host">>;
 
@@ -182,6 +187,12 @@ export interface MachineManager {
   listReplaced(query: MachineQuery): Promise<readonly string[]>;
   /** Marks the existing machines of these nodes as adopted by the cluster. @throws CastleError infra/foreign-machine */
   adopt(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
+  /** Checks that `release` can change every machine. @throws CastleError infra/host-offline, infra/preflight */
+  assertReleasable(query: MachineQuery): Promise<void>;
+  /** What `release` would remove. */
+  listMarks(query: MachineQuery): Promise<readonly MachineMark[]>;
+  /** Undoes `release` on the machines that still exist. @throws CastleError infra/host-offline, infra/foreign-machine */
+  restoreMarks(query: MachineQuery, marks: readonly MachineMark[]): Promise<void>;
   /** Removes castle's marks, and forgets the machines. @returns their names */
   release(query: MachineQuery, home: StateFolder): Promise<readonly string[]>;
   /** The names of the nodes for which machines were created, by VM ID, even if a machine was renamed. */

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import type { ProxmoxConnection } from "../../src/machines/proxmox/connection.ts";
 import { createProxmoxProvider } from "../../src/machines/proxmox/provider.ts";
 import { locateTerraform } from "../../src/machines/terraform-program.ts";
@@ -71,6 +71,15 @@ it.each<Partial<ProxmoxConnection>>([{}, { trust: { kind: "insecure" } }])(
     expect(pve1.state.receivedBytes).toBe(0);
   },
 );
+
+it("repeats a read on another host if the endpoint goes off before it responds", async () => {
+  const { pve3, datacenter, connection, run } = await startHosts();
+  vi.spyOn(datacenter.highAvailability, "state").mockImplementationOnce(() => {
+    pve3.close();
+    return undefined;
+  });
+  expect(await createProxmoxProvider(connection).readPower({ vmid: NODE.vmid }, run.signal)).toBe("running");
+});
 
 it("reports an endpoint whose certificate is not trusted", async () => {
   const { pve1, pve2, pve3, list } = await startHosts();

@@ -2,9 +2,10 @@ import { rm } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import { listAdopted } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import type { Machine, StateFolder } from "../provider.ts";
+import type { Machine, MachineMark, StateFolder } from "../provider.ts";
 import { readMachine } from "./machine-changes.ts";
-import { assertHostsOnline } from "./offline-hosts.ts";
+import { assertReleasable } from "./machine-guards.ts";
+import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findCard } from "./option-parts.ts";
 import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
@@ -37,35 +38,64 @@ export async function listReplaced({ castle, client, signal }: ProxmoxQuery): Pr
 }
 
 /** @throws CastleError infra/foreign-machine */
-export async function tagAdopted(query: ProxmoxQuery, nodes: readonly CastleNode[]): Promise<void> {
-  const { castle, client, signal } = query;
-  for (const { name, vmid, mac } of nodes) {
-    const machine = await readMachine(client, vmid, signal);
+export function tagAdopted(query: ProxmoxQuery, nodes: readonly CastleNode[]): Promise<void> {
+  const tags = [ownershipTag(query.castle.name), ADOPTED_TAG];
+  return addMarks(
+    query,
+    nodes.map(({ name, vmid, mac }) => ({ name, vmid, mac, tags })),
+  );
+}
+
+/** @throws CastleError infra/host-offline, infra/foreign-machine */
+export async function restoreMarks(query: ProxmoxQuery, marks: readonly MachineMark[]): Promise<void> {
+  const { client, signal } = query;
+  const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
+  const existing = marks.flatMap((mark) =>
+    machines.filter(({ vmid }) => vmid === mark.vmid).map(({ host }) => ({ ...mark, host })),
+  );
+  assertMachinesReachable(hosts, existing);
+  await addMarks(query, existing);
+}
+
+/** Verifies every machine before it changes the first. */
+async function addMarks(query: ProxmoxQuery, marks: readonly MachineMark[]): Promise<void> {
+  const verified = [];
+  for (const { name, vmid, mac, tags } of marks) {
+    const machine = await readMachine(query.client, vmid, query.signal);
     if (machine === undefined || findCard(machine.current, mac) === undefined) {
       throw new CastleError("infra/foreign-machine", {
         message: `VM ${vmid} is not the machine of ${name}: it has no network card with the address ${mac}`,
         hint: `correct vmid and mac in nodes.overrides.${name}`,
       });
     }
-    await writeTags(query, machine, [...machine.tags, ownershipTag(castle.name), ADOPTED_TAG]);
+    verified.push({ machine, tags });
   }
+  for (const { machine, tags } of verified) await writeTags(query, machine, [...machine.tags, ...tags]);
 }
 
-/** @throws CastleError infra/host-offline */
-export async function releaseMachines(query: ProxmoxQuery, home: StateFolder): Promise<readonly string[]> {
-  const { castle, client, signal } = query;
-  await assertHostsOnline(client, castle, { leaving: castle.nodes, signal });
-  const own = (await listTagged(query)).filter(({ vmid }) => castle.nodes.some((node) => node.vmid === vmid));
-  await rm(home.terraform, { recursive: true, force: true });
+export async function listMarks(query: ProxmoxQuery): Promise<readonly MachineMark[]> {
+  const { castle } = query;
   const isCastles = (tag: string) =>
     tag === ownershipTag(castle.name) || (/^castle(\.|$)/.test(tag) && tag !== QEMU_TAG);
-  for (const { vmid } of own) {
+  return (await listTagged(query)).flatMap(({ name, vmid, tags }) => {
+    const node = castle.nodes.find((one) => one.vmid === vmid);
+    return node === undefined ? [] : { name, vmid, mac: node.mac, tags: tags.filter(isCastles) };
+  });
+}
+
+/** @throws CastleError infra/host-offline, infra/preflight */
+export async function releaseMachines(query: ProxmoxQuery, home: StateFolder): Promise<readonly string[]> {
+  const { client, signal } = query;
+  await assertReleasable(query);
+  const own = await listMarks(query);
+  await rm(home.terraform, { recursive: true, force: true });
+  for (const { vmid, tags } of own) {
     const machine = await readMachine(client, vmid, signal);
     if (machine !== undefined)
       await writeTags(
         query,
         machine,
-        machine.tags.filter((tag) => !isCastles(tag)),
+        machine.tags.filter((tag) => !tags.includes(tag)),
       );
   }
   return own.map(({ name }) => name);

@@ -72,7 +72,10 @@ export async function findDeletionFaults(
 }
 
 /** Proxmox neither starts, stops, changes nor deletes a locked machine. */
-export function findLockFaults(guest: Guest, action: "deleted" | "wiped"): readonly PreflightFault[] {
+export function findLockFaults(
+  guest: Guest,
+  action: "deleted" | "wiped" | "handed over",
+): readonly PreflightFault[] {
   const { name, vmid, host, lock } = guest;
   if (lock === undefined) return [];
   const cause =

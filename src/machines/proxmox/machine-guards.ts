@@ -11,7 +11,7 @@ import { ownershipTag } from "./ownership.ts";
 import { assertNoFaults } from "./preflight.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
 
-/* Read-only checks for what would stop a deletion or a wipe halfway. */
+/* Read-only checks for what would stop a deletion, a wipe or a handover halfway. */
 
 /** @throws CastleError infra/host-offline, infra/preflight */
 export async function assertDeletable(
@@ -46,6 +46,12 @@ export async function assertWipeable(query: ProxmoxQuery, nodes: readonly Castle
     ];
   });
   assertNoFaults((await Promise.all(faults)).flat());
+}
+
+/** @throws CastleError infra/host-offline, infra/preflight */
+export async function assertReleasable(query: ProxmoxQuery): Promise<void> {
+  const guests = await locateMachines(query, query.castle.nodes);
+  assertNoFaults(guests.flatMap((guest) => findLockFaults(guest, "handed over")));
 }
 
 /** Those that exist, on their current hosts and under the given names. @throws CastleError infra/host-offline */

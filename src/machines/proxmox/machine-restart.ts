@@ -108,5 +108,9 @@ export async function resetMachine(
 ): Promise<void> {
   const before = await readOwnMachine(client, spec, signal);
   await cutPower(client, before, signal);
-  await updateStoppedMachine(client, spec, signal).finally(() => startOrRevert(client, before, signal));
+  try {
+    await updateStoppedMachine(client, spec, signal);
+  } finally {
+    await startOrRevert(client, before, signal);
+  }
 }

@@ -83,11 +83,11 @@ export function listOptionFaults(
 }
 
 function checkOptions(access: OptionAccess, { node, options }: OptionTarget): readonly PreflightFault[] {
-  const changed = defineFurtherOptions(node, options ?? {})
-    .filter(({ key, read, wanted }) => read(options?.[key] ?? "") !== wanted)
-    .map(({ key }) => key);
+  const changed = defineFurtherOptions(node, options ?? {}).filter(
+    ({ key, read, wanted }) => read(options?.[key] ?? "") !== wanted,
+  );
   return Object.entries(node.proxmox ?? {}).flatMap(([key, stated]) => {
-    if (!changed.includes(key)) return [];
+    if (!changed.some((setting) => setting.key === key)) return [];
     const value = typeof stated === "string" ? stated : formatParts(new Map(Object.entries(stated)));
     if (!TOKEN_OPTIONS.some((pattern) => pattern.test(key)) || (/^serial\d/.test(key) && value !== "socket"))
       return {

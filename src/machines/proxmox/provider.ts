@@ -14,9 +14,16 @@ import {
 } from "./create-machines.ts";
 import { discoverHosts } from "./discover-hosts.ts";
 import { findExtraDisks } from "./foreign-devices.ts";
-import { listReplaced, listTagged, releaseMachines, tagAdopted } from "./handover.ts";
+import {
+  listMarks,
+  listReplaced,
+  listTagged,
+  releaseMachines,
+  restoreMarks,
+  tagAdopted,
+} from "./handover.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
-import { assertDeletable, assertWipeable } from "./machine-guards.ts";
+import { assertDeletable, assertReleasable, assertWipeable } from "./machine-guards.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
@@ -129,6 +136,9 @@ function createManager(
     },
     listReplaced: (query) => listReplaced(connect(query)),
     adopt: (query, nodes) => tagAdopted(connect(query), nodes),
+    assertReleasable: (query) => assertReleasable(connect(query)),
+    listMarks: (query) => listMarks(connect(query)),
+    restoreMarks: (query, marks) => restoreMarks(connect(query), marks),
     release: (query, home) => releaseMachines(connect(query), home),
     readNodeNames: async (home) => {
       const names = new Map<number, string>();

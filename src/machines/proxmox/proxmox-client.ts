@@ -10,8 +10,9 @@ import type { Secret } from "../../support/secret.ts";
 import type { Machine } from "../provider.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { createConnector } from "./failover.ts";
+import { readKnownHosts } from "./known-hosts.ts";
 import { parseTags } from "./ownership.ts";
-import { connectionFailure, quoteTaskLog, responseFailure } from "./proxmox-failure.ts";
+import { connectionFailure, isConnectionLost, quoteTaskLog, responseFailure } from "./proxmox-failure.ts";
 import {
   GuestsResponse,
   type InterfaceResponse,
@@ -339,13 +340,20 @@ export class ProxmoxClient {
     method = "GET",
     form?: Readonly<Record<string, string>>,
   ): Promise<Response> {
-    try {
-      return await fetch(`${this.#connection.endpoint}/api2/json/${path}`, {
+    const send = () =>
+      fetch(`${this.#connection.endpoint}/api2/json/${path}`, {
         method,
         dispatcher: this.#agent,
         headers: { authorization: `PVEAPIToken=${this.#token.reveal()}` },
         ...(form === undefined ? {} : { body: new URLSearchParams(form) }),
         signal: abortAfter(signal, CALL_TIMEOUT_MS),
+      });
+    try {
+      return await send().catch(async (error: unknown) => {
+        // The host may have gone off since castle connected. Only a read is safe to repeat on another.
+        const isRepeatable = method === "GET" && isConnectionLost(error) && signal?.aborted !== true;
+        if (isRepeatable && (await readKnownHosts(this.#connection)).length > 0) return send();
+        throw error;
       });
     } catch (error) {
       signal?.throwIfAborted();

@@ -69,6 +69,12 @@ export function connectionFailure(endpoint: string, error: unknown): CastleError
   return endpointUnreachable(endpoint, why, error);
 }
 
+/** Whether an established connection broke or brought no response. */
+export function isConnectionLost(error: unknown): boolean {
+  if (error instanceof Error && error.name === "TimeoutError") return true;
+  return chain(error).some((link) => ["UND_ERR_SOCKET", "ECONNRESET", "EPIPE"].includes(codeOf(link) ?? ""));
+}
+
 function chain(error: unknown): readonly unknown[] {
   const links: unknown[] = [];
   for (let link = error; link !== undefined && links.length < 8; ) {
