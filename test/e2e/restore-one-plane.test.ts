@@ -8,7 +8,7 @@ import { NodeVolume } from "./node-volume.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { machineNames } from "../../src/lab/machine/names.ts";
 
-const [PLANE, WORKER] = ["t-single-cp-1", "t-single-w-1"];
+const [PLANE, WORKER] = ["t-single-cp-1", "t-single-worker-1"];
 const VMIDS = { [PLANE]: 701, [WORKER]: 702 };
 const RESTORE = ["restore", "newest", "--yes"];
 
