@@ -45,7 +45,7 @@ export const lifecycleErrors = {
   },
   "lifecycle/drain-blocked": {
     exit: 4,
-    meaning: "Pods could not be evicted from a node, so it was not restarted.",
+    meaning: "Pods could not be evicted from a node, so it was not taken down.",
   },
   "lifecycle/storage-at-risk": {
     exit: 1,
