@@ -20,7 +20,7 @@ import { ensureVolumesKey } from "../../volumes/repository.ts";
 import { type WrittenBackup, writeBackup } from "../../volumes/write-backup.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
 import { openVolumeRepository } from "../volumes/open-repository.ts";
-import { type EtcdReading, readEtcd } from "./read-etcd.ts";
+import { assertEtcdReadable, type EtcdReading, readEtcd } from "./read-etcd.ts";
 import { listLocked } from "../../spec/locked-files.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
@@ -52,15 +52,7 @@ export interface CreatedBackup extends WrittenBackup {
  */
 export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   const { castle, report } = run;
-  await assertVolumesRestored(run);
-  const secrets = await readSecrets(run.store);
-  const [bundle, talosconfig] = [secrets.get("talos-secrets"), secrets.get("talosconfig")];
-  if (bundle === undefined || talosconfig === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `Cluster ${castle.name} has not been created: ${run.store.description} has no ${bundle === undefined ? "Talos secrets" : "talosconfig"}`,
-      hint: "castle up",
-    });
-  }
+  const { secrets, bundle, talosconfig } = await openSecrets(run);
   for (const { bytes, message, hint } of listLocked(castle)) {
     if (!/\b(?:contents|manifest|data)"?:/.test(decodeText(bytes))) continue;
     report({
@@ -109,8 +101,30 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   }
 }
 
+type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;
+
+/** The refusals of `createBackup` that depend on the cluster. Changes nothing. */
+export async function assertBackupPossible(run: CheckRun): Promise<void> {
+  const clients = new NodeClients(run, readCredentials((await openSecrets(run)).talosconfig));
+  await assertEtcdReadable(run.castle, clients, run.signal).finally(() => clients.close());
+}
+
+async function openSecrets(run: CheckRun) {
+  const { castle } = run;
+  await assertVolumesRestored(run);
+  const secrets = await readSecrets(run.store);
+  const [bundle, talosconfig] = [secrets.get("talos-secrets"), secrets.get("talosconfig")];
+  if (bundle === undefined || talosconfig === undefined) {
+    throw new CastleError("lifecycle/not-raised", {
+      message: `Cluster ${castle.name} has not been created: ${run.store.description} has no ${bundle === undefined ? "Talos secrets" : "talosconfig"}`,
+      hint: "castle up",
+    });
+  }
+  return { secrets, bundle, talosconfig };
+}
+
 /** A backup would become the newest, and retention could delete the one that is being restored. */
-async function assertVolumesRestored(run: BackupRun): Promise<void> {
+async function assertVolumesRestored(run: CheckRun): Promise<void> {
   const restore = await readInterruptedRestore(run);
   if (restore?.volumes !== true) return;
   throw new CastleError("lifecycle/unfinished", {

@@ -27,7 +27,17 @@ export function readEtcd(castle: Castle, clients: NodeClients, signal: AbortSign
   return readEtcdFrom(castle.name, controlPlanes(castle), clients, signal);
 }
 
-/** The same without a spec. */
+/** Checks that `readEtcd` would find a member. @throws CastleError talos/unreachable */
+export async function assertEtcdReadable(
+  castle: Castle,
+  clients: NodeClients,
+  signal: AbortSignal,
+): Promise<void> {
+  if ((await sortByRaftIndex(controlPlanes(castle), clients, signal)).length === 0)
+    throw noMemberError(castle.name);
+}
+
+/** Like `readEtcd`, without a spec. */
 export async function readEtcdFrom(
   castle: string,
   nodes: readonly ControlPlane[],
@@ -82,6 +92,6 @@ async function sortByRaftIndex(
 function noMemberError(castle: string): CastleError {
   return new CastleError("talos/unreachable", {
     message: `etcd does not respond on any control plane of cluster ${castle}`,
-    hint: "castle health; if etcd is lost, run castle restore to recover from the latest backup",
+    hint: "castle start switches on machines that are off, and castle health shows other causes; if etcd is lost, run castle restore to recover from the latest backup",
   });
 }

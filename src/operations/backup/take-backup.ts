@@ -5,7 +5,12 @@ import { type BackupLocation, openBackupStorage } from "../../context/backups.ts
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
-import { createBackup, type CreatedBackup, previewRetention } from "../../lifecycle/backup/create-backup.ts";
+import {
+  assertBackupPossible,
+  createBackup,
+  type CreatedBackup,
+  previewRetention,
+} from "../../lifecycle/backup/create-backup.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
@@ -54,6 +59,7 @@ export async function planBackup(
   const { storage, retention } = openTarget(context, options);
   const name = backupFileName({ castle: castle.name, taken: now() });
   const store = openSecretStore(context);
+  await assertBackupPossible({ ...context, store, infrastructure: await requireInfrastructure(context) });
   const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
     loadUserIdentity(context, name),
   );

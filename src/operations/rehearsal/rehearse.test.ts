@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { CastleError } from "../../errors/castle-error.ts";
-import { assessCoverage, toFindings } from "./rehearse.ts";
+import { assessCoverage, resumePastWorkloads, toFindings } from "./rehearse.ts";
 
 it("a failed upgrade step becomes a critical finding", () => {
   const error = new CastleError("lifecycle/upgrade-failed", { message: "cp-1 stays away" });
@@ -23,5 +23,18 @@ it("a workload that is not ready on the twin, or has no pod there, is not tested
     tested: 1,
     total: 3,
     untested: ["db: its pod is not ready", "gpu: it has no pods"],
+  });
+});
+
+it("the twin's upgrade resumes after a workload that does not recover, but not after other failures", async () => {
+  const errors = [
+    new CastleError("lifecycle/upgrade-failed", { message: "db is down", details: { nodes: ["a"] } }),
+    new CastleError("lifecycle/upgrade-failed", { message: "b stays away", details: { node: "b" } }),
+  ];
+  expect(
+    await resumePastWorkloads(new AbortController(), () => Promise.reject(errors.shift())),
+  ).toMatchObject({
+    stops: [{ message: "db is down" }],
+    failures: [{ message: "b stays away" }],
   });
 });

@@ -80,7 +80,7 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
         detail: `${content.objects.size} objects, ${workloads.size} workloads`,
       };
     });
-    const failures = await upgradeTwin(run, { targets, until, tools });
+    const { failures, stops } = await upgradeTwin(run, { targets, until, tools });
     const found = await look({ id: "after", title: "Twin inspected after the upgrade" }, async () => {
       const content = await readContent(api, signal);
       const [refused, unserved] = [
@@ -91,7 +91,9 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
       const expected = before.workloads.keys();
       const workloads = await settleWorkloads(api, { ...waiting, expected });
       const after = { content, refused, workloads };
-      const findings = [...unserved, ...compareStates(before, after)];
+      // A workload that is still broken has a finding of its own.
+      const isExplained = findBrokenWorkloads(before.workloads, workloads).length > 0;
+      const findings = [...(isExplained ? [] : stops), ...unserved, ...compareStates(before, after)];
       return {
         findings,
         incomplete: findings.length > 0,
@@ -114,20 +116,41 @@ export async function rehearseUpgrade(run: CastleRun, options: RehearsalOptions)
   }
 }
 
-/** @returns why the twin's upgrade did not finish */
-async function upgradeTwin(
+function upgradeTwin(
   run: CastleRun,
   { targets, until, tools }: Omit<RehearsalOptions, "backup" | "workloads">,
-): Promise<readonly Finding[]> {
+): Promise<TwinUpgrade> {
   // Pretend that castle.yaml already specifies the targets, so that it is not edited.
   const edited = runWithVersions(run, targets);
   const source = { path: "", text: "", file: "" };
-  try {
-    await upgradeCastle(edited, { wanted: targets, until, source, tools });
-    return [];
-  } catch (error) {
-    if (run.signal.aborted) throw error;
-    return toFindings(error);
+  return resumePastWorkloads(run, () => upgradeCastle(edited, { wanted: targets, until, source, tools }));
+}
+
+interface TwinUpgrade {
+  /** Why it did not finish. */
+  readonly failures: readonly Finding[];
+  /** Where it stopped for workloads that did not recover. */
+  readonly stops: readonly Finding[];
+}
+
+/** A real upgrade stops for a workload that does not recover. The twin goes on, to show the problems of later steps too. */
+export async function resumePastWorkloads(
+  { signal }: Pick<CastleRun, "signal">,
+  upgrade: () => Promise<unknown>,
+): Promise<TwinUpgrade> {
+  const stops: Finding[] = [];
+  for (;;) {
+    try {
+      await upgrade();
+      return { failures: [], stops };
+    } catch (error) {
+      if (signal.aborted) throw error;
+      const isUnrecovered =
+        isFailure(error) && error.code === "lifecycle/upgrade-failed" && "nodes" in error.details;
+      if (!isUnrecovered || stops.some(({ message }) => message === error.message))
+        return { failures: toFindings(error), stops };
+      stops.push(...toFindings(error));
+    }
   }
 }
 
