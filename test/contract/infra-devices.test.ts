@@ -110,7 +110,7 @@ describe("a machine with devices, step by step", () => {
     }).plan();
     expect(refusal).toMatch(/data disk 1 .* cannot shrink from 20G to 19G; .* castle replace fortress-cp-1/);
     expect(updates).toEqual([]);
-    expect(notes).toEqual([expect.stringMatching(/stays on pve1.*castle replace fortress-cp-1/)]);
+    expect(notes).toEqual([expect.stringMatching(/stays on pve1.*migrate VM \d+ to pve2/)]);
   });
 
   it("loses its own cards and devices, but no disk and no device that took their place", async () => {
