@@ -20,6 +20,8 @@ export interface ResultOf<K extends DocumentKind> {
   readonly kind: K;
   readonly data: DocumentData<K>;
   readonly text: string;
+  /** The text of a dry run already shows the plan in another form. */
+  readonly omitsPlan?: boolean;
   /** 0 by default. */
   readonly exit?: ExitCode;
 }
@@ -80,7 +82,7 @@ function addPlan<K extends DocumentKind>(
   isDryRun: boolean,
 ): ResultOf<K> {
   if (plan === undefined) return result;
-  const lines = isDryRun ? formatShownPlan(plan) : [];
+  const lines = isDryRun && result.omitsPlan !== true ? formatShownPlan(plan) : [];
   const text = lines.length === 0 ? result.text : [result.text.trimEnd(), "Plan:", ...lines].join("\n");
   return { ...result, data: { ...result.data, plan }, text };
 }

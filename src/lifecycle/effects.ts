@@ -18,6 +18,7 @@ const NODE_ACTIONS = {
 const CLUSTER_ACTIONS = {
   reconcile: "bring the cluster in line with castle.yaml",
   "edit-spec": "edit castle.yaml",
+  commit: "commit to the GitOps repository",
   upgrade: "change the version of Talos or Kubernetes",
   "delete-etcd": "delete all Kubernetes objects",
   "restore-etcd": "replace all Kubernetes objects with those of the backup",

@@ -18,6 +18,16 @@ function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
         spec: { ...spec, claimRef: { namespace: "blog", name: "data" } },
       },
     ],
+    "/api/v1/pods": [
+      {
+        metadata: { namespace: "blog" },
+        spec: { nodeName: "b", volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] },
+      },
+      ...["a", "b"].map((nodeName) => ({
+        metadata: { labels: { app: "rook-ceph-osd" } },
+        spec: { nodeName },
+      })),
+    ],
     "/api/v1/services": [{ spec: { clusterIP: "10.96.0.7" } }],
     "/apis/longhorn.io/v1beta2/replicas": [
       { spec: { volumeName: "v", nodeID: "a", healthyAt: "then" } },
@@ -62,4 +72,18 @@ it("an annotation overrides the driver", async () => {
 it.each([pinnedTo("a", "b"), csi("driver.longhorn.io")])("only the last copy counts for %j", async (spec) => {
   expect(await listLost(spec, ["a"])).toEqual([]);
   expect(await listLost(spec, ["a", "b"])).toEqual(["v (blog/data)"]);
+});
+
+it("a hostPath volume without an affinity is on the node of its pod", async () => {
+  expect(await listLost({ hostPath: { path: "/var/v" } }, ["a"])).toEqual([]);
+  expect(await listLost({ hostPath: { path: "/var/v" } }, ["b"])).toEqual(["v (blog/data)"]);
+});
+
+it("a volume of Rook is lost with the last host that has an OSD", async () => {
+  expect(await listLost(csi("rook-ceph.rbd.csi.ceph.com"), ["a"])).toEqual([]);
+  expect(await listLost(csi("rook-ceph.rbd.csi.ceph.com"), ["a", "b"])).toEqual(["v (blog/data)"]);
+});
+
+it("a volume whose location is unknown may be on any node", async () => {
+  expect(await listLost(csi("unknown.example"), ["c"])).toEqual(["v (blog/data)"]);
 });

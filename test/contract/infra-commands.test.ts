@@ -79,9 +79,14 @@ it.each([`replace ${node}`, "scale --workers 0"])("%s --dry-run names the extra 
   expect(JSON.parse((await run(`${line} --dry-run -o json`)).stdout)).toMatchObject({ extraDisks });
 });
 
-it.each([`replace ${node}`, "scale --workers 0", "down"])("%s names them in its question", async (line) => {
+it.each([
+  [`replace ${node}`, "lifecycle/secrets-lost"],
+  ["scale --workers 0", "lifecycle/secrets-lost"],
+  ["down", "lifecycle/needs-yes"],
+])("%s has the plan of its dry run, and stops with %s", async (line, code) => {
+  const { plan } = JSON.parse((await run(`${line} --dry-run -o json`)).stdout);
   const { stdout } = await run(`${line} -o json`);
-  expect(JSON.parse(stdout)).toMatchObject({ code: "lifecycle/needs-yes" });
+  expect(JSON.parse(stdout)).toMatchObject({ code, details: { plan } });
   expect(findUnnamed(stdout)).toEqual([]);
 });
 

@@ -1,23 +1,22 @@
 import { resolve } from "node:path";
+import { loadCastle } from "../../context/spec-file.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 import { addApp, type AddedApp } from "../../lifecycle/apps/add-app.ts";
 import type { AppRun } from "../../lifecycle/apps/app-run.ts";
 import { parseChartReference } from "../../lifecycle/apps/chart-reference.ts";
-import type { ChartSettings, PodSecurityLevel } from "../../lifecycle/apps/manifests.ts";
 import { type Image, parseImage } from "../../lifecycle/apps/image.ts";
+import type { ChartSettings, PodSecurityLevel } from "../../lifecycle/apps/manifests.ts";
 import { assertValidName } from "../../lifecycle/apps/ownership.ts";
 import { describeRemoval } from "../../lifecycle/apps/plan-removal.ts";
 import { removeApp } from "../../lifecycle/apps/remove-app.ts";
 import { maskSecrets, readValues } from "../../lifecycle/apps/values.ts";
 import { parseVolumes } from "../../lifecycle/apps/volumes.ts";
 import { changeApp, readImagePort } from "../../operations/change/change-app.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
 import { RESERVED_FOLDERS } from "../../platform/app-names.ts";
 import { ingressAddress } from "../../platform/pool.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatElapsed } from "../../support/format.ts";
-import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -39,17 +38,13 @@ interface AddFlags extends ChangeFlags, RegistryFlags {
   readonly allowPlainSecrets: boolean;
 }
 
-function toOptions(context: Context, { timeout, dryRun, yes }: ChangeFlags, verb: string, name: string) {
-  return { verb, name, timeout, dryRun, confirm: (what: string) => confirm(context, yes, what) };
-}
-
 export const add = createCommand(async (context, flags: AddFlags, name: string) => {
   const start = performance.now();
   assertValidName(name);
   const source = await readSource(context, flags);
   const volumes = parseVolumes(flags.volume ?? []);
   const castleContext = await loadCastle(context, flags.file);
-  return changeApp(castleContext, toOptions(context, flags, "app add", name), async (run) => {
+  return changeApp(castleContext, { ...flags, verb: "app add", name }, async (run) => {
     const { castle, folder, dryRun } = run;
     const added = await addApp(run, {
       host: flags.host,
@@ -66,6 +61,7 @@ export const add = createCommand(async (context, flags: AddFlags, name: string) 
       kind: "AppAdded",
       data: { castle: castle.name, name, folder, dryRun, ...added, files, milliseconds },
       text: dryRun ? formatFiles(folder, files) : formatAdded(run, added, formatElapsed(milliseconds)),
+      omitsPlan: true,
     } as const;
   });
 });
@@ -136,7 +132,7 @@ export const remove = createCommand(async (context, flags: ChangeFlags, name: st
   // A folder that was pushed by hand may have a name that `add` refuses.
   if (!/^[\p{L}\w][-\p{L}\w. ]{0,254}$/u.test(name) || RESERVED_FOLDERS.includes(name)) assertValidName(name);
   const castleContext = await loadCastle(context, flags.file);
-  return changeApp(castleContext, toOptions(context, flags, "app remove", name), async (run) => {
+  return changeApp(castleContext, { ...flags, verb: "app remove", name }, async (run) => {
     const { castle, folder, dryRun } = run;
     const { deployers: _, ...removed } = await removeApp(run);
     const milliseconds = Math.round(performance.now() - start);

@@ -1,9 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { examineCastle } from "../../context/examination.ts";
+import { examineCastle, openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import type { Finding } from "../../doctor/finding.ts";
 import { runningVersions } from "../../doctor/examination.ts";
+import type { Finding } from "../../doctor/finding.ts";
 import { type CheckResult, type Health, judgeHealth, MAINTENANCE_CHECK } from "../../doctor/health.ts";
+import { updateVolumeRecord } from "../../operations/change/volume-record.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -61,7 +62,11 @@ interface CheckedCastle {
 
 async function runChecks(context: Context, file: string): Promise<CheckedCastle> {
   const castleContext = await loadCastle(context, file);
-  const examination = await examineCastle(castleContext, { thorough: false });
+  const sources = openStatusSources(castleContext);
+  const [examination] = await Promise.all([
+    examineCastle(castleContext, { thorough: false, sources }),
+    sources.then(({ infrastructure }) => updateVolumeRecord(castleContext, infrastructure)),
+  ]);
   return {
     castle: castleContext.castle.name,
     health: judgeHealth(examination),

@@ -1,6 +1,7 @@
 import type { CastleContext } from "../../context/context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { nameVolume, selectAffected, listDeletedDisks } from "../../lifecycle/effects.ts";
 import {
@@ -62,6 +63,11 @@ interface RebuildFlags extends NodeChangeFlags {
 
 type ResetFlags = Pick<NodeChangeFlags, "file" | "output" | "yes" | "dryRun" | "timeout">;
 
+/** A dry run lists refusals and exits with 3. An address that cannot be used is an error of the request instead. */
+function isReported({ code }: CastleError): boolean {
+  return code !== "lifecycle/quarantined" && code !== "lifecycle/address-changed";
+}
+
 export const replaceOneNode = createCommand((context, flags: NodeChangeFlags & BudgetFlags, name: string) =>
   changeNodes(context, flags, {
     verb: "replace",
@@ -102,6 +108,7 @@ export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
   const { castle } = castleContext;
   const { result: outcomes, ...reviewed } = await runChange(castleContext, flags, {
     verb: "reset",
+    reports: isReported,
     plan: planReset,
     planWithoutLab: () => planFullWipe(castle),
     apply: (run) => reset(run),
@@ -120,6 +127,7 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
   const { castle } = castleContext;
   const { raised, ...reviewed } = await runUp(castleContext, flags, {
     verb: "rebuild",
+    reports: isReported,
     plan: async (run) => planRebuild(castle, await planWipeIfCreated(run), flags.newIdentity),
     planWithoutLab: () => planRebuild(castle, planFullWipe(castle), flags.newIdentity),
     apply: async (run) => rebuild(await addBackedUpVolumes(castleContext, run), flags),
@@ -148,7 +156,7 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
   let start = 0;
   const { raised, ...reviewed } = await runUp(castleContext, flags, {
     verb,
-    reports: ({ code }) => code === "lifecycle/quorum" || code === "lifecycle/address-taken",
+    reports: isReported,
     plan: async (run) => {
       if (flags.prune !== true) await assertMachinesListed(run);
       const target = await change.resolve(run, { path, text: spec, file: flags.file });
@@ -237,7 +245,7 @@ function formatNodeChange(
       : [
           nothing
             ? `castle ${verb} would change nothing`
-            : `castle ${verb} would make these changes to cluster ${castle.name}:`,
+            : `castle ${verb} would ${allowed ? "make" : "refuse"} these changes to cluster ${castle.name}:`,
           ...planLines(plan),
         ].join("\n"),
     exit: done || (nothing && allowed) ? 0 : 3,

@@ -24,6 +24,8 @@ export const changePlan = z
 
 /** The documents of commands that change a cluster; `createCommand` adds the plan to them. */
 export const CHANGE_KINDS: ReadonlySet<string> = new Set([
+  "AppAdded",
+  "AppRemoved",
   "CastleAdopted",
   "CastleGone",
   "CastleLeft",

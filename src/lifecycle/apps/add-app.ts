@@ -1,18 +1,18 @@
+import { listRoutes, type Route } from "../../apps/addresses.ts";
+import { type ClusterObjects, readClusterObjects } from "../../apps/cluster-objects.ts";
+import { describeApps } from "../../apps/list-apps.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../kubernetes/unready-pods.ts";
-import { saveNewCertificates } from "../platform/certificates/saved-certificates.ts";
 import { siteIssuer } from "../../platform/issuers.ts";
 import { ingressAddress } from "../../platform/pool.ts";
-import { listRoutes, type Route } from "../../apps/addresses.ts";
-import { type ClusterObjects, readClusterObjects } from "../../apps/cluster-objects.ts";
+import { saveNewCertificates } from "../platform/certificates/saved-certificates.ts";
 import { announceHosts, renewLabAccounts } from "../platform/lab-authority.ts";
-import { describeApps } from "../../apps/list-apps.ts";
-import { openLocalUrls } from "./local-urls.ts";
 import type { AppRun } from "./app-run.ts";
 import { applyCommit, checkFlux, readResolvedVersion, refetchChart } from "./flux.ts";
 import { commitFolder, type FolderState, isEdited, planFiles, readFolder } from "./folder.ts";
 import { needsHairpin, selectHost, selectIssuer } from "./host.ts";
+import { openLocalUrls } from "./local-urls.ts";
 import {
   type Backend,
   type ChartSettings,
@@ -82,9 +82,9 @@ export async function addApp(run: AppRun, given: ChartRequest | ImageRequest): P
   );
   if (kept.length > 0)
     run.report({ type: "warning", message: `Your changes to ${kept.join(", ")} are kept` });
+  await approveFiles(run, before, Object.keys(files));
   if (run.dryRun) return { files };
 
-  await confirmReplacing(run, before, Object.keys(files));
   const isNew = Object.keys(before.files).length === 0;
   const earlier = isNew ? [] : await retryFailures(run, request);
   if (host !== undefined) await announceHosts(run, objects, [host]);
@@ -164,7 +164,7 @@ async function completeChart(run: AppRun, request: ChartRequest, objects: Cluste
   let refusal: unknown;
   try {
     const planned = planFiles(folder, before.files, planChartIngress(run, request, objects));
-    await confirmReplacing(run, before, Object.keys(planned));
+    if (Object.keys(planned).length > 0) await approveFiles(run, before, Object.keys(planned));
     ingress = planned;
   } catch (error) {
     // The version is pinned even so: Flux would otherwise install each new one.
@@ -212,10 +212,13 @@ function findEndpoints({ castle, name }: AppRun, objects: ClusterObjects) {
   };
 }
 
-async function confirmReplacing(run: AppRun, before: FolderState, files: readonly string[]): Promise<void> {
+function approveFiles(run: AppRun, before: FolderState, files: readonly string[]): Promise<void> {
   const replaced = files.filter((file) => file in before.files);
-  if (replaced.length > 0)
-    await run.confirm(`replace ${replaced.join(", ")} of the existing application ${run.name}`);
+  const question = `replace ${replaced.join(", ")} of the existing application ${run.name}`;
+  return run.approve(
+    files.length === 0 ? [] : [{ kind: "commit" }],
+    replaced.length === 0 ? undefined : question,
+  );
 }
 
 async function deploy(

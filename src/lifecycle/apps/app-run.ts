@@ -4,6 +4,7 @@ import type { Repository } from "../../gitops/repository.ts";
 import { runStep, type Step, type StepResult } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleRun } from "../castle-run.ts";
+import type { Effect } from "../effects.ts";
 
 /** The context for adding or removing an application. */
 export interface AppRun
@@ -14,8 +15,8 @@ export interface AppRun
   readonly api: KubernetesApi;
   readonly repository: Repository;
   readonly dryRun: boolean;
-  /** Asks before something is replaced or deleted, and throws if the answer is no. */
-  readonly confirm: (what: string) => Promise<void>;
+  /** Shows the plan and, unless this is a dry run, asks before something is replaced or deleted. */
+  readonly approve: (effects: readonly Effect[], question: string | undefined) => Promise<void>;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { readClusterObjects } from "../../apps/cluster-objects.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { assessAttempt } from "../../flux/readiness.ts";
@@ -8,7 +9,7 @@ import { objectPath } from "../../kubernetes/model/kind.ts";
 import { find } from "../../kubernetes/model/read.ts";
 import { objectName } from "../../kubernetes/object.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
-import { readClusterObjects } from "../../apps/cluster-objects.ts";
+import type { Effect } from "../effects.ts";
 import { forgetWorkloadCertificates } from "../platform/certificates/workload-certificates.ts";
 import { type AppRun, waitInStep } from "./app-run.ts";
 import { checkFlux, describeFailure, requestFetch } from "./flux.ts";
@@ -33,8 +34,11 @@ export async function removeApp(run: AppRun): Promise<Removal & { readonly commi
       hint: "castle apps lists the applications; remove those from other folders in Git",
     });
   }
+  const lost = removal.volumes
+    .filter(({ kept }) => !kept)
+    .map((one): Effect => ({ kind: "lose-volume", claim: `${one.namespace}/${one.name}` }));
+  await run.approve([{ kind: "commit" }, ...lost], describeRemoval(folder, removal));
   if (run.dryRun) return removal;
-  await run.confirm(describeRemoval(folder, removal));
   // Flux would delete a namespace together with its HelmRelease. Helm would then lose its record of the release,
   // skip the chart's hooks and leave its cluster-wide objects behind.
   const annotate = (prune: string | null, removal: string | null) =>

@@ -1,21 +1,33 @@
-import type { AppRun } from "../../lifecycle/apps/app-run.ts";
-import { findImagePort, type Image } from "../../lifecycle/apps/image.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { openRegistry } from "../../image/open-registry.ts";
-import { RegistryClient } from "../../image/registry-client.ts";
-import { appsFolder, appsFolderEntry, hasAppsFolder } from "../../platform/app-names.ts";
 import { withKubernetesApi } from "../../context/access.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { openCastleManifests } from "../../context/manifests.ts";
 import { nodeArchitecture } from "../../context/node-architecture.ts";
-import { recordRun } from "./record-run.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { openRegistry } from "../../image/open-registry.ts";
+import { RegistryClient } from "../../image/registry-client.ts";
+import type { AppRun } from "../../lifecycle/apps/app-run.ts";
+import { findImagePort, type Image } from "../../lifecycle/apps/image.ts";
+import { appsFolder, appsFolderEntry, hasAppsFolder } from "../../platform/app-names.ts";
+import { createAgreement } from "./agreement.ts";
+import { recordRun } from "./record-run.ts";
+import type { ChangeFlags } from "./run-change.ts";
 
-/** Opens the cluster and the repository for a change to one application. @throws CastleError app/not-enabled, … */
+/**
+ * Opens the cluster and the repository for a change to one application. It changes no node, and Git orders concurrent
+ * commits, so it needs neither the lock nor the hypervisor.
+ * @throws CastleError app/not-enabled, …
+ */
 export function changeApp<T>(
   context: CastleContext,
-  { verb, ...options }: Pick<AppRun, "name" | "timeout" | "dryRun" | "confirm"> & { readonly verb: string },
+  {
+    verb,
+    yes,
+    name,
+    timeout,
+    dryRun,
+  }: Pick<AppRun, "name" | "timeout"> & ChangeFlags & { readonly verb: string },
   work: (run: AppRun) => Promise<T>,
 ): Promise<T> {
   const { castle, now, signal } = context;
@@ -32,7 +44,13 @@ export function changeApp<T>(
       hint: `add "${appsFolderEntry(gitops)}" to gitops.apps in castle.yaml, then: castle up`,
     });
   }
-  const folder = `${appsFolder(gitops)}/${options.name}`;
+  const folder = `${appsFolder(gitops)}/${name}`;
+  const approve: AppRun["approve"] = async (effects, question) => {
+    const review = { effects, refusals: [], notes: [] };
+    context.showPlan?.(review);
+    if (!dryRun) await createAgreement(context, yes)(review, question);
+  };
+  const options = { name, timeout, dryRun, approve };
   const store = openSecretStore(context);
   return withKubernetesApi(context, store, async (api) => {
     const infrastructure = await requireInfrastructure(context);
@@ -46,7 +64,7 @@ export function changeApp<T>(
     const start = ({ report }: CastleContext) =>
       work({ ...options, castle, folder, infrastructure, store, api, repository, report, now, signal });
     try {
-      return await (options.dryRun ? start(context) : recordRun(context, context, verb, start));
+      return await (dryRun ? start(context) : recordRun(context, context, verb, start));
     } finally {
       await clone.close();
     }

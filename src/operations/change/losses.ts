@@ -55,21 +55,27 @@ async function findLostVolumes(
   const live =
     run && erased.length > 0 ? await queryRunningCluster(run, locateVolumes).catch(ignoreFailure) : undefined;
   const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
-  const lost = (live ?? mergeVolumeLists(lists))
-    .filter((volume) =>
-      volume.place === "data-disk"
-        ? isLostWith(volume, emptied)
-        : volume.place === "nodes" && (isTotal || isLostWith(volume, erased)),
-    )
-    .map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
-  if (live !== undefined) return { effects: lost, notes: [] };
+  const volumes = (live ?? mergeVolumeLists(lists)).filter((volume) =>
+    volume.place === "data-disk"
+      ? isLostWith(volume, emptied)
+      : volume.place === "nodes" && (isTotal || isLostWith(volume, erased)),
+  );
+  const lost = volumes.map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
+  const unlocated = isTotal
+    ? []
+    : volumes.flatMap(({ claim, copies }) => (copies === undefined ? claim : []));
+  const notes =
+    unlocated.length === 0
+      ? []
+      : [`It is unknown which nodes have the data of ${unlocated.join(", ")}, so it counts as lost.`];
+  if (live !== undefined) return { effects: lost, notes };
   const origin =
     lists.length === 0
       ? "and no record or backup lists the persistent volumes, so they are unknown"
       : `so the persistent volumes are those in ${lists.map(({ source }) => source).join(" and ")}`;
   return {
     effects: [...lost, { kind: "lose-unknown-volumes" }],
-    notes: [`The Kubernetes API does not respond, ${origin}.`],
+    notes: [`The Kubernetes API does not respond, ${origin}.`, ...notes],
   };
 }
 

@@ -1,22 +1,15 @@
-import { isDeepStrictEqual } from "node:util";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { labNotRunningError } from "../../context/lab.ts";
 import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import {
-  describeEffects,
-  formatShownPlan,
-  hasEffect,
-  isDestructive,
-  losesData,
-  type Effect,
-} from "../../lifecycle/effects.ts";
+import { hasEffect, type Effect } from "../../lifecycle/effects.ts";
 import { withScratchLedger } from "../../lifecycle/home.ts";
 import { saveOwnKeys } from "../../lifecycle/platform/sops-secret.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { readGivenKeys } from "../../secrets/own-keys.ts";
+import { createAgreement, subtractEffects } from "./agreement.ts";
 import { checkScheduleAccess, updateScheduleAfter } from "./backup-schedule.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
 import { assertPlannable } from "./guards.ts";
@@ -89,12 +82,12 @@ export async function runChange<P extends ChangePlan, T>(
     if (refusal !== undefined && change.reports?.(refusal) !== true) throw refusal;
     return { ...previewed, done: false };
   }
-  const agree = createAgreement(context, flags);
+  const agree = createAgreement(context, flags.yes);
   const isRunning = (await findInfrastructure(context)) !== undefined;
   // Taking the lock starts a lab that is not running.
   if (flags.yes === false || change.checksFirst === true || !isRunning) {
     const previewed = await previewChange(context, flags, change);
-    await agree(previewed);
+    await agree(previewed.review, previewed.plan.question);
     if (previewed.plan.isEmpty === true) return { ...previewed, done: false };
   }
   await change.prepare?.();
@@ -106,7 +99,7 @@ export async function runChange<P extends ChangePlan, T>(
     const { plan, review } = await withScratchLedger(locked.home, (home) =>
       planAndReview(context, { ...locked, home }, change),
     );
-    await agree({ plan, review });
+    await agree(review, plan.question);
     if (plan.isEmpty === true) return { plan, review, done: false };
     const effects = [...review.effects];
     const extendPlan = async (more: readonly Effect[]) => {
@@ -115,7 +108,7 @@ export async function runChange<P extends ChangePlan, T>(
       const found = await reviewPlan(context, locked, added);
       effects.push(...subtractEffects(found.effects, effects));
       context.showPlan?.({ ...review, effects, refusals: found.refusals });
-      await agree({ plan: added, review: found });
+      await agree(found);
     };
     const run = { ...locked, effects, extendPlan };
     await saveOwnKeys(run, keys);
@@ -158,33 +151,4 @@ async function planAndReview<P extends ChangePlan>(
   const review = await reviewPlan(context, run, { ...plan, effects: [...plan.effects, ...effects] });
   context.showPlan?.(review);
   return { plan, review };
-}
-
-/** Returns a function that stops at a refusal, and asks for what the user has not agreed to yet. */
-function createAgreement({ ask, report }: CastleContext, { yes }: ChangeFlags) {
-  const agreed: Effect[] = [];
-  let isAsked = false;
-  return async ({ plan: { question }, review }: Reviewed<ChangePlan>): Promise<void> => {
-    const [refusal] = review.refusals;
-    if (refusal !== undefined) throw refusal;
-    const open = subtractEffects(review.effects.filter(isDestructive), agreed);
-    if (open.length === 0 && (isAsked || question === undefined)) return;
-    const what = [`${question ?? "make these changes"}:`, ...formatShownPlan(review)].join("\n");
-    if (yes === true) {
-      const losses = describeEffects(open.filter(losesData)).map((loss) => `This will ${loss}`);
-      for (const message of losses.length === 0 ? [] : [...losses, ...review.notes])
-        report({ type: "warning", message });
-    } else if ((await ask?.(`This will ${what}\nContinue?`)) !== true) {
-      throw new CastleError("lifecycle/needs-yes", {
-        message: `This would ${what}\ncastle has not made these changes`,
-        hint: "run the same command with --yes",
-      });
-    }
-    agreed.push(...open);
-    isAsked = true;
-  };
-}
-
-function subtractEffects(effects: readonly Effect[], others: readonly Effect[]): readonly Effect[] {
-  return effects.filter((effect) => !others.some((other) => isDeepStrictEqual(effect, other)));
 }

@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { access, constants, readFile } from "node:fs/promises";
 import { z } from "zod";
 import type { BackupVolumes } from "../../backup/contents.ts";
 import { addStoredAccess, listWithinTimeout } from "../../context/backups.ts";
@@ -7,6 +7,7 @@ import { openSecretStore } from "../../context/secret-store.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { homeOf } from "../../lifecycle/home.ts";
+import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { parseJson } from "../../support/json.ts";
@@ -32,6 +33,19 @@ export async function recordVolumes(
   ).catch(ignoreFailure);
   if (volumes !== undefined)
     await writeFileAtomic(run.home.volumes, JSON.stringify({ at: run.now().toISOString(), volumes }));
+}
+
+/** The same for a command that only reads, and so also works in a folder that it cannot write to. */
+export async function updateVolumeRecord(
+  context: CastleContext,
+  infrastructure: Infrastructure,
+): Promise<void> {
+  const home = homeOf(context.folder, context.castle.name);
+  const isWritable = await access(home.folder, constants.W_OK).then(
+    () => true,
+    () => false,
+  );
+  if (isWritable) await recordVolumes({ ...context, home, infrastructure, store: openSecretStore(context) });
 }
 
 /** This machine's record, and a backup's list, which may be newer. @param given instead of the newest backup's */

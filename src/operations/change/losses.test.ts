@@ -1,0 +1,92 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
+import { memoryStore } from "../../../test/fixtures/memory-store.ts";
+import { StubApi } from "../../../test/fixtures/stub-api.ts";
+import { backupFileName, volumesFileName } from "../../backup/file-name.ts";
+import { openBackupStorage } from "../../context/backups.ts";
+import { loadCastle } from "../../context/spec-file.ts";
+import { describeEffects, listWipes, type Partition } from "../../lifecycle/effects.ts";
+import { castleHome } from "../../lifecycle/home.ts";
+import { findLosses } from "./losses.ts";
+import { recordVolumes } from "./volume-record.ts";
+import { parseRack } from "../../../test/fixtures/rack-castle.ts";
+
+const UNKNOWN = "lose any volume on these disks that castle does not know of";
+
+/** A cluster whose lab is not running, so that nothing responds. */
+async function prepare(more = "") {
+  const cwd = await mkdtemp(join(tmpdir(), "castle-losses-"));
+  onTestFinished(() => rm(cwd, { recursive: true }));
+  const nodes = "nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }";
+  await writeFile(join(cwd, "castle.yaml"), `castle: home\nhypervisor: lab\n${nodes}\n${more}`);
+  const context = await loadCastle(fakeTerminal({ cwd }).context, "castle.yaml");
+  const wipe = async (name: string, ...partitions: Partition[]) => {
+    const { effects, notes } = await findLosses(context, undefined, {
+      effects: listWipes([{ name }], partitions),
+    });
+    return { lost: describeEffects(effects), notes: notes.join(" ") };
+  };
+  return { cwd, context, wipe };
+}
+
+it("without an API, a record, or a backup, the volumes are unknown", async () => {
+  const { wipe } = await prepare();
+  expect(await wipe("home-cp-1", "EPHEMERAL")).toEqual({
+    lost: [UNKNOWN],
+    notes: expect.stringContaining("they are unknown"),
+  });
+  expect(await wipe("home-cp-1", "ETCD")).toEqual({ lost: [], notes: "" });
+});
+
+it("the record says where the volumes were, and a backup adds later ones", async () => {
+  const { cwd, context, wipe } = await prepare();
+  const nodeAffinity = {
+    required: { nodeSelectorTerms: [{ matchExpressions: [{ values: ["home-worker-1"] }] }] },
+  };
+  const items = [
+    { metadata: { name: "v" }, spec: { nodeAffinity, claimRef: { namespace: "home", name: "photos" } } },
+  ];
+  const stub = await StubApi.open(() => ({ body: { items } }));
+  const store = memoryStore();
+  await store.put({ kubeconfig: stub.kubeconfig });
+  const api = () => Promise.resolve([{ host: "127.0.0.1", port: stub.port }] as const);
+  const infrastructure = { ...parseRack("registry.lan/castle").infrastructure, api };
+  const run = { ...context, store, infrastructure, home: await castleHome(cwd, "home") };
+  await recordVolumes(run).finally(() => stub.close());
+  // An API that is down does not empty the record.
+  await recordVolumes(run);
+  expect(await wipe("home-worker-1", "EPHEMERAL")).toEqual({
+    lost: ["lose the persistent volumes v (home/photos)", UNKNOWN],
+    notes: expect.stringContaining("the record of 2026-01-02"),
+  });
+
+  const name = backupFileName({ castle: "home", taken: context.now() });
+  const foreign = ["home/photos", "home/mail"].map((claim) => ({ claim, storageClass: "" }));
+  const storage = openBackupStorage(context);
+  await storage.write(name, Buffer.of());
+  await storage.write(
+    volumesFileName(name),
+    Buffer.from(JSON.stringify({ held: [], missing: [], disks: [], foreign })),
+  );
+  expect(await wipe("home-cp-1", "EPHEMERAL")).toEqual({
+    lost: ["lose the persistent volumes home/mail", UNKNOWN],
+    notes: expect.stringMatching(/the backup of 2026-01-02.*unknown which nodes have the data of home\/mail/),
+  });
+  for (const command of ["reset", "rebuild"])
+    expect((await castle({ cwd }, command)).stderr).toMatch(/v \(home\/photos\), home\/mail.*needs-yes/s);
+});
+
+it("a user volume is lost with STATE if all of its keys are locked to it", async () => {
+  const { wipe } = await prepare(`talos:
+  patches:
+    - { apiVersion: v1alpha1, kind: UserVolumeConfig, name: locked, encryption: { keys: [{ slot: 0, nodeID: {}, lockToState: true }] } }
+    - { apiVersion: v1alpha1, kind: UserVolumeConfig, name: spare, encryption: { keys: [{ slot: 0, nodeID: {}, lockToState: true }, { slot: 1, nodeID: {} }] } }
+`);
+  expect((await wipe("home-cp-1", "STATE")).lost).toEqual([
+    "lose the volumes that are encrypted with lockToState: locked on home-cp-1",
+  ]);
+  expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toEqual([UNKNOWN]);
+});
