@@ -28,8 +28,11 @@ describe("disks", () => {
   });
 
   it("parses a formatted existing disk back to the same value", () => {
-    const options = fc.uniqueArray(
-      fc.tuple(fc.constantFrom("aio", "discard", "iothread", "ssd"), fc.constantFrom("on", "1", "io_uring")),
+    const options = fc.uniqueArray<[string, string], string>(
+      fc.oneof(
+        fc.tuple(fc.constantFrom("aio", "discard"), fc.constantFrom("on", "io_uring")),
+        fc.tuple(fc.constantFrom("iothread", "ssd"), fc.constantFrom("0", "1")),
+      ),
       { selector: ([name]) => name },
     );
     fc.assert(

@@ -11,7 +11,7 @@ const card = fc.record({
   bridge: fc.stringMatching(/^vmbr\d{1,3}$/),
   linkDown: fc.boolean(),
   rest: fc
-    .dictionary(fc.constantFrom("firewall", "mtu", "tag"), fc.nat(4094).map(String), {
+    .dictionary(fc.constantFrom("rate", "mtu", "tag"), fc.nat(4094).map(String), {
       noNullPrototype: true,
     })
     .map((entries) => new Map(Object.entries(entries).sort(([a], [b]) => a.localeCompare(b)))),
