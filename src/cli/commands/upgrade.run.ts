@@ -20,6 +20,7 @@ import {
 import { rehearseOnTwin } from "../../operations/rehearsal/run-twin.ts";
 import { runUndo, runUpgrade, type UpgradeRequest } from "../../operations/upgrade/run-upgrade.ts";
 import { known } from "../../spec/known.ts";
+import type { Castle } from "../../spec/castle.ts";
 
 interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly dryRun: boolean;
@@ -39,15 +40,11 @@ interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
 }
 
 export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) => {
-  const { file, dryRun, talos, kubernetes, until, timeout, ignoreBudgets: ignoredBudgets } = flags;
+  const { file, dryRun, until, timeout, ignoreBudgets: ignoredBudgets } = flags;
   const { report, warnings } = collectWarnings(context.report);
   const castleContext = await loadCastle({ ...context, report }, file);
   const { castle, path, text } = castleContext;
-  const wanted = {
-    ...(flags.pinned && { talos: castle.talos.version, kubernetes: castle.kubernetes.version }),
-    ...(talos === undefined ? {} : { talos }),
-    ...(kubernetes === undefined ? {} : { kubernetes }),
-  };
+  const wanted = selectVersions(castle, flags);
   if (flags.pause) return pauseUpgrade(castleContext);
   await requireInfrastructure(castleContext);
   // An upgrade asks no question of its own.
@@ -95,6 +92,17 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
     ].join("\n"),
   };
 });
+
+function selectVersions(
+  castle: Castle,
+  { pinned, talos, kubernetes }: UpgradeFlags,
+): UpgradeRequest["wanted"] {
+  return {
+    ...(pinned && { talos: castle.talos.version, kubernetes: castle.kubernetes.version }),
+    ...(talos === undefined ? {} : { talos }),
+    ...(kubernetes === undefined ? {} : { kubernetes }),
+  };
+}
 
 async function pauseUpgrade({ castle, folder }: CastleContext): Promise<ResultOf<"CastleUpgradePaused">> {
   await requestPause(homeOf(folder, castle.name));

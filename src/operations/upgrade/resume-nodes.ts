@@ -114,8 +114,12 @@ async function recoverStranded(run: CastleRun, { api, clients, power }: Access):
     const context = { run, clients, powerCycle: () => powerCycle(power, node) };
     const step = { id: `etcd-recovery-${node.name}`, title: `${node.name}: return to the newer Talos` };
     await runStep(run.report, step, async () => {
-      const begin = () => bootNewerTalos(run, clients, one);
-      await restartNode(context, node, { to: undefined, assertAllowed: () => Promise.resolve(), begin });
+      await restartNode(context, node, {
+        to: undefined,
+        // Its member is down already, so the restart costs no vote.
+        assertAllowed: () => Promise.resolve(),
+        begin: () => bootNewerTalos(run, clients, one),
+      });
       return undefined;
     });
   }
