@@ -57,6 +57,14 @@ const part = z.object({
     .meta({ description: "Parts of the requested sets, without those that are only built into others" }),
 });
 
+const unknown = z
+  .array(z.string())
+  .optional()
+  .meta({
+    description:
+      "Control planes that did not respond and are not known to be off, so the other fields may be incomplete",
+  });
+
 const nodeStatus = z.object({
   name: z.string(),
   role,
@@ -208,10 +216,11 @@ export const documents = {
       healthy: z.boolean(),
       maintenance: hostsInMaintenance.optional(),
       nodes: z.array(nodeStatus),
-      etcd: z.object({ voters: z.array(z.string()), leader: z.string().optional() }),
+      etcd: z.object({ voters: z.array(z.string()), leader: z.string().optional(), unknown }),
       vip: z.object({
         address: z.string(),
         holder: z.string().optional(),
+        unknown,
         off: z
           .literal(true)
           .optional()

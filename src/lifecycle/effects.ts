@@ -10,6 +10,7 @@ const NODE_ACTIONS = {
   restart: "restart",
   "shut-down": "shut down",
   start: "start",
+  tag: "change the tags of",
   configure: "change the machine configuration of",
   "create-machine": "create the machine of",
   join: "apply a first machine configuration to",

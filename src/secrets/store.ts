@@ -38,6 +38,7 @@ const SINGLE_NAMES = [
   "monitoring-webhook",
   "begun-restore",
   "handed-over",
+  "handed-over-tags",
   "backup-credentials",
   "backup-settings",
   "external-volumes",

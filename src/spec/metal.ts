@@ -52,6 +52,10 @@ export function listPhysical({ nodes }: Pick<Castle, "nodes">): readonly CastleN
   return nodes.filter(({ metal }) => metal !== undefined);
 }
 
+export function listVirtual({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
+  return nodes.filter(({ metal }) => metal === undefined);
+}
+
 export function getArchitecture({ metal }: Pick<CastleNode, "metal">): "amd64" | "arm64" {
   return metal?.architecture ?? (metal?.overlay === undefined ? "amd64" : "arm64");
 }

@@ -85,7 +85,3 @@ function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
   const { server, source } = csi?.volumeAttributes ?? {};
   return /[^/:]+/.exec(nfs?.server ?? iscsi?.targetPortal ?? server ?? source ?? "")?.[0] ?? "";
 }
-
-export async function listLostVolumes(api: Api, signal: AbortSignal, nodes: readonly string[] = []) {
-  return (await import("./locations.ts")).listLostVolumes(api, signal, nodes);
-}

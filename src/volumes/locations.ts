@@ -1,6 +1,5 @@
 import { z } from "zod";
-import { defineKind } from "../kubernetes/model/kind.ts";
-import { text } from "../kubernetes/model/meta.ts";
+import { LonghornReplicas } from "../kubernetes/model/operators.ts";
 import { Pods, type Pod } from "../kubernetes/model/pod.ts";
 import { type Api, list, listIfServed } from "../kubernetes/model/read.ts";
 import {
@@ -30,9 +29,6 @@ export interface VolumeList {
 }
 
 const LONGHORN_DRIVER = "driver.longhorn.io";
-const LonghornReplicas = defineKind("longhorn.io/v1beta2", "Replica", {
-  spec: z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text }),
-});
 
 /** Finds out where the data of each PersistentVolume is. @throws CastleError kubernetes/… */
 export async function locateVolumes(api: Api, signal: AbortSignal): Promise<readonly LocatedVolume[]> {

@@ -212,4 +212,11 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     expect(await readState(["-n", "photos"])).toEqual(state);
     expect(castle.outputs.join()).not.toContain(REGISTRY_PASSWORD);
   });
+
+  it("returns to its castle.yaml, with the nodes that castle has created since", async () => {
+    expect(await castle.ask(documents.CastleAdopted, "adopt")).toMatchObject({ done: true });
+    expect(await readOptions(OAK)).toMatchObject({ tags: expect.stringContaining("castle.adopted") });
+    const { stdout } = await castle.try("down", "--dry-run", "-o", "json");
+    expect(JSON.parse(stdout).machines).toHaveLength(4);
+  });
 });

@@ -3,19 +3,25 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { parseDocument } from "yaml";
+import type { CastleContext } from "../../context/context.ts";
 import { ensureTerraform } from "../../context/prerequisites.ts";
+import { needsTerraform } from "../../context/programs.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { affectNodes } from "../../lifecycle/effects.ts";
 import {
   type AdoptionPlan,
   isAdoptionOf,
   planAdoption,
   writeAdoption,
 } from "../../operations/adopt/adopt.ts";
-import { takeOver } from "../../operations/adopt/take-over.ts";
+import { planTakeOver, takeOver } from "../../operations/adopt/take-over.ts";
 import { runChange } from "../../operations/change/run-change.ts";
+import { listAdopted } from "../../spec/adoption.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt, getMapping } from "../../spec/config-tree.ts";
+import { listVirtual } from "../../spec/metal.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
@@ -38,45 +44,57 @@ interface AdoptFlags extends Pick<InitFlags, "file" | "output" | "endpoint" | "c
 /** @throws CastleError lifecycle/not-adoptable, spec/exists, command/usage, infra/… */
 export const adoptCluster = createCommand(async (context, flags: AdoptFlags) => {
   const { file, name, endpoint, dryRun } = flags;
+  if (await exists(resolve(context.cwd, file))) return resumeAdoption(context, flags);
   const { credentials, endpoints } = await readTalosconfig(context, flags);
   const proxmox =
     endpoint === undefined
       ? undefined
       : { endpoint: parseEndpoint(endpoint), trust: await readTrust(context.cwd, flags) };
-  const draft = () => planAdoption(context, { name, credentials, endpoints, proxmox });
-  if (dryRun) {
-    const plan = await draft();
-    return formatAdoption(plan.castle, { file, done: false }, plan);
-  }
-  const plan = (await exists(resolve(context.cwd, file))) ? undefined : await draft();
-  if (plan !== undefined && plan.obstacles.length > 0) {
-    throw new CastleError("lifecycle/not-adoptable", {
-      message: `The cluster cannot be adopted as it is:\n${plan.obstacles.map((one) => `- ${one}`).join("\n")}`,
-      hint: "nothing was changed; castle adopt --dry-run shows the files",
-      details: { obstacles: plan.obstacles },
-    });
-  }
+  const plan = await planAdoption(context, { name, credentials, endpoints, proxmox });
+  const { obstacles } = plan;
+  const refusal = new CastleError("lifecycle/not-adoptable", {
+    message: `The cluster cannot be adopted as it is:\n${obstacles.map((one) => `- ${one}`).join("\n")}`,
+    hint: "nothing was changed; castle adopt --dry-run shows the files",
+    details: { obstacles },
+  });
+  context.showPlan?.({
+    effects: [...affectNodes("tag", listVirtual(plan.castle)), TAKE_OVER],
+    refusals: obstacles.length === 0 ? [] : [refusal],
+    notes: [],
+  });
+  if (dryRun) return { ...formatAdoption(plan.castle, { file, done: false }, plan), omitsPlan: true };
+  if (obstacles.length > 0) throw refusal;
   if (proxmox !== undefined) await ensureTerraform(context, flags.installTools);
-  if (plan !== undefined) await writeAdoption(context, file, plan);
-  const castleContext = await loadCastle(context, file);
-  if (plan === undefined && !(await isAdoptionOf(castleContext, credentials))) {
+  await writeAdoption(context, file, plan);
+  return finishAdoption(await loadCastle(context, file), flags, plan);
+});
+
+const TAKE_OVER = { kind: "take-over" } as const;
+
+/** After `castle leave`, the secret store still has the credentials, so no talosconfig is needed. */
+async function resumeAdoption(context: Context, flags: AdoptFlags) {
+  const castleContext = await loadCastle(context, flags.file);
+  const wasLeft = (await openSecretStore(castleContext).get("handed-over")) !== undefined;
+  const isOwn =
+    (wasLeft && flags.talosconfig === undefined) ||
+    ((wasLeft || listAdopted(castleContext.castle).length > 0) &&
+      (await isAdoptionOf(castleContext, (await readTalosconfig(context, flags)).credentials)));
+  if (!isOwn) {
     throw new CastleError("spec/exists", {
-      message: `${file} already exists, and was not written by castle adopt for this cluster`,
+      message: `${flags.file} already exists, and was not written by castle adopt for this cluster`,
       hint: "use an empty folder, or -f FOLDER/castle.yaml",
     });
   }
-  await runChange(
-    castleContext,
-    { dryRun },
-    {
-      verb: "adopt",
-      effects: [{ kind: "take-over" }],
-      plan: () => Promise.resolve({ effects: [] }),
-      apply: takeOver,
-    },
-  );
-  return formatAdoption(castleContext.castle, { file, done: true }, plan);
-});
+  if (!flags.dryRun && needsTerraform(castleContext.castle))
+    await ensureTerraform(context, flags.installTools);
+  return finishAdoption(castleContext, flags);
+}
+
+async function finishAdoption(context: CastleContext, { file, dryRun }: AdoptFlags, plan?: AdoptionPlan) {
+  const change = { verb: "adopt", effects: [TAKE_OVER], plan: planTakeOver, apply: takeOver };
+  const { done } = await runChange(context, { dryRun }, change);
+  return formatAdoption(context.castle, { file, done }, plan);
+}
 
 async function readTalosconfig({ cwd, env }: Context, flags: AdoptFlags) {
   const file = flags.talosconfig ?? env["TALOSCONFIG"] ?? join(env["HOME"] ?? homedir(), ".talos", "config");
@@ -92,7 +110,12 @@ async function readTalosconfig({ cwd, env }: Context, flags: AdoptFlags) {
   if (bytes.length > MAX_TALOSCONFIG_BYTES) throw refuse("is larger than 1 MiB");
   // The parser's messages would quote the keys.
   const document = parseDocument(decodeText(bytes));
-  const tree: unknown = document.errors.length === 0 ? document.toJS() : undefined;
+  let tree: unknown;
+  try {
+    if (document.errors.length === 0) tree = document.toJS();
+  } catch {
+    throw refuse("has too many YAML aliases, or one without an anchor");
+  }
   const contexts = getMapping(tree, "contexts");
   const names = Object.keys(contexts);
   if (names.length === 0 || Array.isArray(getAt(tree, "clusters"))) throw refuse("is not a talosconfig");
@@ -148,7 +171,9 @@ function formatAdoption(
       ...formatList("Defaults of castle that these nodes do not get; add those that you want:", suggestions),
       ...formatList("Good to know:", notes),
       ...formatList("The cluster cannot be adopted as it is:", obstacles),
-      ...(done && nodes.some(({ vmid }) => vmid !== undefined) ? FORGET_LINES : []),
+      ...(done && listAdopted(castle).length > 0 && nodes.some(({ vmid }) => vmid !== undefined)
+        ? FORGET_LINES
+        : []),
       "",
       done ? "Next: castle plan, castle backup. To undo this: castle leave" : next,
     ].join("\n"),

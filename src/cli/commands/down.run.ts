@@ -8,7 +8,7 @@ import { deleteVolumes, down, listOwnMachines } from "../../lifecycle/reset/down
 import { runChange } from "../../operations/change/run-change.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
-import { listPhysical } from "../../spec/metal.ts";
+import { listPhysical, listVirtual } from "../../spec/metal.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 
@@ -47,10 +47,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
       const [doomed, disks] = await Promise.all([listOwnMachines(run), listDataDisks(run)]);
       return { ...planDown(castle, doomed, disks, flags), doomed };
     },
-    planWithoutLab: async () => {
-      const virtual = castle.nodes.filter((node) => !listPhysical(castle).includes(node));
-      return planDown(castle, isDown ? [] : virtual, await readKept(), flags);
-    },
+    planWithoutLab: async () => planDown(castle, isDown ? [] : listVirtual(castle), await readKept(), flags),
     apply: async (run) => ({
       machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
       deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],

@@ -23,10 +23,10 @@ import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
-import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
+import type { FileFlags, OutputFlags, YesFlags, BudgetFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 
-interface GhostsFlags extends FileFlags, OutputFlags, YesFlags {
+interface GhostsFlags extends FileFlags, OutputFlags, YesFlags, BudgetFlags {
   readonly cure: boolean;
   readonly dryRun: boolean;
   /** Milliseconds. */

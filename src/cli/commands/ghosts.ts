@@ -1,5 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliasesWithYes, fileFlag, outputFlag, switchFlag, machineTimeoutFlag, yesFlag } from "../flags.ts";
+import {
+  ignoreBudgetsFlag,
+  aliasesWithYes,
+  fileFlag,
+  outputFlag,
+  switchFlag,
+  machineTimeoutFlag,
+  yesFlag,
+} from "../flags.ts";
 
 export const ghostsCommand = buildCommand({
   docs: {
@@ -14,6 +22,7 @@ export const ghostsCommand = buildCommand({
       cure: switchFlag("Repair the ghosts one at a time, if the quorum allows it"),
       dryRun: switchFlag("With --cure: only show each step and its effect on the quorum"),
       ...yesFlag,
+      ...ignoreBudgetsFlag,
       ...machineTimeoutFlag,
     },
     aliases: aliasesWithYes,

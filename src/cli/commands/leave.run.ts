@@ -3,9 +3,11 @@ import { join, resolve } from "node:path";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { affectNodes } from "../../lifecycle/effects.ts";
 import { listOwnMachines } from "../../lifecycle/reset/down.ts";
 import { collectHandover, listRemains, releaseCluster } from "../../operations/adopt/leave.ts";
 import { runChange } from "../../operations/change/run-change.ts";
+import { listVirtual } from "../../spec/metal.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -50,7 +52,7 @@ export const leaveCluster = createCommand(async (context, { file, to, dryRun, ye
       verb: "leave",
       effects: [{ kind: "hand-over" }],
       plan: async (run) => ({
-        effects: [],
+        effects: affectNodes("tag", listVirtual(run.castle)),
         question: `write the secrets of cluster ${castle.name} to ${to}, and stop managing it`,
         machines: (await listOwnMachines(run)).map(({ name }) => name),
         contents: await collectHandover(run),

@@ -52,15 +52,19 @@ export async function recordHandover(
     await store.put({ "handed-over": new Secret(String(isHandedOver)) });
 }
 
+export async function isHandedOver({ store }: Pick<CastleRun, "store">): Promise<boolean> {
+  // An operation that needs the store reports why it cannot be read.
+  return (await store.get("handed-over").catch(ignoreFailure))?.reveal() === "true";
+}
+
 /** @throws CastleError lifecycle/handed-over */
 export async function assertNotHandedOver({
   castle,
   store,
 }: Pick<CastleRun, "castle" | "store">): Promise<void> {
-  // An operation that needs the store reports why it cannot be read.
-  if ((await store.get("handed-over").catch(ignoreFailure))?.reveal() !== "true") return;
+  if (!(await isHandedOver({ store }))) return;
   throw new CastleError("lifecycle/handed-over", {
     message: `castle no longer manages cluster ${castle.name}: castle leave has handed it over`,
-    hint: "to manage it again, run castle adopt in an empty folder",
+    hint: "to manage it again, run castle adopt",
   });
 }

@@ -8,6 +8,7 @@ import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster
 import { listDataDisks } from "../infrastructure/data-disks.ts";
 import { resumeCommand } from "../infrastructure/ledger/unfinished.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
+import { foreignNodeError } from "../reset/wipe-node.ts";
 import type { ChangePlan } from "../up/change-plan.ts";
 import { listCreations, planUpEffects } from "../up/effects.ts";
 import { checkLeavingDisks } from "./data-guard.ts";
@@ -176,11 +177,12 @@ export async function planReset(run: CastleRun): Promise<NodeChangePlan> {
     ]);
     const select = (...wanted: typeof states) =>
       castle.nodes.filter((_, index) => wanted.some((state) => state === states[index]));
-    const wiped = select("ours", "silent", "stopped", "stranger");
+    const wiped = select("ours", "silent", "stopped");
     const full = planFullWipe(castle);
     return {
       ...full,
       effects: [...affectNodes("start", select("stopped")), ...listWipes(wiped), { kind: "delete-etcd" }],
+      refusals: select("stranger").map(foreignNodeError),
       notes: [
         ...(full.notes ?? []),
         ...select("silent").map(({ name }) => `${name} does not respond; no node is wiped until it does.`),

@@ -1,7 +1,7 @@
 import { isFailure } from "../../errors/failure.ts";
 import type { MachinePower } from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { listPhysical } from "../../spec/metal.ts";
+import { listVirtual } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { affectNodes, type Effect } from "../effects.ts";
 import { readCaRotation } from "../infrastructure/ca-rotation.ts";
@@ -68,17 +68,13 @@ async function compareRunning(run: CastleRun, nodes: readonly CastleNode[]) {
 
 /** The effects of creating these nodes. A physical machine exists already. */
 export function listCreations(nodes: readonly CastleNode[]): readonly Effect[] {
-  const physical = listPhysical({ nodes });
-  return [
-    ...affectNodes(
-      "create-machine",
-      nodes.filter((node) => !physical.includes(node)),
-    ),
-    ...affectNodes("join", nodes),
-  ];
+  return [...affectNodes("create-machine", listVirtual({ nodes })), ...affectNodes("join", nodes)];
 }
 
-/** The plan of `castle up`. It can finish an interrupted restore once the disks have their data. */
+/** The plan of `castle up`. It can finish an interrupted restore once etcd and the disks have their data. */
 export async function planUp(run: CastleRun): Promise<ChangePlan> {
-  return { ...(await planUpEffects(run)), finishes: (one) => one.verb === "restore" && one.volumes !== true };
+  return {
+    ...(await planUpEffects(run)),
+    finishes: (one) => one.verb === "restore" && one.etcd !== true && one.volumes !== true,
+  };
 }

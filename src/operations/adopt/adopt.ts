@@ -1,24 +1,23 @@
 import { mkdir, readdir, readFile } from "node:fs/promises";
-import { parse } from "yaml";
 import { basename, dirname, join, resolve } from "node:path";
+import { parse } from "yaml";
+import { type CastleContext, type HostContext, labFoldersFor, resolvePaths } from "../../context/context.ts";
+import { findTalosctl } from "../../context/programs.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
-import { draftSections, formatSpec, type LiveCluster, readClusterName } from "./draft-spec.ts";
-import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
-import { readLiveNodes } from "./read-nodes.ts";
-import { type AdoptionReview, reviewAdoption } from "./review.ts";
 import { findMachines, type ProxmoxConnection, readProxmoxToken } from "../../machines/providers.ts";
-import { listAdopted } from "../../spec/adoption.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
-import { type CastleContext, type HostContext, labFoldersFor, resolvePaths } from "../../context/context.ts";
-import { findTalosctl } from "../../context/programs.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
+import { draftSections, formatSpec, type LiveCluster, readClusterName } from "./draft-spec.ts";
+import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
+import { readLiveNodes } from "./read-nodes.ts";
+import { type AdoptionReview, reviewAdoption } from "./review.ts";
 
 export interface AdoptOptions {
   readonly name: string | undefined;
@@ -145,9 +144,8 @@ export async function writeAdoption(context: HostContext, file: string, plan: Ad
   }
 }
 
-/** Whether an earlier `castle adopt` wrote this castle.yaml for the cluster of these credentials. */
+/** Whether this castle.yaml describes the cluster of these credentials. */
 export async function isAdoptionOf(context: CastleContext, { authority }: Credentials): Promise<boolean> {
-  if (listAdopted(context.castle).length === 0) return false;
   const bundle = await openSecretStore(context).get("talos-secrets");
   const own = getAt(parse(bundle?.reveal() ?? ""), "certs.os.crt");
   return typeof own === "string" && authority.includes(Buffer.from(own, "base64").toString().trim());

@@ -1,19 +1,19 @@
-import { rm } from "node:fs/promises";
 import { stringify } from "yaml";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { Secret } from "../../support/secret.ts";
-import { activeConfig } from "../../talos/active-config.ts";
-import { splitDocuments } from "../../talos/config-text.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { recordHandover } from "../../lifecycle/infrastructure/adopted-machines.ts";
 import { lanTalosconfig } from "../../lifecycle/infrastructure/client-config.ts";
 import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { ensureIdentity, getNodeConfig } from "../../lifecycle/up/identity.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { Secret } from "../../support/secret.ts";
+import { activeConfig } from "../../talos/active-config.ts";
+import { splitDocuments } from "../../talos/config-text.ts";
+import { saveMarks } from "./saved-marks.ts";
 
 /**
  * Everything that is needed to run the cluster without castle, by file name. The machine configurations are those that the
@@ -61,12 +61,12 @@ const KEYS = ["disk-key", "volumes-key", "sops-age-key"] as const;
 
 /** Removes castle's marks from the machines. Afterward no command of castle changes or deletes them. @returns their names */
 export async function releaseCluster(run: CastleRun): Promise<readonly string[]> {
+  await saveMarks(run);
   await recordHandover(run, true);
   const { names } = await runStep(run.report, { id: "machines", title: "Tags removed" }, async () => {
     const names = await askProviders(run, ({ manager }, own) => manager?.release(own, run.home));
     return { names, detail: names.join(", ") || "none" };
   });
-  await rm(run.home.ledger, { force: true });
   return names;
 }
 

@@ -1,56 +1,95 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { listAdopted } from "../../spec/adoption.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { affectNodes } from "../../lifecycle/effects.ts";
 import { recordHandover } from "../../lifecycle/infrastructure/adopted-machines.ts";
 import { markCompleted } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { listMachines } from "../../lifecycle/infrastructure/machines.ts";
 import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import { readPowers } from "../../lifecycle/infrastructure/power-control.ts";
 import { askProviders, selectNodes } from "../../lifecycle/infrastructure/providers.ts";
-import { ensureIdentity, getNodeConfig } from "../../lifecycle/up/identity.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { ensureIdentity, getNodeConfig, type CastleIdentity } from "../../lifecycle/up/identity.ts";
 import { planNodeChange } from "../../lifecycle/up/node-change.ts";
 import { saveKubeconfig, saveTalosconfig } from "../../lifecycle/up/talos-phases.ts";
+import type { MachineMark } from "../../machines/provider.ts";
+import { listAdopted } from "../../spec/adoption.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { listVirtual } from "../../spec/metal.ts";
+import { Secret } from "../../support/secret.ts";
+import { readSavedMarks } from "./saved-marks.ts";
+
+interface TakeOverPlan extends ChangePlan {
+  /** Those that `castle leave` has removed. */
+  readonly marks: readonly MachineMark[];
+  /** The other nodes that are not marked as the cluster's. */
+  readonly unmarked: readonly CastleNode[];
+}
+
+/** @throws CastleError lifecycle/not-adoptable */
+export async function planTakeOver(run: CastleRun): Promise<TakeOverPlan> {
+  const [marked, marks, powers] = await Promise.all([
+    listMachines(run),
+    readSavedMarks(run),
+    readPowers(run, run.castle.nodes),
+  ]);
+  const unknown = run.castle.nodes.filter(
+    (node) =>
+      powers?.get(node.name) !== "missing" && [...marked, ...marks].every(({ vmid }) => vmid !== node.vmid),
+  );
+  const created = listVirtual({ nodes: unknown }).filter(({ adopted }) => adopted === undefined);
+  if (created.length > 0 && listAdopted(run.castle).length === 0) {
+    throw new CastleError("lifecycle/not-adoptable", {
+      message: `castle has no record of the tags that were removed from ${created.map(({ name }) => name).join(", ")}`,
+      hint: "run castle adopt in an empty folder",
+    });
+  }
+  const unmarked = listAdopted({ nodes: unknown });
+  if (unmarked.length > 0) {
+    await runStep(run.report, { id: "compare", title: "castle.yaml matches the running nodes" }, async () => {
+      await withIdentity(run, (identity, clients) =>
+        Promise.all(
+          unmarked.map((node) => assertDescribed(run, clients, node, getNodeConfig(identity, node))),
+        ),
+      );
+      return undefined;
+    });
+  }
+  return { effects: affectNodes("tag", [...marks, ...listVirtual({ nodes: unmarked })]), marks, unmarked };
+}
 
 /**
  * Marks the machines as the cluster's, and saves the credentials for them. No node is changed, and a second run only
  * does what is missing.
- * @throws CastleError lifecycle/not-adoptable, infra/foreign-machine
+ * @throws CastleError infra/foreign-machine
  */
-export async function takeOver(run: CastleRun): Promise<void> {
+export async function takeOver(run: CastleRun, { marks, unmarked }: TakeOverPlan): Promise<void> {
+  await runStep(run.report, { id: "machines", title: "Machines tagged" }, async () => {
+    await askProviders(run, async (provider, own) => {
+      await provider.manager?.restoreMarks(own, marks);
+      await provider.manager?.adopt(own, await selectNodes(run, provider, unmarked));
+    });
+    const names = [...marks, ...listVirtual({ nodes: unmarked })].map(({ name }) => name);
+    return { detail: names.join(", ") || "no changes" };
+  });
+  // A cluster that castle has managed before may be off, or in the middle of another operation.
+  if ((await run.store.get("kubeconfig")) === undefined) {
+    await markCompleted(run);
+    await withIdentity(run, async (identity, clients) => {
+      await saveTalosconfig(run, identity);
+      await saveKubeconfig(run, clients);
+    });
+  }
+  await recordHandover(run, false);
+}
+
+async function withIdentity(
+  run: CastleRun,
+  work: (identity: CastleIdentity, clients: NodeClients) => Promise<unknown>,
+): Promise<void> {
   const identity = await ensureIdentity(run);
   const clients = new NodeClients(run, identity.credentials);
-  try {
-    const marked = await listMachines(run);
-    const unmarked = listAdopted(run.castle).filter(
-      (node) => node.metal !== undefined || marked.every(({ vmid }) => vmid !== node.vmid),
-    );
-    await runStep(run.report, { id: "compare", title: "castle.yaml matches the running nodes" }, async () => {
-      await Promise.all(
-        unmarked.map((node) => assertDescribed(run, clients, node, getNodeConfig(identity, node))),
-      );
-      return undefined;
-    });
-    await runStep(run.report, { id: "machines", title: "Machines tagged" }, async () => {
-      await askProviders(run, async (provider, own) =>
-        provider.manager?.adopt(own, await selectNodes(run, provider, unmarked)),
-      );
-      return {
-        detail:
-          unmarked
-            .filter(({ metal }) => !metal)
-            .map(({ name }) => name)
-            .join(", ") || "no changes",
-      };
-    });
-    await saveTalosconfig(run, identity);
-    await saveKubeconfig(run, clients);
-    await markCompleted(run);
-    await recordHandover(run, false);
-  } finally {
-    clients.close();
-  }
+  await work(identity, clients).finally(() => clients.close());
 }
 
 /** Also shows that this machine reaches the node directly. */

@@ -241,15 +241,3 @@ function scheduleError(
 ): CastleError {
   return new CastleError("backup/schedule", { message, hint });
 }
-
-export function addScheduleUpdate<T>(
-  context: CastleContext,
-  _verb: string,
-  operation: (run: CastleRun) => Promise<T>,
-) {
-  return Promise.resolve(async (run: CastleRun) => {
-    const result = await operation(run);
-    await updateScheduleAfter(context, { ...run, effects: [{ kind: "rotate" }] });
-    return result;
-  });
-}

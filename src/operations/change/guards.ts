@@ -1,18 +1,20 @@
 import { collectProblems } from "../../context/preflight.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { assertDrainable } from "../../lifecycle/drain/drain-guard.ts";
 import {
   type Partition,
   hasEffect,
   selectAffected,
   type Effect,
   type EffectKind,
+  isDestructive,
 } from "../../lifecycle/effects.ts";
 import {
   assertAddressesSurviveWipe,
   assertNotHandedOver,
 } from "../../lifecycle/infrastructure/adopted-machines.ts";
-import { assertNoCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
+import { assertNoCaRotation, isInPhase, readCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
 import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-guard.ts";
@@ -30,6 +32,7 @@ import {
   assertClusterMatches,
   assertMachinesReusable,
   assertSecretsExist,
+  readRunningConfigs,
 } from "../../lifecycle/up/preconditions.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 
@@ -62,11 +65,7 @@ const STATE_GUARDS: Guards = {
   ...ACCESS_GUARDS,
   caRotation: {
     on: ["reconcile", "upgrade", "edit-spec", "hand-over"],
-    check: async (run, { effects }) => {
-      // A rotation needs every node, so recovering one works in each of its phases.
-      const recovers = hasEffect(effects, "join", ...NEW_ETCD) && !hasEffect(effects, "edit-spec", "upgrade");
-      if (!recovers) await assertNoCaRotation(run);
-    },
+    check: assertRotationAllows,
   },
   machinesListed: {
     on: ["reconcile", "upgrade", "repair-members"],
@@ -95,6 +94,7 @@ const CLUSTER_GUARDS: Guards = {
       ),
   },
   quorumDuringRestart: { on: ["restart"], unless: NEW_ETCD, check: assertRestartsKeepQuorum },
+  drains: { on: ["drain"], check: assertDrainsPossible },
   addresses: {
     on: ["reconcile"],
     unless: NEW_ETCD,
@@ -136,6 +136,14 @@ const CLUSTER_GUARDS: Guards = {
     check: async (run, plan) => {
       for (const node of select(run, plan, "restart")) await assertMachineRestartable(run, node);
     },
+  },
+  machinesTaggable: {
+    on: ["tag"],
+    check: (run, plan) =>
+      askProviders(
+        { ...run, castle: { ...run.castle, nodes: select(run, plan, "tag") } },
+        ({ manager }, own) => manager?.assertReleasable(own),
+      ),
   },
   addressesSurvive: {
     on: ["wipe"],
@@ -207,4 +215,28 @@ async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promi
     if (membership.electorate.voters.every(({ id, healthy }) => healthy || revived.includes(id))) return;
     for (const node of planes) await assertInterruptible(run, clients, node, `Restarting ${node.name}`);
   });
+}
+
+function assertDrainsPossible(run: CastleRun, plan: ChangePlan): Promise<void> {
+  const listNames = (isWanted: (effect: Effect) => boolean) =>
+    plan.effects.flatMap((effect) => ("node" in effect && isWanted(effect) ? effect.node : []));
+  return assertDrainable(run, select(run, plan, "drain"), {
+    leaving: listNames((effect) => hasEffect([effect], "delete-machine", "wipe") && isDestructive(effect)),
+    returning: listNames(({ kind }) => kind === "create-machine" || kind === "join"),
+    stopping: listNames(({ kind }) => kind === "shut-down"),
+  });
+}
+
+/** A rotation needs every node, so one may be recovered once the other control planes have reached the same phase. */
+async function assertRotationAllows(run: CastleRun, plan: ChangePlan): Promise<void> {
+  const { effects } = plan;
+  const rotation = await readCaRotation(run);
+  if (rotation === undefined) return;
+  if (hasEffect(effects, "join", ...NEW_ETCD) && !hasEffect(effects, "edit-spec", "upgrade")) {
+    const renewed = select(run, plan, "delete-machine", "STATE");
+    const nodes = run.castle.nodes.filter((node) => !renewed.includes(node));
+    const configs = await readRunningConfigs({ ...run, castle: { ...run.castle, nodes } });
+    if (configs.every((config) => isInPhase(config, rotation))) return;
+  }
+  await assertNoCaRotation(run);
 }
