@@ -187,8 +187,8 @@ export interface MachineManager {
   listReplaced(query: MachineQuery): Promise<readonly string[]>;
   /** Marks the existing machines of these nodes as adopted by the cluster. @throws CastleError infra/foreign-machine */
   adopt(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
-  /** Checks that `release` can change every machine. @throws CastleError infra/host-offline, infra/preflight */
-  assertReleasable(query: MachineQuery): Promise<void>;
+  /** Checks that the marks of the nodes' machines can be changed. @throws CastleError infra/host-offline, infra/preflight */
+  assertTaggable(query: MachineQuery): Promise<void>;
   /** What `release` would remove. */
   listMarks(query: MachineQuery): Promise<readonly MachineMark[]>;
   /** Undoes `release` on the machines that still exist. @throws CastleError infra/host-offline, infra/foreign-machine */

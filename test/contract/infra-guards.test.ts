@@ -146,16 +146,19 @@ it("checks a handover first, and undoes it only on the same machines", async () 
   const { lab, provider, manager, specify, offline } = await startOneMachine();
   const run = specify(NODE);
   const unlock = lab.lockForBackup(vmid);
-  await expect(manager.assertReleasable(run)).rejects.toThrow("cannot be handed over while");
+  await expect(manager.assertTaggable(run)).rejects.toThrow("cannot be changed while");
   unlock();
   offline.add("pve1");
-  await expect(manager.assertReleasable(run)).rejects.toMatchObject({
+  await expect(manager.assertTaggable(run)).rejects.toMatchObject({
     code: "infra/host-offline",
     hint: expect.not.stringContaining("replace"),
   });
   offline.clear();
   const marks = await manager.listMarks(run);
   await manager.release(run, run.home);
+  const unlockUntagged = lab.lockForBackup(vmid);
+  await expect(manager.assertTaggable(run)).rejects.toThrow("cannot be changed while");
+  unlockUntagged();
   const others = marks.map((mark) => ({ ...mark, mac: "BC:24:11:99:99:99" }));
   await expect(manager.restoreMarks(run, [...marks, ...others])).rejects.toMatchObject({
     code: "infra/foreign-machine",

@@ -4,7 +4,7 @@ import { listAdopted } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { Machine, MachineMark, StateFolder } from "../provider.ts";
 import { readMachine } from "./machine-changes.ts";
-import { assertReleasable } from "./machine-guards.ts";
+import { assertTaggable } from "./machine-guards.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findCard } from "./option-parts.ts";
 import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
@@ -86,7 +86,7 @@ export async function listMarks(query: ProxmoxQuery): Promise<readonly MachineMa
 /** @throws CastleError infra/host-offline, infra/preflight */
 export async function releaseMachines(query: ProxmoxQuery, home: StateFolder): Promise<readonly string[]> {
   const { client, signal } = query;
-  await assertReleasable(query);
+  await assertTaggable(query);
   const own = await listMarks(query);
   await rm(home.terraform, { recursive: true, force: true });
   for (const { vmid, tags } of own) {

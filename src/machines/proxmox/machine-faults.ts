@@ -74,7 +74,7 @@ export async function findDeletionFaults(
 /** Proxmox neither starts, stops, changes nor deletes a locked machine. */
 export function findLockFaults(
   guest: Guest,
-  action: "deleted" | "wiped" | "handed over",
+  action: "deleted" | "wiped" | "changed",
 ): readonly PreflightFault[] {
   const { name, vmid, host, lock } = guest;
   if (lock === undefined) return [];

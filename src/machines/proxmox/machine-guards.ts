@@ -11,7 +11,7 @@ import { ownershipTag } from "./ownership.ts";
 import { assertNoFaults } from "./preflight.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
 
-/* Read-only checks for what would stop a deletion, a wipe or a handover halfway. */
+/* Read-only checks for what would stop a deletion, a wipe or a change of tags halfway. */
 
 /** @throws CastleError infra/host-offline, infra/preflight */
 export async function assertDeletable(
@@ -49,20 +49,21 @@ export async function assertWipeable(query: ProxmoxQuery, nodes: readonly Castle
 }
 
 /** @throws CastleError infra/host-offline, infra/preflight */
-export async function assertReleasable(query: ProxmoxQuery): Promise<void> {
-  const guests = await locateMachines(query, query.castle.nodes);
-  assertNoFaults(guests.flatMap((guest) => findLockFaults(guest, "handed over")));
+export async function assertTaggable(query: ProxmoxQuery): Promise<void> {
+  const guests = await locateMachines(query, query.castle.nodes, ({ kind }) => kind === "machine");
+  assertNoFaults(guests.flatMap((guest) => findLockFaults(guest, "changed")));
 }
 
 /** Those that exist, on their current hosts and under the given names. @throws CastleError infra/host-offline */
 async function locateMachines(
   { castle, client, signal }: ProxmoxQuery,
   machines: readonly Pick<Machine, "name" | "vmid">[],
+  isIncluded = ({ tags }: Guest) => tags.includes(ownershipTag(castle.name)),
 ): Promise<readonly Guest[]> {
   if (machines.length === 0) return [];
   const [hosts, guests] = await Promise.all([client.hosts(signal), client.guests(signal)]);
   const found = machines.flatMap(({ name, vmid }) => {
-    const guest = guests.find((one) => one.vmid === vmid && one.tags.includes(ownershipTag(castle.name)));
+    const guest = guests.find((one) => one.vmid === vmid && isIncluded(one));
     return guest === undefined ? [] : { ...guest, name };
   });
   assertMachinesReachable(hosts, found);

@@ -23,7 +23,7 @@ import {
   tagAdopted,
 } from "./handover.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
-import { assertDeletable, assertReleasable, assertWipeable } from "./machine-guards.ts";
+import { assertDeletable, assertTaggable, assertWipeable } from "./machine-guards.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
@@ -136,7 +136,7 @@ function createManager(
     },
     listReplaced: (query) => listReplaced(connect(query)),
     adopt: (query, nodes) => tagAdopted(connect(query), nodes),
-    assertReleasable: (query) => assertReleasable(connect(query)),
+    assertTaggable: (query) => assertTaggable(connect(query)),
     listMarks: (query) => listMarks(connect(query)),
     restoreMarks: (query, marks) => restoreMarks(connect(query), marks),
     release: (query, home) => releaseMachines(connect(query), home),

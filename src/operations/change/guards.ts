@@ -142,7 +142,7 @@ const CLUSTER_GUARDS: Guards = {
     check: (run, plan) =>
       askProviders(
         { ...run, castle: { ...run.castle, nodes: select(run, plan, "tag") } },
-        ({ manager }, own) => manager?.assertReleasable(own),
+        ({ manager }, own) => manager?.assertTaggable(own),
       ),
   },
   addressesSurvive: {
