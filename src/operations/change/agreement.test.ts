@@ -8,7 +8,7 @@ const LOSS: Effect = { kind: "lose-volume", claim: "home/photos" };
 const review = (...effects: Effect[]) => ({ effects, refusals: [], notes: ["A note."] });
 
 function prepare(yes: boolean, answer = true) {
-  const [ask, report] = [vi.fn(async (_: string) => answer), vi.fn()];
+  const [ask, report] = [vi.fn(async () => answer), vi.fn()];
   return { ask, report, agree: createAgreement({ ask, report }, yes) };
 }
 
