@@ -209,10 +209,12 @@ async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promi
     const membership = await readEtcdMembership(run, clients);
     // Without a quorum there is none to lose, and the restart may be the fix.
     if (membership === undefined) return;
-    const revived = select(run, plan, "restart", "start", "configure", "join", "delete-machine").map(
-      (node) => findMember(membership, node)?.id,
+    const revived = new Set(
+      select(run, plan, "restart", "start", "configure", "join", "delete-machine").map(
+        (node) => findMember(membership, node)?.id,
+      ),
     );
-    if (membership.electorate.voters.every(({ id, healthy }) => healthy || revived.includes(id))) return;
+    if (membership.electorate.voters.every(({ id, healthy }) => healthy || revived.has(id))) return;
     for (const node of planes) await assertInterruptible(run, clients, node, `Restarting ${node.name}`);
   });
 }
