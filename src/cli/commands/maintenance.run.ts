@@ -9,11 +9,12 @@ import {
   endMaintenance,
   findHost,
   planMaintenance,
+  selectMarkChanges,
   startMaintenance,
 } from "../../lifecycle/maintenance/host-maintenance.ts";
 import { planReboot, rebootNodes } from "../../lifecycle/maintenance/reboot.ts";
 import { assertAllOff } from "../../lifecycle/maintenance/shut-down-node.ts";
-import { startNodes } from "../../lifecycle/maintenance/start-nodes.ts";
+import { startNodes, checkStartable } from "../../lifecycle/maintenance/start-nodes.ts";
 import { STOP_SHARES, stopCluster } from "../../lifecycle/maintenance/stop.ts";
 import { type ChangeFlags, runChange } from "../../operations/change/run-change.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
@@ -27,6 +28,7 @@ import {
 import { listPhysical } from "../../spec/metal.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
+import { isFailure } from "../../errors/failure.ts";
 
 interface OperateFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;
@@ -63,7 +65,11 @@ export const startHostMaintenance = createCommand(
         return {
           ...plan,
           stopping,
-          effects: [...affectNodes("drain", plan.nodes), ...affectNodes("shut-down", plan.nodes)],
+          effects: [
+            ...affectNodes("tag", await selectMarkChanges(run, plan.nodes, true)),
+            ...affectNodes("drain", plan.nodes),
+            ...affectNodes("shut-down", plan.nodes),
+          ],
           question:
             stopping === "" ? undefined : `stop these workloads:${stopping}\nuntil ${plan.host} is back`,
         };
@@ -100,13 +106,23 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
     verb: "maintenance end",
     plan: async (run) => {
       const plan = await findHost(run, name);
-      return { ...plan, effects: affectNodes("start", plan.nodes) };
+      const marked = await selectMarkChanges(run, plan.nodes, false);
+      // The guard for marks covers their machines, and explains how to give up a lost host.
+      const notes = await checkStartable(run, plan.nodes).catch((error: unknown) => {
+        if (marked.length === 0 || !isFailure(error)) throw error;
+        return [error.message];
+      });
+      return {
+        ...plan,
+        notes,
+        effects: [...affectNodes("tag", marked), ...affectNodes("start", plan.nodes)] as const,
+      };
     },
     planWithoutLab: () => {
       const nodes = castleContext.castle.nodes.filter(
         (node) => node.host.toLowerCase() === name.toLowerCase(),
       );
-      return { host: name, nodes, isInMaintenance: true, effects: affectNodes("start", nodes) };
+      return { host: name, nodes, isInMaintenance: true, notes: [], effects: affectNodes("start", nodes) };
     },
     apply: async (run, plan) => plan.nodes.length > 0 && endMaintenance(run, plan, context.env),
   });
@@ -219,8 +235,11 @@ export const startCastle = createCommand(async (context, flags: OperateFlags) =>
   await assertCreated(castleContext);
   const { plan } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
     verb: "start",
-    plan: async (run) => planStart(run.castle, await findMaintenance(run)),
-    planWithoutLab: () => planStart(castleContext.castle, new Map()),
+    plan: async (run) => {
+      const found = planStart(run.castle, await findMaintenance(run));
+      return { ...found, notes: await checkStartable(run, found.nodes) };
+    },
+    planWithoutLab: () => ({ ...planStart(castleContext.castle, new Map()), notes: [] }),
     apply: (run, { nodes }) => startNodes(run, nodes, context.env),
   });
   const [nodes, { maintenance }] = [listNames(plan.nodes), plan];

@@ -193,6 +193,18 @@ async function cancelMaintenance(
   });
 }
 
+/** Those of the nodes whose machines would get or lose the mark of a maintenance. */
+export async function selectMarkChanges(
+  run: CastleRun,
+  nodes: readonly CastleNode[],
+  isOn: boolean,
+): Promise<readonly CastleNode[]> {
+  const [machines, maintenance] = await Promise.all([listMachines(run), findMaintenance(run)]);
+  return nodes.filter(
+    ({ name, vmid }) => maintenance.has(name) !== isOn && machines.some((one) => one.vmid === vmid),
+  );
+}
+
 async function setMarks(run: CastleRun, nodes: readonly CastleNode[], isOn: boolean): Promise<void> {
   for (const node of nodes) {
     const { provider, run: own } = await getShare(run, node);

@@ -18,7 +18,7 @@ import { cordonNode, returnToService } from "../drain/cordon.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
 import { type ClusterAccess, withApiRetry, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { openDirectApi } from "../infrastructure/direct-api.ts";
-import { listMachines } from "../infrastructure/machines.ts";
+import { listMachines, assertMachineRestartable } from "../infrastructure/machines.ts";
 import { findMaintenance } from "../infrastructure/maintenance.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
@@ -27,6 +27,7 @@ import { waitUntilHealthy } from "../up/health.ts";
 import { startStoppedKubelets } from "../up/kubelets.ts";
 import { allNodesReady } from "../up/kubernetes.ts";
 import { waitForChecks } from "../up/node-health.ts";
+import { PowerControl } from "../infrastructure/power-control.ts";
 
 /**
  * Starts nodes, control planes first, and waits for health. A machine that does not start does not hold up the others.
@@ -55,8 +56,7 @@ export function startNodes(
     const planes = nodes.filter(({ role }) => role === "controlplane");
     const workers = nodes.filter(({ role }) => role === "worker");
     await Promise.all(planes.map(start));
-    if (controlPlanes(castle).length - failures.length < majority(controlPlanes(castle).length))
-      throw combineFailures(failures);
+    if (lacksMajority(run, failures.length)) throw combineFailures(failures);
     const api = await openDirectApi(run, controlPlanes(castle));
     const ended = new AbortController();
     // An interrupted stop may have stopped them.
@@ -100,18 +100,61 @@ async function powerOn(run: CastleRun, { clients, power }: ClusterAccess, node: 
       await poll(responds, { interval: 1_000, timeout, signal, onTimeout });
       return undefined;
     }
-    const isOwn = (await listMachines(run)).some(({ vmid }) => vmid === node.vmid);
-    const state = isOwn ? await power.state(node) : "missing";
-    if (state === "running") return { detail: "was running" };
-    if (state === "stopped") return power.on(node).then(() => undefined);
-    throw new CastleError("lifecycle/not-started", {
-      message: state === "missing" ? `${name} has no machine` : `The host of ${name} is offline`,
-      hint:
-        state === "missing"
-          ? `castle up creates it, or castle replace ${name} if the other nodes are running`
-          : "power on the host, then run the same command again",
-    });
+    if ((await readStartablePower(run, node)) === "running") return { detail: "was running" };
+    return power.on(node).then(() => undefined);
   });
+}
+
+/** @throws CastleError lifecycle/not-started */
+async function readStartablePower(run: CastleRun, node: CastleNode): Promise<"running" | "stopped"> {
+  const { name } = node;
+  const isOwn = (await listMachines(run)).some(({ vmid }) => vmid === node.vmid);
+  const state = isOwn ? await new PowerControl(run).state(node) : "missing";
+  if (state === "running" || state === "stopped") return state;
+  throw new CastleError("lifecycle/not-started", {
+    message: state === "missing" ? `${name} has no machine` : `The host of ${name} is offline`,
+    hint:
+      state === "missing"
+        ? `castle up creates it, or castle replace ${name} if the other nodes are running`
+        : "power on the host, then run the same command again",
+  });
+}
+
+/**
+ * Finds the machines that are known not to start. It changes nothing.
+ * @returns a note for each
+ * @throws CastleError lifecycle/not-started if that is all of them, or too many control planes
+ */
+export async function checkStartable(
+  run: CastleRun,
+  nodes: readonly CastleNode[],
+): Promise<readonly string[]> {
+  const obstacles = await Promise.all(nodes.map((node) => findObstacle(run, node)));
+  const failures = obstacles.filter((one) => one !== undefined);
+  const planes = nodes.filter(({ role }, index) => role === "controlplane" && obstacles[index] !== undefined);
+  if (failures.length > 0 && (failures.length === nodes.length || lacksMajority(run, planes.length)))
+    throw combineFailures(failures);
+  return failures.map(({ message, hint }) => `${message}, so it will not start: ${hint}`);
+}
+
+async function findObstacle(run: CastleRun, node: CastleNode): Promise<CastleError | undefined> {
+  if ((await run.infrastructure.provider(node)).power === undefined) return undefined;
+  try {
+    if ((await readStartablePower(run, node)) === "stopped") await assertMachineRestartable(run, node);
+    return undefined;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    // A start applies no pending settings, and resumes a hibernated machine.
+    if (error.code === "infra/preflight" || error.details["lock"] === "suspended") return undefined;
+    if (error.code !== "infra/machine-locked") return error;
+    const message = `The machine of ${node.name} is locked (${String(error.details["lock"])})`;
+    return new CastleError("lifecycle/not-started", { message, hint: error.hint ?? "castle status" });
+  }
+}
+
+function lacksMajority({ castle }: CastleRun, missing: number): boolean {
+  const { length } = controlPlanes(castle);
+  return length - missing < majority(length);
 }
 
 /** Otherwise the first worker that is Ready would get all pending pods. */

@@ -8,7 +8,6 @@ import { assertUpWillSucceed } from "../up/preconditions.ts";
 import { queryNode, removeNode } from "./remove-node.ts";
 import type { Baseline } from "../drain/baseline.ts";
 import { bringBack } from "../drain/take-down.ts";
-import { assertDrainable } from "../drain/drain-guard.ts";
 
 /** @throws CastleError lifecycle/no-such-node */
 export function getNode({ castle }: Pick<CastleRun, "castle">, name: string): CastleNode {
@@ -44,15 +43,14 @@ export async function removeForReplacement(
   access: ClusterAccess,
   node: CastleNode,
 ): Promise<void> {
+  // A cure skips the guard for unknown voters, because it removes them first.
+  await assertUpWillSucceed(run, access, { leaving: [node], raised: run.castle.nodes });
   await removeAndRecord(run, access, node);
 }
 
 async function removeAndRecord(run: CastleRun, access: ClusterAccess, node: CastleNode): Promise<Baseline> {
-  const { castle, home } = run;
+  const { home } = run;
   const { name } = node;
-  // A cure and a failed upgrade decide on a replacement only after the guards have run.
-  await assertUpWillSucceed(run, access, { leaving: [node], raised: castle.nodes });
-  await assertDrainable(run, [node], { leaving: [name], returning: [name] });
   const baseline = await removeNode(run, access, node, { verb: "replace", node: name });
   await changeLedger(home, (ledger) => markRemoved(ledger, name));
   return baseline;
