@@ -9,8 +9,8 @@ import {
 import { resolveZones } from "../../src/lifecycle/infrastructure/zones.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
 import { describeScale } from "../../src/lifecycle/nodes/scale.ts";
-import { shiftCastle } from "../../src/lifecycle/nodes/shift.ts";
-import { rebuild } from "../../src/lifecycle/reset/rebuild.ts";
+import { affectNodes, type Effect, listWipes } from "../../src/lifecycle/effects.ts";
+import { findRefusals } from "../../src/operations/change/guards.ts";
 import { selectProviders } from "../../src/machines/providers.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
 import { ZONE_LABEL } from "../../src/spec/node-labels.ts";
@@ -86,20 +86,29 @@ it.each([
   expect(castle.nodes.slice(1).map(({ labels }) => labels[ZONE_LABEL])).toEqual(zones);
 });
 
+async function listRefusals(run: CastleRun, effects: readonly Effect[]): Promise<string> {
+  const refusals = await findRefusals(run, {
+    effects: [...effects, { kind: "delete-etcd" }, { kind: "reconcile" }],
+  });
+  return refusals.map(({ message }) => message).join("\n");
+}
+
 it("neither rebuilds nor shifts a cluster that its hosts could not create again", async () => {
   const listed = await edit("ash]", "ash], pci: [{ mapping: typo }]");
   const hypervisor = { ...rack.connection, kind: "proxmox", insecure: false } as const;
   const report = vi.fn<CastleRun["report"]>();
   const run = { ...listed, report, castle: { ...listed.castle, hypervisor } };
-  const shift = { castle: parse(SPEC.replace(".30", ".40")), path: "", before: "", text: "" };
-  await expect(rebuild(run)).rejects.toThrow("no PCI mapping typo");
-  await expect(shiftCastle(run, shift)).rejects.toThrow("no PCI mapping typo");
+  const { nodes } = run.castle;
+  expect(await listRefusals(run, listWipes(nodes))).toContain("no PCI mapping typo");
+  expect(await listRefusals(run, affectNodes("delete-machine", nodes))).toContain("no PCI mapping typo");
   expect(report).not.toHaveBeenCalled();
 });
 
 it("wipes no node for a rebuild with a firmware that needs a new machine", async () => {
   const report = vi.fn<CastleRun["report"]>();
   const run = { ...(await edit("ash]", "ash], firmware: uefi")), report };
-  await expect(rebuild(run)).rejects.toThrow("changing the firmware of ash from bios to uefi");
+  expect(await listRefusals(run, listWipes(run.castle.nodes))).toContain(
+    "changing the firmware of ash from bios to uefi",
+  );
   expect(report).not.toHaveBeenCalled();
 });

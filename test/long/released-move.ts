@@ -17,7 +17,12 @@ const HOUR_MS = 3_600_000;
 
 const CURRENT_IMAGES = Object.values(platformImages({}));
 /** The number of images of Flux, MetalLB and Traefik that this checkout has in a newer version. */
-const OUTDATED_IMAGES: Readonly<Record<Release, number>> = { cb11b8c: 5, d1d6586: 5, "4bc0a5a5": 0 };
+const OUTDATED_IMAGES: Readonly<Record<Release, number>> = {
+  cb11b8c: 5,
+  d1d6586: 5,
+  "4bc0a5a5": 0,
+  de5d05f8: 0,
+};
 
 /** A release raises a castle and publishes the blog; this checkout takes over. */
 export function testMoveFrom(

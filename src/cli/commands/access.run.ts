@@ -71,6 +71,7 @@ async function printIssued(context: Context, { file, dryRun }: AccessFlags<strin
       verb: credential,
       plan,
       planWithoutLab: plan,
+      checksFirst: true,
       apply: (run) => issueAccess(run, request),
     },
   );

@@ -158,7 +158,7 @@ export async function inspectCastle<T>(
     });
     const resolved = await resolveReplaced(run).catch((error: unknown) => {
       // A plan that needs the hypervisor reports this itself.
-      if (needsTools || !isUnreachable(error)) throw error;
+      if (needsTools || !isFailure(error)) throw error;
       return run;
     });
     return operation({ ...resolved, platform });

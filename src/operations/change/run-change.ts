@@ -43,7 +43,7 @@ export interface GuardedChange<P extends ChangePlan, T> extends Planner<P> {
   readonly reports?: (refusal: CastleError) => boolean;
   /** Runs before the lock is taken, once the user has agreed. */
   readonly prepare?: () => Promise<unknown>;
-  /** `prepare` changes more than caches, so the plan is checked before it even with --yes. */
+  /** The plan is checked before `prepare` and the lock, even if nobody is asked. */
   readonly checksFirst?: boolean;
   /** For the questions that come up while it runs. */
   readonly confirm?: CastleRun["confirm"];
