@@ -1,5 +1,5 @@
 import { CastleError } from "../../../errors/castle-error.ts";
-import { ignoreSilentApi } from "../../../errors/failure.ts";
+import { ignoreFailure, ignoreSilentApi } from "../../../errors/failure.ts";
 import { runStep } from "../../../journal/step.ts";
 import { type Node, Nodes } from "../../../kubernetes/model/core.ts";
 import { isReady } from "../../../kubernetes/model/meta.ts";
@@ -23,15 +23,17 @@ import type { CastleRun } from "../../../lifecycle/castle-run.ts";
 import {
   assertNoCaRotation,
   type CaRotation,
+  isInPhase,
   readCaRotation,
 } from "../../../lifecycle/infrastructure/ca-rotation.ts";
 import { withClusterAccess } from "../../../lifecycle/infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { renderIdentity } from "../../../lifecycle/up/identity.ts";
 import { readNodeConfig } from "./nodes.ts";
-import { readConfigs, requireSecret, runPhases } from "./phases.ts";
+import { type CaCluster, readConfigs, requireSecret, runPhases } from "./phases.ts";
 import { openKubernetesCluster } from "./kubernetes.ts";
 import { openTalosCluster } from "./talos.ts";
+import { findRemainingWorkers } from "./without-cluster.ts";
 
 /**
  * Checks that every node can take part in a new rotation, without changing anything.
@@ -44,7 +46,13 @@ export async function checkCaRotation(run: CastleRun, name: AuthorityName): Prom
   if (pending !== undefined) return pending;
   const talos = readCredentials(await requireSecret(run, "talosconfig"));
   const { configs, failures } = await readConfigs(run, (node) => readNodeConfig(run, node, [talos]));
-  if (failures[0] !== undefined) throw failures[0];
+  if (failures[0] !== undefined) {
+    if ((await findRemainingWorkers(run).catch(ignoreFailure)) === undefined) throw failures[0];
+    throw new CastleError("lifecycle/not-raised", {
+      message: `Cluster ${run.castle.name} has no control plane whose CA could be rotated`,
+      hint: "castle up",
+    });
+  }
   await assertNothingUnfinished(run);
   const [wanted] = (await renderWith(run, await requireSecret(run, "talos-secrets"))).values();
   for (const active of configs.values()) assertAuthoritiesCurrent(active, wanted);
@@ -56,6 +64,26 @@ export async function checkCaRotation(run: CastleRun, name: AuthorityName): Prom
     if (name === "kubernetes") assertNodesReady(run.castle, found ?? []);
   });
   return undefined;
+}
+
+/**
+ * While a node is unreachable, a rotation can only bring the others into its current phase.
+ * @throws CastleError talos/unreachable if they are in it already
+ */
+export async function assertResumable(run: CastleRun, rotation: CaRotation): Promise<void> {
+  const cluster = await openCluster(run, rotation, () => Promise.resolve());
+  const { configs, failures } = await readConfigs(run, (node) => cluster.readConfig(node));
+  if (failures[0] !== undefined && [...configs.values()].every((config) => isInPhase(config, rotation)))
+    throw failures[0];
+}
+
+async function openCluster(
+  run: CastleRun,
+  rotation: CaRotation,
+  updateSchedule: () => Promise<void>,
+): Promise<CaCluster> {
+  if (rotation.name === "talos") return openTalosCluster(run, rotation, updateSchedule);
+  return openKubernetesCluster(run, readCredentials(await requireSecret(run, "talosconfig")));
 }
 
 function assertNodesListed(castle: Castle, nodes: readonly Node[]): void {
@@ -94,10 +122,7 @@ export async function rotateCa(
       ...(pending && { detail: "resuming" }),
     };
   });
-  const talos = readCredentials(await requireSecret(run, "talosconfig"));
-  const cluster =
-    name === "talos" ? openTalosCluster(run, rotation, updateSchedule) : openKubernetesCluster(run, talos);
-  await runPhases(run, cluster, rotation);
+  await runPhases(run, await openCluster(run, rotation, updateSchedule), rotation);
   // The machine configurations in the cluster's home contain the old CA.
   await renderIdentity(run);
 }

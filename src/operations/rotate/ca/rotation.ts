@@ -1,9 +1,8 @@
-import { CastleError } from "../../../errors/castle-error.ts";
 import { ignoreFailure } from "../../../errors/failure.ts";
 import type { CastleRun } from "../../../lifecycle/castle-run.ts";
 import { type Phase, PHASES, readCaRotation } from "../../../lifecycle/infrastructure/ca-rotation.ts";
 import { CREDENTIAL_NAMES } from "./phases.ts";
-import { checkCaRotation, rotateCa } from "./rotate-ca.ts";
+import { assertResumable, checkCaRotation, rotateCa } from "./rotate-ca.ts";
 import { adviseRestarts } from "./kubernetes-clients.ts";
 import { AUTHORITY_TITLES, type AuthorityName } from "../../../talos/authorities.ts";
 import { updateScheduleAfter } from "../../change/backup-schedule.ts";
@@ -11,6 +10,10 @@ import { remindToCommit, type Rotation } from "../rotation.ts";
 import { withApi } from "../progress.ts";
 import { openSecretStore } from "../../../context/secret-store.ts";
 import { findRemainingWorkers, finishWithoutCluster } from "./without-cluster.ts";
+import { labNotRunningError, listMachinesOnDisk } from "../../../context/lab.ts";
+import { labFoldersFor } from "../../../context/context.ts";
+import { known } from "../../../spec/known.ts";
+import { getLab } from "../../../spec/lab.ts";
 
 const NOT_REVOKED =
   "An administrator could also read keys and tokens that a rotation does not revoke; SECURITY.md lists them";
@@ -22,22 +25,20 @@ function createRotation(name: AuthorityName): Rotation {
   return {
     needsAllNodes: true,
     plan: async (context, run) => {
+      const inStore = {
+        resumes: true,
+        steps: [FINISH_IN_STORE],
+        notes: [NO_CLUSTER, ...remindToCommit(context)],
+      };
       if (run === undefined) {
-        // Only a running lab shows whether `castle down` has deleted the machines.
-        if ((await readCaRotation({ store: openSecretStore(context) }))?.name === name)
-          return {
-            resumes: true,
-            steps: ["start the lab", "give the new CA to the nodes that are left", FINISH_IN_STORE],
-            notes: [],
-          };
-        throw new CastleError("lab/not-running", {
-          message: `The lab of cluster ${context.castle.name} is not running, and a rotation needs every node`,
-          hint: "castle start",
-        });
+        const isPending = (await readCaRotation({ store: openSecretStore(context) }))?.name === name;
+        const lab = labFoldersFor(context, known(getLab(context.castle)).lab);
+        if (isPending && (await listMachinesOnDisk(lab)).length === 0) return inStore;
+        throw await labNotRunningError(context);
       }
       const pending = await checkCaRotation(run, name);
-      if (pending !== undefined && (await findRemainingWorkers(run)) !== undefined)
-        return { resumes: true, steps: [FINISH_IN_STORE], notes: [NO_CLUSTER, ...remindToCommit(context)] };
+      if (pending !== undefined && (await findRemainingWorkers(run)) !== undefined) return inStore;
+      if (pending !== undefined) await assertResumable(run, pending);
       const first =
         pending === undefined ? [`save a new ${AUTHORITY_TITLES[name]} CA in ${run.store.description}`] : [];
       const steps = PHASES.slice(PHASES.indexOf(pending?.phase ?? "trust")).flatMap(
