@@ -16,6 +16,7 @@ import { SeededRandom } from "./seed.ts";
 const seed = new SeededRandom();
 /** Starts and ends of steps that a restore has at least. */
 const MIN_STEP_EVENTS = 22;
+const VMID = 703;
 const PATCH = "cluster: { allowSchedulingOnControlPlanes: true }\n";
 
 const backupShape = z.object({
@@ -46,7 +47,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     await writeFile(join(castle.folder, "pods.yaml"), PATCH);
     await castle.spec(
       [
-        "nodes: { controlPlanes: { count: 3 }, workers: { count: 0 } }",
+        `nodes: { controlPlanes: { count: 3 }, workers: { count: 0 }, overrides: { t-backup-cp-3: { vmid: ${VMID} } } }`,
         'talos: { patches: ["@pods.yaml"] }',
         `backup: { to: ${join(castle.folder, "kept")}, keep: 5 }`,
         "",
@@ -109,6 +110,15 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     await rm(elsewhere.folder, { recursive: true });
     const status = await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
     expect(status.etcd.voters).toHaveLength(3);
+  });
+
+  it("leaves no unfinished restore if a control plane does not respond", async () => {
+    const { control } = await castle.lab();
+    await control.call("link", { vmid: VMID, up: false });
+    const { stderr } = await castle.try(...restore, "--timeout", "5");
+    await control.call("link", { vmid: VMID, up: true });
+    expect(stderr).toContain("its etcd cannot be replaced");
+    expect((await castle.try("up")).exitCode).toBe(0);
   });
 
   it("refuses up after a restore without quorum is killed following the wipe", async () => {
