@@ -6,7 +6,7 @@ import { waitForRecovery } from "../../src/lifecycle/drain/recovery.ts";
 import { withClusterAccess } from "../../src/lifecycle/infrastructure/cluster-access.ts";
 import { readLedger } from "../../src/lifecycle/infrastructure/ledger/ledger.ts";
 import { startMaintenance } from "../../src/lifecycle/maintenance/host-maintenance.ts";
-import { rebootNodes } from "../../src/lifecycle/maintenance/reboot.ts";
+import { planReboot, rebootNodes } from "../../src/lifecycle/maintenance/reboot.ts";
 import { loadBaseline } from "../../src/lifecycle/maintenance/stored-baseline.ts";
 import { removeNode } from "../../src/lifecycle/nodes/remove-node.ts";
 import { getNode } from "../../src/lifecycle/nodes/replace.ts";
@@ -130,6 +130,20 @@ describe("a restart", () => {
     objects.pods.set("db", { node: NODE });
     await restart(run);
     expect(warnings).toEqual([expect.stringMatching(/^Not waiting .*shop\/db/)]);
+  });
+
+  it.each([
+    ["missing", "castle up"],
+    ["stopped", "castle start"],
+  ] as const)("is not planned for a %s machine of a cluster that is down", async (power, hint) => {
+    const { run, machines } = await open();
+    machines.power = power;
+    // Only the worker's own address still leads to a server.
+    const { address } = getNode(run, NODE);
+    const reach = (to: string, port: number) => run.infrastructure.reach(to === address ? to : "", port);
+    await expect(
+      planReboot({ ...run, infrastructure: { ...run.infrastructure, reach } }, [NODE]),
+    ).rejects.toMatchObject({ code: "lifecycle/not-started", hint: expect.stringContaining(hint) });
   });
 
   it("by castle reboot waits for upgrade.checks before the next node", async () => {

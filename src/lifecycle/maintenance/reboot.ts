@@ -7,7 +7,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { withClusterAccess, type ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../infrastructure/etcd/membership.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
 import { assertNoMaintenance, findMaintenance } from "../infrastructure/maintenance.ts";
@@ -18,6 +18,8 @@ import { changeNode, uncordonLeftovers } from "../up/change-node.ts";
 import { type NodeChange, planNodeChange } from "../up/node-change.ts";
 import { listChecks, waitForChecks } from "../up/node-health.ts";
 import { orderNodes } from "../up/rolling-update.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { assertConfigured, checkStartable } from "./start-nodes.ts";
 
 /** Milliseconds without an improvement after which a node counts as unhealthy. It is restarted either way. */
 const QUIET_PERIOD_MS = 3_000;
@@ -29,7 +31,7 @@ interface RebootPlan {
 
 /**
  * @param names empty: all nodes that are not in maintenance
- * @throws CastleError lifecycle/no-such-node, lifecycle/in-maintenance
+ * @throws CastleError lifecycle/no-such-node, lifecycle/in-maintenance, lifecycle/not-started
  */
 export async function planReboot(run: CastleRun, names: readonly string[]): Promise<RebootPlan> {
   const { castle } = run;
@@ -41,7 +43,8 @@ export async function planReboot(run: CastleRun, names: readonly string[]): Prom
   );
   const wanted =
     named.length > 0 ? [...new Set(named)] : castle.nodes.filter(({ name }) => !maintenance.has(name));
-  return withClusterAccess(run, async ({ clients }) => {
+  return withClusterAccess(run, async ({ clients, power }) => {
+    for (const node of wanted) await assertRebootable(run, { clients, power }, node);
     const [holder, ...notes] = await Promise.all([
       findVipHolder(run, clients),
       ...wanted.map((node) => describeEffects(run, clients, node)),
@@ -51,6 +54,22 @@ export async function planReboot(run: CastleRun, names: readonly string[]): Prom
         ? [`${describeMaintenance(groupByHost(maintenance))}, and stays off`]
         : [];
     return { nodes: interruptionOrder(wanted, holder?.name), notes: [...skipped, ...notes.flat()] };
+  });
+}
+
+/** A machine that is off is started, but its node cannot become healthy while the rest of the cluster is down. */
+async function assertRebootable(
+  run: CastleRun,
+  { clients, power }: Pick<ClusterAccess, "clients" | "power">,
+  node: CastleNode,
+): Promise<void> {
+  const state = await power.state(node);
+  if (state === "missing") await checkStartable(run, [node]);
+  if (state !== "stopped") return assertConfigured(run, node);
+  if ((await readEtcdMembership(run, clients)) !== undefined) return;
+  throw new CastleError("lifecycle/not-started", {
+    message: `${node.name} is off, and etcd has no quorum or no control plane is reachable`,
+    hint: "castle start",
   });
 }
 

@@ -1,9 +1,12 @@
 import { expect, it } from "vitest";
 import { drainableClusters } from "../../../test/fixtures/drainable-cluster.ts";
+import { fakePhysicalWorkers } from "../../../test/fixtures/talos/physical-machine.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { known } from "../../spec/known.ts";
 import { checkStartable } from "./start-nodes.ts";
+import { planReboot } from "./reboot.ts";
 
+const openEmpty = fakePhysicalWorkers();
 const open = drainableClusters();
 
 it("a start names the workers that cannot start, and is refused without the control planes", async () => {
@@ -28,4 +31,12 @@ it("a start names the workers that cannot start, and is refused without the cont
   ]);
   locks.set("fortress-cp-1", "backup");
   await expect(checkStartable(run, nodes)).rejects.toMatchObject({ code: "lifecycle/not-started" });
+});
+
+it("a node without a configuration is left to castle up", async () => {
+  const { run, node } = await openEmpty();
+  await expect(planReboot(run, [node.name])).rejects.toMatchObject({
+    code: "lifecycle/not-started",
+    hint: "castle up",
+  });
 });

@@ -28,6 +28,7 @@ import { startStoppedKubelets } from "../up/kubelets.ts";
 import { allNodesReady } from "../up/kubernetes.ts";
 import { waitForChecks } from "../up/node-health.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
+import { openGuest } from "../infrastructure/guest.ts";
 
 /**
  * Starts nodes, control planes first, and waits for health. A machine that does not start does not hold up the others.
@@ -110,6 +111,7 @@ async function readStartablePower(run: CastleRun, node: CastleNode): Promise<"ru
   const { name } = node;
   const isOwn = (await listMachines(run)).some(({ vmid }) => vmid === node.vmid);
   const state = isOwn ? await new PowerControl(run).state(node) : "missing";
+  if (state === "running") await assertConfigured(run, node);
   if (state === "running" || state === "stopped") return state;
   throw new CastleError("lifecycle/not-started", {
     message: state === "missing" ? `${name} has no machine` : `The host of ${name} is offline`,
@@ -117,6 +119,18 @@ async function readStartablePower(run: CastleRun, node: CastleNode): Promise<"ru
       state === "missing"
         ? `castle up creates it, or castle replace ${name} if the other nodes are running`
         : "power on the host, then run the same command again",
+  });
+}
+
+/** A node that does not respond passes. @throws CastleError lifecycle/not-started */
+export async function assertConfigured(run: CastleRun, node: CastleNode): Promise<void> {
+  const found = await withClusterAccess(run, async ({ clients }) =>
+    (await openGuest(run, clients, node)).readOwnership(),
+  );
+  if (found !== "new") return;
+  throw new CastleError("lifecycle/not-started", {
+    message: `${node.name} has no machine configuration`,
+    hint: "castle up",
   });
 }
 
