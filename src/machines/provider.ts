@@ -151,6 +151,8 @@ export interface ChangeOptions {
 export interface MachineManager {
   /** Reports all missing privileges at once. */
   assertAccess(query: MachineQuery): Promise<void>;
+  /** Checks that the hosts of all machines are on, and that no lock keeps the stopped ones from starting. */
+  assertStartable(query: MachineQuery, stopped: readonly CastleNode[]): Promise<void>;
   /** Checks that it can delete the leaving machines, and then create those of the spec. */
   assertReady(run: MachineRun, leaving: readonly CastleNode[]): Promise<void>;
   /**

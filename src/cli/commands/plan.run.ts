@@ -8,6 +8,7 @@ import {
   validateConfigsIfPossible,
 } from "../../context/validate-configs.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -67,7 +68,11 @@ export async function describePlan(
       const [refusal] = await reviewUp(castleContext, { ...opened, ignoredBudgets: ignoreBudgets });
       // Until the rotation has finished, the nodes cannot be compared with the stored CAs.
       if (refusal?.code === "lifecycle/unfinished") await assertNoCaRotation(run);
-      const plan = addRefusal(await planCastle(run), refusal);
+      const compared = await planCastle(run).catch((error: unknown) => {
+        // `up` would not get as far as this failure.
+        throw isFailure(error) ? (refusal ?? error) : error;
+      });
+      const plan = addRefusal(compared, refusal);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
     });
     return formatPlan(run.castle, plan, false, unchecked);

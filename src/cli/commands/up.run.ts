@@ -6,6 +6,7 @@ import { assertNoMistakes } from "../../context/validate-configs.ts";
 import { assertAbsentHaveJoined } from "../../lifecycle/infrastructure/physical/absent-nodes.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { planUp, listCreations } from "../../lifecycle/up/effects.ts";
+import { confirmEmptyEtcd } from "../../lifecycle/up/lost-etcd.ts";
 import { up, type UpResult } from "../../lifecycle/up/up.ts";
 import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
 import {
@@ -93,6 +94,7 @@ export async function runUp<P extends ChangePlan>(
       },
       apply: async (locked, planned) => {
         const run = { ...locked, absentNodes, confirmErase: createConfirmation(collecting, yes) };
+        if (planned.replacesEtcd === true) await confirmEmptyEtcd(run);
         const raised = await change.apply(run, planned);
         await assertAbsentHaveJoined(run);
         return raised;

@@ -49,6 +49,7 @@ export async function planReplace(run: CastleRun, node: CastleNode): Promise<Nod
     ...NOTHING,
     effects: [...listRemovals([node]), ...listCreations([node]), ...rest.effects],
     notes: rest.notes,
+    replacesEtcd: rest.replacesEtcd,
     question:
       machine.change === "wiped"
         ? `wipe the system disk of ${name} and add it to the cluster again`
@@ -81,6 +82,7 @@ export async function planScale(listed: CastleRun, edit: SpecEdit): Promise<Node
       ...rest.effects,
     ],
     notes: rest.notes,
+    replacesEtcd: rest.replacesEtcd,
     question: names === "" ? undefined : `remove ${names} from cluster ${run.castle.name}`,
     before: run.castle,
     after: edit.castle,
@@ -127,6 +129,7 @@ export async function planShift(run: CastleRun, edit: SpecEdit): Promise<NodeCha
   });
   const { effects, votes, notes = [], refusals = [] }: NodeChangePlan = { ...NOTHING, ...rest, machines };
   return {
+    ...rest,
     effects: [
       ...effects,
       ...affectNodes("delete-machine", moved),

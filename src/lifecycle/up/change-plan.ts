@@ -14,6 +14,8 @@ export interface ChangePlan {
   readonly question?: string | undefined;
   /** There is nothing to do, so `apply` is not called. */
   readonly isEmpty?: boolean;
+  /** etcd is lost, and the command would start an empty one. */
+  readonly replacesEtcd?: boolean;
   readonly notes?: readonly string[];
   /** Those that only this command can find. */
   readonly refusals?: readonly CastleError[];

@@ -1,6 +1,7 @@
 import { isFailure } from "../../errors/failure.ts";
 import type { MachinePower } from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
 import { listVirtual } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { affectNodes, type Effect } from "../effects.ts";
@@ -9,6 +10,7 @@ import { readPowers } from "../infrastructure/power-control.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
 import type { ChangePlan } from "./change-plan.ts";
+import { planEmptyEtcd } from "./lost-etcd.ts";
 import { planNodes } from "./plan.ts";
 
 /**
@@ -20,7 +22,7 @@ import { planNodes } from "./plan.ts";
 export async function planUpEffects(
   original: CastleRun,
   renewed: readonly CastleNode[] = [],
-): Promise<{ readonly effects: readonly Effect[]; readonly notes: readonly string[] }> {
+): Promise<Required<Pick<ChangePlan, "effects" | "notes" | "replacesEtcd">>> {
   // `up` itself reports these warnings.
   const run = { ...original, report: () => undefined };
   const nodes = run.castle.nodes.filter(({ name }) => renewed.every((node) => node.name !== name));
@@ -33,22 +35,37 @@ export async function planUpEffects(
   const unknown = [...stopped, ...others].flatMap(({ name }) =>
     compared.some((node) => node.name === name && node.change !== "unknown") ? [] : name,
   );
+  const joining = [...missing, ...compared.filter(({ change }) => change === "configure")];
+  const isEmpty = ({ name }: { readonly name: string }) =>
+    [...renewed, ...joining].some((node) => node.name === name);
+  const lost = controlPlanes(run.castle).every(isEmpty)
+    ? await planEmptyEtcd(
+        run,
+        others.filter((node) => !isEmpty(node)),
+      )
+    : undefined;
   return {
+    replacesEtcd: lost !== undefined,
     effects: [
       ...affectNodes("create-machine", missing),
       ...affectNodes("start", stopped),
-      ...affectNodes("join", [...missing, ...compared.filter(({ change }) => change === "configure")]),
+      ...affectNodes("join", joining),
       ...affectNodes(
         "configure",
         compared.filter(({ change, deferred }) => change === "reconfigure" && !deferred),
       ),
-      ...affectNodes("drain", restarting),
-      ...affectNodes("restart", restarting),
+      ...affectNodes(
+        "drain",
+        restarting.filter((node) => !isEmpty(node)),
+      ),
+      ...affectNodes("restart", [...restarting, ...(lost?.survivors ?? [])]),
     ],
-    notes:
-      unknown.length === 0
+    notes: [
+      ...(lost === undefined ? [] : [lost.note]),
+      ...(unknown.length === 0
         ? []
-        : [`${unknown.join(", ")} could not be compared with castle.yaml; a node that differs may restart.`],
+        : [`${unknown.join(", ")} could not be compared with castle.yaml; a node that differs may restart.`]),
+    ],
   };
 }
 

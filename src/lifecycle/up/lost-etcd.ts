@@ -3,6 +3,7 @@ import { listNodeFolder } from "../../talos/files.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { requireAgreement } from "../agreement.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { readLedger } from "../infrastructure/ledger/ledger.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { runStep } from "../../journal/step.ts";
@@ -17,7 +18,7 @@ const QUERY_TIMEOUT_MS = 3_000;
  * @throws CastleError lifecycle/needs-yes
  */
 export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
-  const evidence = await findEarlierLife(run);
+  const evidence = await findEarlierLife(run, run.castle.nodes);
   if (evidence === undefined) return;
   await requireAgreement(
     run,
@@ -26,8 +27,21 @@ export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
   );
 }
 
-async function findEarlierLife(run: CastleRun): Promise<string | undefined> {
-  const { castle, home, infrastructure, signal, store } = run;
+/**
+ * For the plan of a run in which every control plane is new. Undefined: no etcd has been lost.
+ * @param configured the nodes that run with a configuration
+ */
+export async function planEmptyEtcd(run: CastleRun, configured: readonly CastleNode[]) {
+  const evidence = await findEarlierLife(run, configured);
+  if (evidence === undefined) return undefined;
+  return {
+    survivors: await withClusterAccess(run, ({ clients }) => listJoined(clients, configured, run.signal)),
+    note: `No control plane has etcd data, although ${evidence}. castle asks before it starts an empty etcd; castle restore newest brings back a backup instead.`,
+  };
+}
+
+async function findEarlierLife(run: CastleRun, nodes: readonly CastleNode[]): Promise<string | undefined> {
+  const { home, infrastructure, signal, store } = run;
   const [talosconfig, kubeconfig] = await Promise.all([store.get("talosconfig"), store.get("kubeconfig")]);
   if (talosconfig === undefined || kubeconfig === undefined) return undefined;
   // `castle lab down` removes the machines without updating the ledger.
@@ -35,7 +49,7 @@ async function findEarlierLife(run: CastleRun): Promise<string | undefined> {
     return "the cluster was running and has not been reset or deleted from this folder";
   // Separate clients, because a failed connection to a node that is booting would delay the next one.
   const clients = new NodeClients(run, readCredentials(talosconfig));
-  const joined = await listJoined(clients, castle.nodes, signal).finally(() => clients.close());
+  const joined = await listJoined(clients, nodes, signal).finally(() => clients.close());
   return joined.length === 0
     ? undefined
     : `${joined.map(({ name }) => name).join(", ")} had joined the cluster`;

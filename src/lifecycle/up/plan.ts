@@ -14,7 +14,7 @@ import type { ScheduleChange } from "../../volumes/schedule/status.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { explainUnlisted, findUnlistedMachines } from "../infrastructure/ledger/unlisted-machines.ts";
-import { planMachines } from "../infrastructure/machines.ts";
+import { planMachineChange, planMachines } from "../infrastructure/machines.ts";
 import { explainMaintenance, findMaintenance } from "../infrastructure/maintenance.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
@@ -235,8 +235,11 @@ async function planNode(
   const query = { endpoint, name, credentials: clients.credentials, signal };
   const found = await (timeout === 0 ? queryOwnership(query) : queryOwnershipWithRetry(query, timeout));
   switch (found.kind) {
-    case "new":
-      return planConfigure(node);
+    case "new": {
+      // Whether it runs the guest agent is not known yet, so that device is left out.
+      const machine = await planMachineChange(run, node);
+      return { ...planConfigure(node), ...(machine && { machine }) };
+    }
     case "stranger":
       return { name, change: "foreign", differences: [], reason: "it was configured with different secrets" };
     case "silent":

@@ -1,15 +1,22 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { poll } from "../../support/poll.ts";
 import type { ShutdownOptions } from "../provider.ts";
 import { findSizeFaults } from "./capacity.ts";
-import { readMachine, readOwnMachine, startOrRevert, updateStoppedMachine } from "./machine-changes.ts";
+import {
+  type LiveMachine,
+  readMachine,
+  readOwnMachine,
+  startOrRevert,
+  updateStoppedMachine,
+} from "./machine-changes.ts";
 import { adviseUnlocking } from "./machine-faults.ts";
 import { cutPower, shutDown } from "./machine-power.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { findOptionFaults } from "./option-faults.ts";
 import { assertNoFaults } from "./preflight.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 
 /** A backup job of Proxmox may lock the machine while it is off. */
@@ -27,18 +34,35 @@ export async function assertRestartable(
   await assertHostsOnline(client, { ...castle, nodes: [] }, { leaving: [node], signal });
   const machine = await readMachine(client, node.vmid, signal);
   if (machine === undefined) return;
-  const { vmid, host, next } = machine;
-  if (next["lock"] !== undefined) {
-    throw new CastleError("infra/machine-locked", {
-      message: `${node.name} was not restarted: Proxmox has locked VM ${vmid} on ${host} (${next["lock"]})`,
-      hint: `${adviseUnlocking({ vmid, host, lock: next["lock"] })}; then run the same command again`,
-      details: { vmid, host, lock: next["lock"] },
-    });
-  }
+  const { host, next } = machine;
+  assertUnlocked(machine, `${node.name} was not restarted`);
   assertNoFaults([
     ...(await findSizeFaults(client, castle, [{ ...node, host }], signal)),
     ...(await findOptionFaults({ client, connection, signal }, [{ node, options: next }])),
   ]);
+}
+
+/** @throws CastleError infra/host-offline, infra/machine-locked */
+export async function assertStartable(
+  { castle, client, signal }: ProxmoxQuery,
+  stopped: readonly CastleNode[],
+): Promise<void> {
+  await assertHostsOnline(client, castle, { signal });
+  for (const { name, vmid } of stopped) {
+    const machine = await readMachine(client, vmid, signal);
+    // A start resumes a hibernated machine, and castle waits for one that an interrupted run is still creating.
+    if (machine !== undefined && !["suspended", "create"].includes(machine.next["lock"] ?? ""))
+      assertUnlocked(machine, `${name} cannot start`);
+  }
+}
+
+function assertUnlocked({ vmid, host, next: { lock } }: LiveMachine, consequence: string): void {
+  if (lock === undefined) return;
+  throw new CastleError("infra/machine-locked", {
+    message: `${consequence}: Proxmox has locked VM ${vmid} on ${host} (${lock})`,
+    hint: `${adviseUnlocking({ vmid, host, lock })}; then run the same command again`,
+    details: { vmid, host, lock },
+  });
 }
 
 interface RestartOptions extends ShutdownOptions {

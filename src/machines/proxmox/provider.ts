@@ -26,7 +26,7 @@ import { compareMachine, readMachine } from "./machine-changes.ts";
 import { assertDeletable, assertTaggable, assertWipeable } from "./machine-guards.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
-import { assertRestartable, resetMachine, restartMachine } from "./machine-restart.ts";
+import { assertRestartable, assertStartable, resetMachine, restartMachine } from "./machine-restart.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { sortTaggedMachines } from "./ownership.ts";
 import { createPoolLock } from "./pool-lock.ts";
@@ -99,6 +99,7 @@ function createManager(
     guestAgent,
   });
   return {
+    assertStartable: (query, stopped) => assertStartable(connect(query), stopped),
     assertAccess: async ({ castle, signal }) => {
       // A lab creates its token itself.
       if (getLab(castle) === undefined) await assertPrivileges(castle, connection, { client, signal });

@@ -131,6 +131,14 @@ const CLUSTER_GUARDS: Guards = {
     unless: ["delete-machine"],
     check: async (run, { effects }) => hasEffect(effects, "reconcile") && assertMachinesReusable(run),
   },
+  machinesStartable: {
+    on: ["reconcile", "wipe"],
+    unless: ["repair-members"],
+    check: (run, plan) =>
+      askProviders({ ...run, castle: plan.after ?? run.castle }, ({ manager }, own) =>
+        manager?.assertStartable(own, select(own, plan, "start")),
+      ),
+  },
   machinesRestartable: {
     on: ["restart"],
     check: async (run, plan) => {
@@ -203,7 +211,10 @@ function selectAdded(run: CastleRun, plan: ChangePlan): readonly CastleNode[] {
 
 /** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy is an obstacle. */
 async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promise<void> {
-  const planes = select(run, plan, "restart").filter(({ role }) => role === "controlplane");
+  const joining = select(run, plan, "join");
+  const planes = select(run, plan, "restart").filter(
+    (node) => node.role === "controlplane" && !joining.includes(node),
+  );
   if (planes.length === 0) return;
   await withClusterAccess(run, async ({ clients }) => {
     const membership = await readEtcdMembership(run, clients);
