@@ -1,5 +1,4 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { formatShownPlan } from "../../lifecycle/effects.ts";
 import { formatEmptyClaims } from "../../operations/restore/empty-claims.ts";
 import { restore, type RestoreOptions } from "../../operations/restore/restore.ts";
 import { formatElapsed } from "../../support/format.ts";
@@ -19,7 +18,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     });
   const { report, warnings } = collectWarnings(context.report);
   const confirmErase = createConfirmation({ ...context, report }, flags.yes);
-  const { castle, location, source, files, changes, loss, review, emptyClaims, result } = await restore(
+  const { castle, location, source, files, changes, loss, emptyClaims, result } = await restore(
     { ...context, report },
     name,
     { ...flags, confirmErase },
@@ -43,10 +42,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
         dryRun: true,
         volumes: source.volumes?.held.map(({ claim, bytes }) => ({ claim, bytes })),
       },
-      text: [
-        `${location.name} is intact and belongs to cluster ${castle.name}. Restoring its ${etcd.objects} objects from ${taken} would:`,
-        ...formatShownPlan(review),
-      ].join("\n"),
+      text: `${location.name} is intact and belongs to cluster ${castle.name}. It has ${etcd.objects} objects from ${taken}.`,
     };
   }
   const { healthy, workloads, volumes } = result;

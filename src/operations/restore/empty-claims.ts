@@ -48,8 +48,24 @@ export async function readLayout(
 }
 
 /** The claimed volumes whose data only the nodes have. */
-export function listNodeClaims({ volumes }: VolumeLayout): readonly LocatedVolume[] {
+function listNodeClaims({ volumes }: VolumeLayout): readonly LocatedVolume[] {
   return volumes.filter(({ place, claim }) => place === "nodes" && claim !== "unclaimed");
+}
+
+function listGoneNodes(layout: VolumeLayout, { nodes, wipes }: RestoreTargets): string[] {
+  return [
+    ...selectByState(nodes, "missing", "empty").map(({ name }) => name),
+    ...[...wipes].flatMap(([name, partitions]) => (partitions.includes("EPHEMERAL") ? name : [])),
+    ...[...layout.machineIds.keys()].filter((name) => nodes.every(({ node }) => node.name !== name)),
+  ];
+}
+
+/** The part of `findEmptyClaims` that asks no node. */
+export function listOrphanedClaims(layout: VolumeLayout, targets: RestoreTargets): readonly string[] {
+  const gone = listGoneNodes(layout, targets);
+  return listNodeClaims(layout)
+    .flatMap((volume) => (isLostWith(volume, gone) ? volume.claim : []))
+    .toSorted();
 }
 
 /** The claims that come back with etcd, although their data is gone: its nodes are new or wiped, or its folder was deleted. */
@@ -63,11 +79,7 @@ export async function findEmptyClaims(
   const volumes = listNodeClaims(layout);
   if (volumes.length === 0) return [];
   const configured = selectByState(nodes, "configured");
-  const gone = [
-    ...selectByState(nodes, "missing", "empty").map(({ name }) => name),
-    ...[...wipes].flatMap(([name, partitions]) => (partitions.includes("EPHEMERAL") ? name : [])),
-    ...[...layout.machineIds.keys()].filter((name) => nodes.every(({ node }) => node.name !== name)),
-  ];
+  const gone = listGoneNodes(layout, { nodes, wipes });
   for (const node of configured) {
     const former = layout.machineIds.get(node.name) ?? "";
     const id = await readNodeFile(await clients.trusted(node), "/etc/machine-id", { signal }).catch(

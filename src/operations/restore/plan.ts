@@ -1,4 +1,5 @@
 import type { BackupContents } from "../../backup/contents.ts";
+import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { affectNodes, type Effect, listWipes, type Partition } from "../../lifecycle/effects.ts";
@@ -11,7 +12,7 @@ import { getAt } from "../../spec/config-tree.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import { assertEtcdClearable } from "./clear-etcd.ts";
-import { findEmptyClaims, formatEmptyClaims, listNodeClaims, type VolumeLayout } from "./empty-claims.ts";
+import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import {
@@ -20,6 +21,7 @@ import {
   selectByState,
   type SurveyedNode,
   surveyNodes,
+  surveyStoppedLab,
 } from "./survey-nodes.ts";
 import { hasEtcdPartition, listEtcdPartitions, type Wipes } from "./wipe-partition.ts";
 import { collectProblems } from "../../context/preflight.ts";
@@ -104,16 +106,20 @@ export async function planClusterRestore(
 }
 
 /** A lab that is not running may have kept its disks. */
-export function planWithoutLab(castle: Castle, source: RestoreSource, flags: WipeFlags): RestorePlan {
-  const nodes = castle.nodes.map((node): SurveyedNode => ({ node, state: "off", hasSwitch: true }));
-  const wiped = castle.nodes.filter(({ name }) => flags.wipe?.includes(name));
+export async function planWithoutLab(
+  context: CastleContext,
+  source: RestoreSource,
+  flags: WipeFlags,
+): Promise<RestorePlan> {
+  const { castle } = context;
+  const nodes = await surveyStoppedLab(context);
+  const wiped = selectByState(nodes, "off").filter(({ name }) => flags.wipe?.includes(name));
   const wipes = new Map(wiped.map((node) => [node.name, listEtcdPartitions(castle, node, false)]));
-  const claims = listNodeClaims(source.layout).map(({ claim }) => claim);
-  const risk = `Unless the lab has kept its disks, these claims start empty: ${claims.join(", ")}.`;
+  const emptyClaims = listOrphanedClaims(source.layout, { nodes, wipes });
   return {
     ...buildPlan(castle, source, flags, { nodes, wipes }),
-    emptyClaims: [],
-    notes: [...source.notes, ...(claims.length === 0 ? [] : [risk])],
+    emptyClaims,
+    notes: [offerStart(nodes) ?? [], source.notes, formatEmptyClaims(emptyClaims)].flat(),
   };
 }
 

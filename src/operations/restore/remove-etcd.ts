@@ -53,7 +53,7 @@ export async function removeEtcd(
         await (earlier === undefined ? markRestoreFinished(run) : store.put({ "begun-restore": earlier }));
       throw error;
     });
-    return { detail: planes.map(({ client }) => client.name).join(", ") || "nothing to remove" };
+    return { detail: planes.map(({ client }) => client.name).join(", ") || "no pod needed" };
   });
   // Those that still exist register again when they boot.
   await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));

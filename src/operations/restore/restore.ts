@@ -51,12 +51,12 @@ export async function restore(host: HostContext, name: string, options: RestoreO
     notes: [...changes, ...formatVolumePlan(volumes)],
     repeat: formatArguments(location.argument, options),
   };
-  const { plan, review, result } = await runChange(context, options, {
+  const { plan, result } = await runChange(context, options, {
     verb: "restore",
     overwrite: options.overwrite,
     effects: [{ kind: "restore-etcd" }, { kind: "reconcile" }],
     plan: (run) => planClusterRestore(run, source, options),
-    planWithoutLab: () => planWithoutLab(castle, source, options),
+    planWithoutLab: () => planWithoutLab(context, source, options),
     checksFirst: missing.size > 0,
     prepare: async () => {
       await writeMissingFiles(missing);
@@ -76,7 +76,6 @@ export async function restore(host: HostContext, name: string, options: RestoreO
     files,
     changes,
     loss,
-    review,
     emptyClaims: [...(result ?? plan).emptyClaims],
     result: result && { volumes: result.volumes, ...(await checkRestoredCastle(context, result.volumes)) },
   };

@@ -1,9 +1,13 @@
+import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { machineNames } from "../../lab/machine/names.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { describeConsole } from "../../lifecycle/infrastructure/console-hint.ts";
 import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import { PowerControl } from "../../lifecycle/infrastructure/power-control.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { getLab } from "../../spec/lab.ts";
+import { exists } from "../../support/exists.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { queryOwnership } from "../../talos/node-ownership.ts";
 import type { Wipes } from "./wipe-partition.ts";
@@ -68,6 +72,18 @@ export function surveyNodes(
     return { node, state: state ?? "unreachable", hasSwitch, reason };
   };
   return Promise.all(castle.nodes.map(survey));
+}
+
+/** The same for a lab that is not running, from the machines that it has kept. */
+export function surveyStoppedLab(context: CastleContext): Promise<readonly SurveyedNode[]> {
+  const { castle } = context;
+  const folders = labFoldersFor(context, getLab(castle)?.lab ?? castle.name);
+  return Promise.all(
+    castle.nodes.map(async (node) => {
+      const isKept = await exists(machineNames(folders, node.vmid).home);
+      return { node, state: isKept ? "off" : "missing", hasSwitch: true };
+    }),
+  );
 }
 
 /** A control plane that kept its etcd would come back as a second cluster. */

@@ -20,7 +20,7 @@ async function wipe(type: string, planned: readonly Partition[]) {
       },
       resources: { List: streamMessages(() => [{ resource }]) },
     }),
-    { hypervisor: { kind: "none" } },
+    { hypervisor: { kind: "none", hosts: [], datastore: "", imageDatastore: "", bridge: "" } },
   );
   const node = run.castle.nodes[0] ?? assert.fail();
   await wipeEtcdPartition({ ...run, effects: listWipes([node], planned) }, clients, node);
