@@ -4,8 +4,6 @@ import { type Settings, formatViolations } from "../fixtures/simulation/report.t
 import { simulate } from "../fixtures/simulation/simulate.ts";
 import { TEST_SEED } from "../fixtures/test-seed.ts";
 
-const SEQUENCES = 24;
-
 function readNumber(variable: string): number | undefined {
   const text = process.env[variable] || undefined;
   if (text !== undefined && !/^\d+$/.test(text))
@@ -16,7 +14,7 @@ function readNumber(variable: string): number | undefined {
 const [replayed, minutes = 0] = ["CASTLE_TEST_SEQUENCE", "CASTLE_TEST_MINUTES"].map(readNumber);
 const settings: Settings =
   replayed === undefined
-    ? { seed: 10_000 * TEST_SEED, sequences: SEQUENCES, minutes }
+    ? { seed: 10_000 * TEST_SEED, minutes }
     : { seed: replayed, sequences: 1, minutes: 0, verbose: true };
 
 describe.skipIf(!canRunLab)(

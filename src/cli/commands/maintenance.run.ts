@@ -110,7 +110,7 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
       // The guard for marks covers their machines, and explains how to give up a lost host.
       const notes = await checkStartable(run, plan.nodes).catch((error: unknown) => {
         if (marked.length === 0 || !isFailure(error)) throw error;
-        return [error.message];
+        return [`${error.message}. The marks are removed anyway.`];
       });
       return {
         ...plan,

@@ -27,7 +27,7 @@ import { waitUntilHealthy } from "../up/health.ts";
 import { startStoppedKubelets } from "../up/kubelets.ts";
 import { allNodesReady } from "../up/kubernetes.ts";
 import { waitForChecks } from "../up/node-health.ts";
-import { PowerControl } from "../infrastructure/power-control.ts";
+import { PowerControl, readPowers } from "../infrastructure/power-control.ts";
 import { openGuest } from "../infrastructure/guest.ts";
 
 /**
@@ -57,7 +57,8 @@ export function startNodes(
     const planes = nodes.filter(({ role }) => role === "controlplane");
     const workers = nodes.filter(({ role }) => role === "worker");
     await Promise.all(planes.map(start));
-    if (lacksMajority(run, failures.length)) throw combineFailures(failures);
+    const lacking = [...failures, ...(await findOtherStoppedPlanes(run, nodes))];
+    if (lacksMajority(run, lacking.length)) throw combineFailures(lacking);
     const api = await openDirectApi(run, controlPlanes(castle));
     const ended = new AbortController();
     // An interrupted stop may have stopped them.
@@ -146,8 +147,10 @@ export async function checkStartable(
   const obstacles = await Promise.all(nodes.map((node) => findObstacle(run, node)));
   const failures = obstacles.filter((one) => one !== undefined);
   const planes = nodes.filter(({ role }, index) => role === "controlplane" && obstacles[index] !== undefined);
-  if (failures.length > 0 && (failures.length === nodes.length || lacksMajority(run, planes.length)))
-    throw combineFailures(failures);
+  if (nodes.length === 0) return [];
+  if (failures.length === nodes.length) throw combineFailures(failures);
+  const others = await findOtherStoppedPlanes(run, nodes);
+  if (lacksMajority(run, planes.length + others.length)) throw combineFailures([...failures, ...others]);
   return failures.map(({ message, hint }) => `${message}, so it will not start: ${hint}`);
 }
 
@@ -164,6 +167,25 @@ async function findObstacle(run: CastleRun, node: CastleNode): Promise<CastleErr
     const message = `The machine of ${node.name} is locked (${String(error.details["lock"])})`;
     return new CastleError("lifecycle/not-started", { message, hint: error.hint ?? "castle status" });
   }
+}
+
+/** The control planes that stay off when these nodes start, although they are not in maintenance. */
+async function findOtherStoppedPlanes(
+  run: CastleRun,
+  nodes: readonly CastleNode[],
+): Promise<readonly CastleError[]> {
+  const others = controlPlanes(run.castle).filter(({ name }) => nodes.every((node) => node.name !== name));
+  if (others.length === 0) return [];
+  const [powers, maintenance] = await Promise.all([readPowers(run, others), findMaintenance(run)]);
+  return others
+    .filter(({ name }) => powers?.get(name) === "stopped" && !maintenance.has(name))
+    .map(
+      ({ name }) =>
+        new CastleError("lifecycle/not-started", {
+          message: `The control plane ${name} is off`,
+          hint: "castle start",
+        }),
+    );
 }
 
 function lacksMajority({ castle }: CastleRun, missing: number): boolean {

@@ -33,7 +33,7 @@ export async function planVotes(
   if (membership === undefined) {
     throw new CastleError("lifecycle/quorum", {
       message: `None of the ${controlPlanes(run.castle).length} control planes reports the etcd members: either quorum is lost or none is reachable`,
-      hint: "castle status shows which machines are off; castle up starts them, and castle ghosts shows why etcd does not respond",
+      hint: "castle status shows which machines are off; castle start switches them on, and castle ghosts shows why etcd does not respond",
     });
   }
   const steps = voters.flatMap((vote) => membershipStep(membership, vote));

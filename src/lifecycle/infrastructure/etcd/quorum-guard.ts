@@ -70,7 +70,7 @@ function quorumError(what: string, assessed: AssessedStep | undefined): CastleEr
   if (assessed === undefined) {
     return new CastleError("lifecycle/quorum", {
       message: `${what}: no control plane reports the etcd members, so either quorum is lost or no control plane is reachable`,
-      hint: "castle status shows which machines are off; castle up starts them, and castle ghosts shows why etcd does not respond",
+      hint: "castle status shows which machines are off; castle start switches them on, and castle ghosts shows why etcd does not respond",
     });
   }
   return new CastleError("lifecycle/quorum", {
