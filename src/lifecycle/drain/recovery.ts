@@ -111,7 +111,11 @@ function compareCounts(
   baseline: Baseline,
   nodes: readonly Node[],
 ): Shortfall | undefined {
-  if (now.ready >= Math.min(before.ready, now.wanted)) return undefined;
+  // The pod of a DaemonSet leaves with its node.
+  const leaves = baseline.absence === "removal" && before.id.startsWith("DaemonSet ");
+  const expected =
+    before.ready - before.places.filter((name) => leaves && baseline.nodes.includes(name)).length;
+  if (now.ready >= Math.min(expected, now.wanted)) return undefined;
   const isTakenDown = ({ metadata }: Node) => baseline.nodes.includes(metadata.name);
   // The pods of a node that had just failed still counted as ready.
   const failed = new Set(
@@ -120,7 +124,7 @@ function compareCounts(
   const gone = before.lost + before.places.filter((name) => failed.has(name)).length;
   const lacksRoom =
     losesDisks(baseline.absence) || nodes.some((node) => isTakenDown(node) && node.spec.unschedulable);
-  const possible = Math.min(before.ready - gone, now.wanted - (lacksRoom ? (now.unschedulable ?? 0) : 0));
+  const possible = Math.min(expected - gone, now.wanted - (lacksRoom ? (now.unschedulable ?? 0) : 0));
   return { text: `${now.id}: ${now.state}`, isFinal: now.ready >= possible };
 }
 
