@@ -4,13 +4,13 @@ import { formatProduct } from "../../operations/upgrade/path.ts";
 import type { PlannedStep, UpgradePlan } from "../../operations/upgrade/plan.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatWarnings, type ResultOf, type Warning } from "../output.ts";
+import type { UpgradeOutcome } from "../../operations/upgrade/run-upgrade.ts";
 
 export function formatVersions({ targets }: UpgradePlan): string {
   return `Talos ${targets.talos} and Kubernetes ${targets.kubernetes}`;
 }
 
 interface Preparation {
-  readonly notes?: readonly string[];
   readonly warnings?: readonly Warning[];
   readonly spare?: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
@@ -21,7 +21,7 @@ interface Preparation {
 export function formatPlan(
   castle: string,
   plan: UpgradePlan,
-  { obstacles, unverified, spare, notes = [], warnings = [] }: Preparation,
+  { obstacles, unverified, spare, warnings = [] }: Preparation,
 ): ResultOf<"CastleUpgrade"> {
   const { targets, steps, agentDevices } = plan;
   const minutes = steps.reduce((sum, step) => sum + step.minutes, 0);
@@ -63,7 +63,6 @@ export function formatPlan(
             unverified === undefined
               ? "The pre-upgrade backup will be verified in a temporary cluster on this machine."
               : `The pre-upgrade backup will not be verified: ${unverified}.`,
-            ...notes,
             ...formatWarnings(warnings),
             ...(obstacles.length === 0 ? [] : ["The upgrade is blocked by:"]),
             ...obstacles.flatMap(obstacleLines),
@@ -72,24 +71,29 @@ export function formatPlan(
   };
 }
 
-/** The dry run of a cluster that needs repairs first. @param castle with the requested versions */
-export function formatRepairs(
-  castle: Castle,
-  plan: UpgradePlan | undefined,
-  preparation: Preparation,
+/** A dry run, or a rehearsal that does not begin. @param castle with the requested versions */
+export function formatPreview(
+  { name, talos, kubernetes }: Castle,
+  { plan: found, review, unverified }: UpgradeOutcome,
+  { dryRun, warnings }: { readonly dryRun: boolean; readonly warnings: readonly Warning[] },
 ): ResultOf<"CastleUpgrade"> {
-  const targets = { talos: castle.talos.version, kubernetes: castle.kubernetes.version };
-  const shown = formatPlan(
-    castle.name,
-    plan ?? { running: targets, targets, steps: [], agentDevices: { add: [], remove: [] } },
-    preparation,
-  );
-  if (shown.data.steps.length > 0) return shown;
-  const lines = [
-    `castle upgrade would finish an earlier run on cluster ${castle.name}:`,
-    ...(preparation.notes ?? []),
-  ];
-  return { ...shown, text: lines.join("\n  "), exit: 3 };
+  const { preflight, effects, notes = [] } = review;
+  const targets = { talos: talos.version, kubernetes: kubernetes.version };
+  const plan = found ?? { running: targets, targets, steps: [], agentDevices: { add: [], remove: [] } };
+  const preparation = { obstacles: [], ...preflight, unverified, warnings };
+  const shown = formatPlan(name, plan, preparation);
+  if (preflight === undefined) {
+    const lines = [
+      ...(plan.steps.length === 0 ? [] : [shown.text]),
+      `castle upgrade would first finish an earlier run on cluster ${name}.`,
+      ...(dryRun ? [] : [...notes, "No twin was created."]),
+    ];
+    return { ...shown, text: lines.join("\n"), exit: 3 };
+  }
+  if (plan.steps.length === 0) return effects.length === 0 ? { ...shown, omitsPlan: true } : shown;
+  // The plan that ends a dry run lists the obstacles.
+  if (dryRun) return { ...shown, text: formatPlan(name, plan, { ...preparation, obstacles: [] }).text };
+  return { ...shown, text: `${shown.text}\nNo twin was created. Fix these problems first.` };
 }
 
 function describeVerification(unverified: string | undefined) {

@@ -14,7 +14,7 @@ import {
   describeRehearsal,
   formatPlan,
   formatRehearsal,
-  formatRepairs,
+  formatPreview,
   formatVersions,
 } from "./upgrade-output.ts";
 import { rehearseOnTwin } from "../../operations/rehearsal/run-twin.ts";
@@ -52,19 +52,14 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
   if (flags.undo) return undoLastStep({ ...castleContext, warnings }, request);
   let rehearsal: Rehearsal | undefined;
   if (dryRun || flags.rehearse) {
-    const { plan, review, unverified } = await runUpgrade(
-      castleContext,
-      { ...request, dryRun: true },
-      !dryRun,
-    );
-    const { preflight, notes = [] } = review;
-    const preparation = { obstacles: [], ...preflight, unverified, notes, warnings };
-    if (plan === undefined || preflight === undefined)
-      return formatRepairs(withVersions(castle, wanted), plan, preparation);
-    const shown = formatPlan(castle.name, plan, preparation);
-    if (dryRun || plan.steps.length === 0) return shown;
-    if (preflight.obstacles.length > 0)
-      return { ...shown, text: `${shown.text}\nNo twin was created. Fix these problems first.` };
+    const outcome = await runUpgrade(castleContext, { ...request, dryRun: true }, !dryRun);
+    const {
+      plan,
+      review: { preflight },
+      unverified,
+    } = outcome;
+    const isReady = plan !== undefined && plan.steps.length > 0 && preflight?.obstacles.length === 0;
+    if (dryRun || !isReady) return formatPreview(withVersions(castle, wanted), outcome, { dryRun, warnings });
     rehearsal = await rehearseOnTwin(castleContext, {
       plan,
       until,
@@ -73,7 +68,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
       ignoredBudgets,
     });
     if (!flags.yes || rehearsal.findings.length > 0)
-      return formatRehearsal(castle.name, { ...preparation, plan, rehearsal });
+      return formatRehearsal(castle.name, { ...preflight, unverified, warnings, plan, rehearsal });
   }
   const start = performance.now();
   const { review, unverified, ...outcome } = await runUpgrade(castleContext, request);
@@ -144,7 +139,6 @@ async function undoLastStep(
           ({ name, from, to, extensions }) =>
             `  ${name}: Talos ${from} → ${to}${extensions ? EARLIER_EXTENSIONS : ""}`,
         ),
-        ...(plan.notes ?? []),
         "The Kubernetes version is unchanged.",
       ].join("\n"),
       exit: 3,

@@ -9,6 +9,8 @@ export interface RotationPlan {
   readonly steps: readonly string[];
   /** What the user has to know or do, such as what the old credential still opens. */
   readonly notes: readonly string[];
+  /** What the user has to know before agreeing. */
+  readonly warnings?: readonly string[];
 }
 
 /** Replaces one credential: trusts the new one, uses it, and drops the old one. */

@@ -36,11 +36,11 @@ export function findRotation(credential: string): Rotation {
 export function runRotation(context: CastleContext, flags: ChangeFlags, credential: string) {
   const rotation = findRotation(credential);
   const planRotation = async (run?: CastleRun) => {
-    const { steps, resumes, notes: advice } = await rotation.plan(context, run);
+    const { steps, resumes, notes: advice, warnings: notes = [] } = await rotation.plan(context, run);
     const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;
     const effects: readonly Effect[] = steps.length === 0 ? [] : [{ kind: "rotate" }];
     const question = steps.length === 0 ? undefined : `${what} (${steps.join("; ")})`;
-    return { steps, resumes, advice, what, effects, question, isEmpty: steps.length === 0 };
+    return { steps, resumes, advice, notes, what, effects, question, isEmpty: steps.length === 0 };
   };
   return runChange(context, flags, {
     verb: "rotate",

@@ -71,12 +71,13 @@ export async function reviewUpgrade(run: CastleRun, options: ReviewOptions): Pro
       if (isFailure(error) && /^(?:talos|kubernetes)\//.test(error.code)) return undefined;
       throw error;
     });
+    const rest = upgrade && (await planChanges(run, upgrade, options));
     const effects = [
       ...repairs.flatMap((repair) => repair.effects),
-      ...(upgrade === undefined ? [] : listEffects(upgrade, options.until)),
-      ...listSpareRemoval(run.castle.nodes, spare?.name),
+      ...(rest?.effects ?? listSpareRemoval(run.castle.nodes, spare?.name)),
     ];
-    return { upgrade, preflight: undefined, effects, notes: describeRepairs(repairs), finishes };
+    const notes = [...describeRepairs(repairs), ...(rest?.notes ?? [])];
+    return { upgrade, preflight: undefined, effects, after: rest?.after ?? run.castle, notes, finishes };
   });
 }
 
@@ -94,25 +95,37 @@ export async function checkUpgrade(
   access: ClusterAccess,
   options: ReviewOptions,
 ): Promise<ChangePlan & { readonly upgrade: UpgradePlan; readonly preflight: PreflightResult }> {
-  const { until, source, surge, surgePool } = options;
   const upgrade = await planWithTools(run, access, options);
-  const steps = selectSteps(upgrade, until);
-  const drains = steps.some(({ product }) => product === "talos");
+  const steps = selectSteps(upgrade, options.until);
+  const { spare, ...changes } = await planChanges(run, upgrade, options);
+  const { failing, obstacles } = await runPreflight(run, access, steps, options);
+  return {
+    upgrade,
+    preflight: { spare, obstacles, failing },
+    ...changes,
+    refusals: obstacles.length === 0 ? [] : [blockedError(obstacles)],
+  };
+}
+
+/** The effects of the steps, and of the spare worker. */
+async function planChanges(
+  run: CastleRun,
+  upgrade: UpgradePlan,
+  { until, source, surge, surgePool }: UpgradeOptions,
+) {
+  const drains = selectSteps(upgrade, until).some(({ product }) => product === "talos");
   const existing = await readSpare(run.home);
   const wantsSpare = (surge === true || surgePool !== undefined) && drains && existing === undefined;
   const spare = wantsSpare ? await planSpare(run, source, surgePool) : undefined;
   const after = spare?.edit.castle ?? run.castle;
-  const { failing, obstacles } = await runPreflight(run, access, steps, options);
   return {
-    upgrade,
-    preflight: { spare: spare?.node, obstacles, failing },
+    spare: spare?.node,
     after,
     effects: [
       ...(spare === undefined ? [] : [...listCreations([spare.node]), ...listRestarts([spare.node.name])]),
       ...listEffects(upgrade, until),
       ...listSpareRemoval(after.nodes, spare?.node.name ?? existing?.name),
     ],
-    refusals: obstacles.length === 0 ? [] : [blockedError(obstacles)],
     notes: drains && run.castle.hypervisor.kind !== "none" ? [RECOVERY_NOTE] : [],
   };
 }

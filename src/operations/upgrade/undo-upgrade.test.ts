@@ -119,3 +119,10 @@ test("only nodes whose extensions changed are reinstalled, and one undo reverts 
   expect(undone.map(({ name }) => name)).toEqual(["fortress-worker-1", "fortress-worker-2"]);
   expect(new Set(nodes.schematics.values())).toEqual(new Set([schematicId([])]));
 });
+
+test("an undo with nothing to roll back is refused before it touches a cordoned node", async () => {
+  const { nodes, undo, interruptAfter } = await open();
+  await interruptAfter("cordon");
+  await expect(undo()).rejects.toMatchObject({ code: "lifecycle/upgrade-order" });
+  expect([...nodes.cordoned]).toEqual([NODE]);
+});

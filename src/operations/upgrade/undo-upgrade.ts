@@ -33,7 +33,7 @@ import {
   planEtcdDowngrade,
 } from "./etcd-downgrade.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { collectProblems } from "../../context/preflight.ts";
 import { blockedError } from "./preflight.ts";
 import { assertAccepted } from "./review.ts";
@@ -113,13 +113,22 @@ export async function reviewUndo(run: CastleRun): Promise<UndoReview> {
       nodes = [],
       effects = [],
       notes = [],
-    } = (await checkUndo(run, access).catch(ignoreFailure)) ?? {};
+    } = (await checkUndo(run, access).catch(ignoreUntilRepaired)) ?? {};
     return {
       nodes,
       needsRepair: true,
       effects: [...repairs.flatMap((repair) => repair.effects), ...effects],
       notes: [...describeRepairs(repairs), ...notes],
     };
+  });
+}
+
+/** A repair can make the cluster readable, but gives it nothing to roll back to. */
+function ignoreUntilRepaired(error: unknown): undefined {
+  if (!isFailure(error) || error.code !== "lifecycle/upgrade-order") return ignoreFailure(error);
+  throw new CastleError(error.code, {
+    message: error.message,
+    hint: "castle up returns cordoned nodes to service, and castle upgrade finishes an interrupted upgrade",
   });
 }
 

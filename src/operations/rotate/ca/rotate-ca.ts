@@ -68,13 +68,17 @@ export async function checkCaRotation(run: CastleRun, name: AuthorityName): Prom
 
 /**
  * While a node is unreachable, a rotation can only bring the others into its current phase.
+ * @returns a note that says so, if one is
  * @throws CastleError talos/unreachable if they are in it already
  */
-export async function assertResumable(run: CastleRun, rotation: CaRotation): Promise<void> {
+export async function checkResumable(run: CastleRun, rotation: CaRotation): Promise<readonly string[]> {
   const cluster = await openCluster(run, rotation, () => Promise.resolve());
   const { configs, failures } = await readConfigs(run, (node) => cluster.readConfig(node));
   if (failures[0] !== undefined && [...configs.values()].every((config) => isInPhase(config, rotation)))
     throw failures[0];
+  return failures.map(
+    ({ message }) => `${message}, so the rotation will stop once the other nodes have reached its phase`,
+  );
 }
 
 async function openCluster(

@@ -2,7 +2,7 @@ import { ignoreFailure } from "../../../errors/failure.ts";
 import type { CastleRun } from "../../../lifecycle/castle-run.ts";
 import { type Phase, PHASES, readCaRotation } from "../../../lifecycle/infrastructure/ca-rotation.ts";
 import { CREDENTIAL_NAMES } from "./phases.ts";
-import { assertResumable, checkCaRotation, rotateCa } from "./rotate-ca.ts";
+import { checkResumable, checkCaRotation, rotateCa } from "./rotate-ca.ts";
 import { adviseRestarts } from "./kubernetes-clients.ts";
 import { AUTHORITY_TITLES, type AuthorityName } from "../../../talos/authorities.ts";
 import { updateScheduleAfter } from "../../change/backup-schedule.ts";
@@ -38,7 +38,7 @@ function createRotation(name: AuthorityName): Rotation {
       }
       const pending = await checkCaRotation(run, name);
       if (pending !== undefined && (await findRemainingWorkers(run)) !== undefined) return inStore;
-      if (pending !== undefined) await assertResumable(run, pending);
+      const warnings = pending === undefined ? [] : await checkResumable(run, pending);
       const first =
         pending === undefined ? [`save a new ${AUTHORITY_TITLES[name]} CA in ${run.store.description}`] : [];
       const steps = PHASES.slice(PHASES.indexOf(pending?.phase ?? "trust")).flatMap(
@@ -47,6 +47,7 @@ function createRotation(name: AuthorityName): Rotation {
       return {
         resumes: pending !== undefined,
         steps: [...first, ...steps],
+        warnings,
         notes: await listNotes(run, name),
       };
     },
