@@ -30,6 +30,7 @@ import {
 } from "../../lifecycle/nodes/spec-edit.ts";
 import { rebuild } from "../../lifecycle/reset/rebuild.ts";
 import { reset } from "../../lifecycle/reset/reset.ts";
+import { planMachineRestarts } from "../../lifecycle/up/effects.ts";
 import type { UpResult } from "../../lifecycle/up/up.ts";
 import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
 import { type Reviewed, runChange } from "../../operations/change/run-change.ts";
@@ -128,7 +129,10 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
   const { raised, ...reviewed } = await runUp(castleContext, flags, {
     verb: "rebuild",
     reports: isReported,
-    plan: async (run) => planRebuild(castle, await planWipeIfCreated(run), flags.newIdentity),
+    plan: async (run) => {
+      const plan = planRebuild(castle, await planWipeIfCreated(run), flags.newIdentity);
+      return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
+    },
     planWithoutLab: () => planRebuild(castle, planFullWipe(castle), flags.newIdentity),
     apply: async (run) => rebuild(await addBackedUpVolumes(castleContext, run), flags),
   });

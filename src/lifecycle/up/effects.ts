@@ -1,4 +1,4 @@
-import { isFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { MachinePower } from "../../machines/provider.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
@@ -6,6 +6,7 @@ import { listVirtual } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { affectNodes, type Effect } from "../effects.ts";
 import { readCaRotation } from "../infrastructure/ca-rotation.ts";
+import { planMachineChange } from "../infrastructure/machines.ts";
 import { readPowers } from "../infrastructure/power-control.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
@@ -81,6 +82,19 @@ async function compareRunning(run: CastleRun, nodes: readonly CastleNode[]) {
     if (isFailure(error) && error.code !== "talos/secrets-outdated") return [];
     throw error;
   }
+}
+
+/** After these nodes have joined, `up` restarts those whose existing machine differs from the spec. */
+export async function planMachineRestarts(
+  run: CastleRun,
+  nodes: readonly CastleNode[],
+): Promise<readonly Effect[]> {
+  // A guard reports a machine that cannot be read.
+  const changes = await Promise.all(nodes.map((node) => planMachineChange(run, node).catch(ignoreFailure)));
+  return affectNodes(
+    "restart",
+    nodes.filter((_, index) => changes[index] !== undefined),
+  );
 }
 
 /** The effects of creating these nodes. A physical machine exists already. */

@@ -9,6 +9,7 @@ import { activeConfig } from "../../talos/active-config.ts";
 import { ignoresKernelArgs } from "../../talos/config-text.ts";
 import { readDiskSpace } from "../../talos/free-space.ts";
 import { hasSecureBoot } from "../../talos/extensions.ts";
+import { listMovers } from "../../volumes/mover.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type ClusterAccess, requireApi } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
@@ -19,7 +20,7 @@ import { findRequiredProblems } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
-import { isSingleNode } from "../../spec/workload-nodes.ts";
+import { isSingleNode, listStorageNodes } from "../../spec/workload-nodes.ts";
 import { findOutdatedEtcd } from "./etcd-versions.ts";
 import { findTupprUpgrades } from "./tuppr.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -188,4 +189,21 @@ export function blockedError(obstacles: readonly Finding[]): CastleError {
     hint: "fix the listed problems, then run the same command again",
     details: { findings: obstacles },
   });
+}
+
+/** The backup before the first step needs every data disk. */
+export async function findUnreachableDisks(
+  { castle, signal }: CastleRun,
+  { api }: Access,
+): Promise<readonly Finding[]> {
+  const nodes = listStorageNodes(castle);
+  const movers = nodes.length === 0 ? [] : await listMovers(requireApi(castle.name, api), signal);
+  return nodes
+    .filter(({ name }) => !movers.some(({ node, ready }) => node === name && ready))
+    .map(({ name }) => ({
+      severity: "critical",
+      object: name,
+      message: "its data disk cannot be backed up, because no mover pod is ready there",
+      fix: "castle up",
+    }));
 }

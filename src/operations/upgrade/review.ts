@@ -13,7 +13,7 @@ import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/u
 import { settle } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
 import { planUpgrade, selectSteps, type UpgradePlan } from "./plan.ts";
-import { blockedError, findObstacles } from "./preflight.ts";
+import { blockedError, findObstacles, findUnreachableDisks } from "./preflight.ts";
 import { describeRepairs, listRestarts, planResume } from "./resume-nodes.ts";
 import {
   findPartialSpare,
@@ -141,7 +141,10 @@ async function runPreflight(
   const check = async () => {
     const readFailing = () => tools.findFailingChecks(run, access.clients);
     const failing = await (waits ? settle(run, readFailing) : readFailing());
-    const obstacles = await findObstacles(run, access, { steps, surge: makesRoom(run, options), failing });
+    const obstacles = [
+      ...(await findObstacles(run, access, { steps, surge: makesRoom(run, options), failing })),
+      ...(tools.backups === undefined ? [] : await findUnreachableDisks(run, access)),
+    ];
     for (const warning of await findNoexecVolumes(run, access.clients, steps))
       run.report({ type: "warning", ...warning });
     if (obstacles.length > 0) return { failing, obstacles, incomplete: true, detail: "blocked" };
