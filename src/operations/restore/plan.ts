@@ -5,6 +5,7 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { affectNodes, type Effect, listWipes, type Partition } from "../../lifecycle/effects.ts";
 import { readInterruptedRestore } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { planMachineRestarts } from "../../lifecycle/up/effects.ts";
 import { findCniChange } from "../../lifecycle/up/pod-network/guard.ts";
 import { readRunningConfigs } from "../../lifecycle/up/preconditions.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
@@ -88,8 +89,10 @@ export async function planClusterRestore(
     ]);
     const alternative = interrupted === undefined ? offerStart(nodes) : undefined;
     const unreachable = selectByState(nodes, "unreachable").filter(({ role }) => role === "worker");
+    const plan = buildPlan(run.castle, source, flags, { nodes, wipes });
     return {
-      ...buildPlan(run.castle, source, flags, { nodes, wipes }),
+      ...plan,
+      effects: [...plan.effects, ...(await planMachineRestarts(run, selectByState(nodes, "empty")))],
       emptyClaims,
       alternative,
       refusals: [...refuseUnreachable(run, nodes), ...obstacles, ...refuseInitNodes(run.castle)],
