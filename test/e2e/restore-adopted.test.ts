@@ -33,7 +33,7 @@ describe.skipIf(!canRunLab)(
       data = await photos.deploy(ASH.name);
       await castle.run("backup", "--prove");
       await castle.kubectl("create", "configmap", "after");
-      for (const { name } of [OAK, ELM]) await castle.run("lab", "power", "cut", name);
+      for (const { options } of [OAK, ELM]) await castle.run("lab", "power", "cut", options.name);
     });
     afterAll(() => castle.remove());
 
