@@ -15,7 +15,7 @@ it.each([
 const LAB_ONLY = [
   /^lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
-  /^context\/(?:lab|rotate\/git)\.ts/,
+  /^(?:context\/lab|operations\/rotate\/flux\/git)\.ts/,
   /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|diseases\/image-pull)\.ts/,
 ];
 
