@@ -98,7 +98,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     const spec = await readFile(join(castle.folder, "castle.yaml"), "utf8");
     await writeFile(
       join(castle.folder, "other.yaml"),
-      spec.replace("castle: t-backup", "castle: t-backup-2"),
+      spec.replace("castle: t-backup", "castle: t-backup-2").replace("t-backup-cp-3", "t-backup-2-cp-3"),
     );
     expect((await castle.try("restore", kept, "--yes", "-f", "other.yaml")).stderr).toContain(
       "backup/foreign",
