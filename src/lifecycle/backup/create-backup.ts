@@ -61,11 +61,6 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
       hint,
     });
   }
-  if (listStorageNodes(castle).length > 0)
-    secrets.set(
-      "volumes-key",
-      await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
-    );
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
     const { reading, ...versions } = await runStep(
@@ -89,6 +84,11 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         };
       },
     );
+    if (listStorageNodes(castle).length > 0)
+      secrets.set(
+        "volumes-key",
+        await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
+      );
     const taken = run.now();
     const written = await writeWithVolumes(
       run,

@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { PodDisruptionBudgets } from "../../kubernetes/model/core.ts";
 import { formatId, isReady } from "../../kubernetes/model/meta.ts";
@@ -15,6 +16,7 @@ import { type Budget, covers, isOwn, isStorage, summarizeBudget } from "./disrup
 import { isStranded, listPinnedVolumes, type Placement, readPlacement, runsOn } from "./placement.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { withDirectApi } from "../infrastructure/direct-api.ts";
+import { LOST_ETCD_HINT } from "../infrastructure/etcd/quorum-guard.ts";
 
 /** What else a change does, by node names. A drained node in none of the lists only restarts. */
 interface DrainScope {
@@ -86,7 +88,16 @@ export async function assertDrainable(
   const staying = controlPlanes(run.castle).filter(({ name }) => !leaving.includes(name));
   // The quorum guard refuses to remove the last one.
   if (staying.length === 0) return;
-  await withDirectApi(run, staying, (api) => withApiRetry(retry, () => check(api, run.signal)));
+  await withDirectApi(run, staying, (api) => withApiRetry(retry, () => check(api, run.signal))).catch(
+    adviseStart,
+  );
+}
+
+/** `castle up` is no way out, because it refuses while a removal is unfinished. */
+function adviseStart(cause: unknown): never {
+  if (!(cause instanceof CastleError) || cause.code !== "kubernetes/unreachable") throw cause;
+  const hint = `castle status shows which machines are off, and castle start switches them on; ${LOST_ETCD_HINT}`;
+  throw new CastleError(cause.code, { message: cause.message, hint, cause });
 }
 
 /**

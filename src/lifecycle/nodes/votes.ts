@@ -6,6 +6,7 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { type EtcdMembership, readEtcdMembership, findMember } from "../infrastructure/etcd/membership.ts";
+import { NO_MEMBERS_HINT } from "../infrastructure/etcd/quorum-guard.ts";
 
 export interface PlannedVote {
   /** For messages: "fortress-cp-3 leaves etcd". */
@@ -33,7 +34,7 @@ export async function planVotes(
   if (membership === undefined) {
     throw new CastleError("lifecycle/quorum", {
       message: `None of the ${controlPlanes(run.castle).length} control planes reports the etcd members: either quorum is lost or none is reachable`,
-      hint: "castle status shows which machines are off; castle start switches them on, and castle ghosts shows why etcd does not respond",
+      hint: NO_MEMBERS_HINT,
     });
   }
   const steps = voters.flatMap((vote) => membershipStep(membership, vote));

@@ -8,6 +8,7 @@ import { type MembershipRun, hasAddress, readMembers } from "../infrastructure/e
 import { LearnerPromotion } from "../infrastructure/etcd/learner-promotion.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import type { EtcdRevival } from "./failed-etcd.ts";
+import { LOST_ETCD_HINT } from "../infrastructure/etcd/quorum-guard.ts";
 
 /** Waits until etcd's voters are exactly the cluster's control planes, and promotes learners. */
 export async function waitForVoters(
@@ -52,7 +53,7 @@ export async function waitForVoters(
             message: `etcd did not have ${names.length} voters within ${timeout / 1000} s; ${last}`,
             hint:
               last === silent
-                ? "castle talosctl -- dmesg shows what etcd is waiting for; if it is the image or time sync, correct network.dns, network.ntp or the registry credentials, and run castle up"
+                ? `castle talosctl -- dmesg shows what etcd is waiting for; if it is the image or time sync, correct network.dns, network.ntp or the registry credentials, and run castle up; ${LOST_ETCD_HINT}`
                 : "castle ghosts shows what is blocking etcd; castle talosctl -- service etcd",
           }),
       },

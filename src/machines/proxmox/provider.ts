@@ -37,7 +37,7 @@ import type { MachineSpec } from "./setting.ts";
 import { readState } from "./state-file.ts";
 import { deleteDisks } from "./storage/changes.ts";
 import { detachCsiDisks } from "./storage/csi.ts";
-import { assertDisksOutliveMachines, ensureDataDisks } from "./storage/data-disks.ts";
+import { assertDataDisksReady, assertDisksOutliveMachines, ensureDataDisks } from "./storage/data-disks.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
 import { listMaintenance, setMaintenance } from "./maintenance-tags.ts";
 
@@ -122,7 +122,10 @@ function createManager(
       const machine = await readMachine(client, node.vmid, signal);
       return machine && compareMachine(specify(castle, node, guestAgent), machine, "disruptive");
     },
-    assertRestartable: ({ castle, signal }, node) => assertRestartable(client, specify(castle, node), signal),
+    assertRestartable: async (query, node) => {
+      await assertRestartable(client, specify(query.castle, node), query.signal);
+      await assertDataDisksReady(connect(query));
+    },
     restart: (run, node, { guestAgent, ...options }) =>
       restartMachine(client, specify(run.castle, node, guestAgent), {
         ...options,

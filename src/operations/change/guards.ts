@@ -35,6 +35,8 @@ import {
   readRunningConfigs,
 } from "../../lifecycle/up/preconditions.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { assertEtcdJoinable } from "../upgrade/etcd-versions.ts";
 
 /** A read-only check. It sees what a command does, and never which command it is. */
 interface Guard {
@@ -89,9 +91,7 @@ const CLUSTER_GUARDS: Guards = {
     on: ["delete-machine", "wipe", "edit-spec"],
     unless: [...NEW_ETCD, "repair-members"],
     check: async (run, plan) =>
-      assertVotesAllowed(
-        await planVotes(run, select(run, plan, "delete-machine", "wipe"), selectAdded(run, plan)),
-      ),
+      assertVotesAllowed(await planVotes(run, listRemoved(run, plan), selectAdded(run, plan))),
   },
   quorumDuringRestart: { on: ["restart"], unless: NEW_ETCD, check: assertRestartsKeepQuorum },
   drains: { on: ["drain"], check: assertDrainsPossible },
@@ -158,6 +158,12 @@ const CLUSTER_GUARDS: Guards = {
     check: (run, plan) => assertAddressesSurviveWipe(run, select(run, plan, "STATE")),
   },
   versions: { on: ["reconcile"], unless: NEW_ETCD, check: (run) => assertClusterMatches(run) },
+  etcdVersion: {
+    on: ["create-machine"],
+    unless: [...NEW_ETCD, "upgrade"],
+    check: (run, { after = run.castle, effects }) =>
+      assertEtcdJoinable(run, selectAffected(after.nodes, effects, "create-machine")),
+  },
   votersKnown: {
     on: ["delete-machine", "wipe"],
     unless: [...NEW_ETCD, "repair-members"],
@@ -202,6 +208,13 @@ function select(run: CastleRun, { effects }: ChangePlan, ...wanted: readonly (Ef
   return selectAffected(run.castle.nodes, effects, ...wanted);
 }
 
+/** In the order of their removal, which decides whether etcd keeps its quorum. */
+function listRemoved(run: CastleRun, { effects }: ChangePlan): readonly CastleNode[] {
+  return [
+    ...new Set(effects.flatMap((effect) => select(run, { effects: [effect] }, "delete-machine", "wipe"))),
+  ];
+}
+
 /** The nodes that join in place of a removed one, or in addition to the existing ones. */
 function selectAdded(run: CastleRun, plan: ChangePlan): readonly CastleNode[] {
   const removed = select(run, plan, "delete-machine", "wipe");
@@ -209,7 +222,7 @@ function selectAdded(run: CastleRun, plan: ChangePlan): readonly CastleNode[] {
   return (plan.after ?? run.castle).nodes.filter(({ name }) => staying.every((node) => node.name !== name));
 }
 
-/** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy is an obstacle. */
+/** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy or missing is an obstacle. */
 async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promise<void> {
   const joining = select(run, plan, "join");
   const planes = select(run, plan, "restart").filter(
@@ -220,12 +233,13 @@ async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promi
     const membership = await readEtcdMembership(run, clients);
     // Without a quorum there is none to lose, and the restart may be the fix.
     if (membership === undefined) return;
-    const revived = new Set(
-      select(run, plan, "restart", "start", "configure", "join", "delete-machine").map(
-        (node) => findMember(membership, node)?.id,
-      ),
+    const handled = select(run, plan, "restart", "start", "configure", "join", "delete-machine");
+    const revived = new Set(handled.map((node) => findMember(membership, node)?.id));
+    const isComplete = controlPlanes(run.castle).every(
+      (node) => handled.includes(node) || findMember(membership, node) !== undefined,
     );
-    if (membership.electorate.voters.every(({ id, healthy }) => healthy || revived.has(id))) return;
+    if (isComplete && membership.electorate.voters.every(({ id, healthy }) => healthy || revived.has(id)))
+      return;
     for (const node of planes) await assertInterruptible(run, clients, node, `Restarting ${node.name}`);
   });
 }

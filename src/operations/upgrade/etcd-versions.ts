@@ -10,6 +10,10 @@ import { activeConfig } from "../../talos/active-config.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import type { UpgradeStep } from "./path.ts";
 import { releasesFor } from "./releases.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { getVersion } from "../../talos/machine.ts";
 
 export interface EtcdChange {
   /** The minor version of Talos that brings it. */
@@ -101,4 +105,31 @@ export async function findOutdatedEtcd(
     });
   }
   return findings;
+}
+
+/**
+ * A new machine gets the Talos of castle.yaml, which an interrupted upgrade has not updated yet.
+ * @throws CastleError lifecycle/upgrade-order if its etcd would be too old for the cluster's data
+ */
+export async function assertEtcdJoinable(run: CastleRun, created: readonly CastleNode[]): Promise<void> {
+  const { castle, signal, store } = run;
+  const plane = created.find(({ role }) => role === "controlplane");
+  const nodes = controlPlanes(castle).filter(({ name }) => created.every((node) => node.name !== name));
+  if (plane === undefined || nodes.length === 0 || (await store.get("talosconfig")) === undefined) return;
+  await withClusterAccess(run, async ({ clients }) => {
+    const [member] = (await readEtcdVersions({ signal, castle: { ...castle, nodes } }, clients)).members;
+    if (member === undefined) return;
+    const { talos } = await getVersion(await clients.trusted(member.node), { signal });
+    const change = findEtcdChange(castle.talos.version, talos);
+    if (
+      change === undefined ||
+      isOlder(member.storage, change.newer) ||
+      (await pinsEtcd(run, clients, member.node))
+    )
+      return;
+    throw new CastleError("lifecycle/upgrade-order", {
+      message: `${plane.name} would get Talos ${castle.talos.version} from castle.yaml, whose etcd ${change.older} cannot join: the other control planes run Talos ${talos} with etcd ${change.newer}`,
+      hint: `finish the upgrade with castle upgrade --talos ${talos}; or, if a node is down, set talos.version to ${talos} in castle.yaml and run the same command again`,
+    });
+  });
 }

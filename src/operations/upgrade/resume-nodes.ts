@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
@@ -13,6 +14,8 @@ import { listPreviousSystems, type PreviousSystem } from "./previous-systems.ts"
 import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
 import { bootNewerTalos, describeStranded, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
 import { affectNodes, type Effect } from "../../lifecycle/effects.ts";
+import { readPowers } from "../../lifecycle/infrastructure/power-control.ts";
+import { readSpare } from "./spare-worker.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
 
@@ -63,7 +66,22 @@ export async function planResume(
       });
     }
   }
+  if (repairs.length > 0 && stranded.length === 0) await assertMachinesOn(run, cordoned);
   return repairs;
+}
+
+/** Otherwise the command would fail after its repairs. They start a cordoned node, and remove a partial spare. */
+async function assertMachinesOn(run: CastleRun, cordoned: readonly string[]): Promise<void> {
+  const [powers = [], spare] = await Promise.all([readPowers(run, run.castle.nodes), readSpare(run.home)]);
+  for (const [name, power] of powers) {
+    if (name !== spare?.name && (power === "missing" || (power === "stopped" && !cordoned.includes(name)))) {
+      const message = `${name} ${power === "missing" ? "has no machine" : "is off"}`;
+      throw new CastleError("talos/unreachable", {
+        message,
+        hint: "run castle up, then the same command again",
+      });
+    }
+  }
 }
 
 export function describeRepairs(repairs: readonly Repair[]): readonly string[] {

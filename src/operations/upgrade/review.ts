@@ -50,6 +50,7 @@ interface ReviewOptions extends UpgradeOptions {
   readonly waits?: boolean;
 }
 
+const SPARE_NOTE = "The spare worker stays if it has the data of a volume at the end.";
 const RECOVERY_NOTE =
   "A virtual machine that neither comes back nor rolls back is replaced, unless it has a volume or an additional disk.";
 
@@ -126,7 +127,10 @@ async function planChanges(
       ...listEffects(upgrade, until),
       ...listSpareRemoval(after.nodes, spare?.node.name ?? existing?.name),
     ],
-    notes: drains && run.castle.hypervisor.kind !== "none" ? [RECOVERY_NOTE] : [],
+    notes: [
+      ...(drains && run.castle.hypervisor.kind !== "none" ? [RECOVERY_NOTE] : []),
+      ...((spare ?? existing) === undefined ? [] : [SPARE_NOTE]),
+    ],
   };
 }
 

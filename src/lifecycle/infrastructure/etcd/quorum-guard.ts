@@ -10,6 +10,11 @@ import { type EtcdMembership, findMember, type MembershipRun, readEtcdMembership
 /** Milliseconds to wait for a late member, or for a learner that is not promoted yet, before a step is refused. */
 const QUORUM_TIMEOUT_MS = 30_000;
 
+/** The end of a hint, after the harmless steps. */
+export const LOST_ETCD_HINT =
+  "only if most control planes have lost their disks, castle restore newest brings back a backup, or castle rebuild wipes all nodes for an empty cluster";
+export const NO_MEMBERS_HINT = `castle status shows which machines are off; castle start switches them on, and castle ghosts shows why etcd does not respond; ${LOST_ETCD_HINT}`;
+
 export interface GuardedStep {
   /** The planned change, for messages: "fortress-cp-2 leaves etcd". */
   readonly what: string;
@@ -70,7 +75,7 @@ function quorumError(what: string, assessed: AssessedStep | undefined): CastleEr
   if (assessed === undefined) {
     return new CastleError("lifecycle/quorum", {
       message: `${what}: no control plane reports the etcd members, so either quorum is lost or no control plane is reachable`,
-      hint: "castle status shows which machines are off; castle start switches them on, and castle ghosts shows why etcd does not respond",
+      hint: NO_MEMBERS_HINT,
     });
   }
   return new CastleError("lifecycle/quorum", {

@@ -1,8 +1,10 @@
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { Report } from "../../../journal/step.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
+import { listNodesWithoutDisk } from "../../disks.ts";
 import { addNewDisks, type PlanSummary } from "../../plan.ts";
 import { ownershipTag } from "../ownership.ts";
+import { assertNoFaults } from "../preflight.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { createDisks, listDiskWarnings } from "./changes.ts";
 import { specifyHolder } from "./disk.ts";
@@ -11,6 +13,14 @@ import { readAttachments, readDiskInventory } from "./inventory.ts";
 
 export async function ensureDataDisks(query: ProxmoxQuery, report: Report): Promise<void> {
   if (listStorageNodes(query.castle).length > 0) await createDisks(query, report);
+}
+
+/** Refuses what `ensureDataDisks` would. @throws CastleError infra/preflight */
+export async function assertDataDisksReady(query: ProxmoxQuery): Promise<void> {
+  if (listStorageNodes(query.castle).length === 0) return;
+  const inventory = await readDiskInventory(query);
+  if (listNodesWithoutDisk(query.castle, inventory).length > 0)
+    assertNoFaults(await findStorageFaults(query, inventory));
 }
 
 /** Adds what `ensureDataDisks` would do to the plan for the machines. */
