@@ -99,6 +99,8 @@ describe.skipIf(!canRunLab)("recovery of a cluster with a published site", () =>
     await loseRelease();
     published = await readPage();
     const backup = await takeBackup();
+    // A restore alone would keep the nodes' copy of the image.
+    await castle.run("reset", "--yes");
     const { exitCode, stdout, stderr } = await castle.try("restore", backup, "--yes");
     expect(exitCode, `${stdout}\n${stderr}`).toBe(3);
     expect(stderr).not.toMatch(/✓ (Flux: sites|Pages|Health checks)/);
