@@ -35,7 +35,7 @@ export async function assertAddressesSurviveWipe(
     if (adopted.platform !== "metal" && fromCloudInit === address) continue;
     throw new CastleError("infra/plan-refused", {
       message: `${name} has the address ${address} only from its machine configuration, so castle would not find it after a wipe`,
-      hint: `nothing was wiped. castle replace ${name} recreates its machine with cloud-init and an empty system disk`,
+      hint: `nothing was wiped. castle replace ${name} recreates its machine with cloud-init and an empty system disk; if etcd has lost its quorum for good, castle down deletes all machines with their disks`,
     });
   }
 }

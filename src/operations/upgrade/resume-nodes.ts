@@ -15,7 +15,6 @@ import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
 import { bootNewerTalos, describeStranded, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
 import { affectNodes, type Effect } from "../../lifecycle/effects.ts";
 import { readPowers } from "../../lifecycle/infrastructure/power-control.ts";
-import { readSpare } from "./spare-worker.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
 
@@ -32,10 +31,11 @@ export function listRestarts(names: readonly string[]): readonly Effect[] {
   ]);
 }
 
-/** What `resumeNodes` would do. Changes nothing. */
+/** What `resumeNodes` would do. Changes nothing. @param spare a worker that the caller removes if it is incomplete */
 export async function planResume(
   run: CastleRun,
   { api, clients, power }: Access,
+  spare?: string,
 ): Promise<readonly Repair[]> {
   const { castle, signal } = run;
   const stranded = await findStrandedNodes(run, clients);
@@ -66,15 +66,15 @@ export async function planResume(
       });
     }
   }
-  if (repairs.length > 0 && stranded.length === 0) await assertMachinesOn(run, cordoned);
+  if (repairs.length > 0 && stranded.length === 0) await assertMachinesOn(run, cordoned, spare);
   return repairs;
 }
 
 /** Otherwise the command would fail after its repairs. They start a cordoned node, and remove a partial spare. */
-async function assertMachinesOn(run: CastleRun, cordoned: readonly string[]): Promise<void> {
-  const [powers = [], spare] = await Promise.all([readPowers(run, run.castle.nodes), readSpare(run.home)]);
+async function assertMachinesOn(run: CastleRun, cordoned: readonly string[], spare?: string): Promise<void> {
+  const powers = (await readPowers(run, run.castle.nodes)) ?? [];
   for (const [name, power] of powers) {
-    if (name !== spare?.name && (power === "missing" || (power === "stopped" && !cordoned.includes(name)))) {
+    if (name !== spare && (power === "missing" || (power === "stopped" && !cordoned.includes(name)))) {
       const message = `${name} ${power === "missing" ? "has no machine" : "is off"}`;
       throw new CastleError("talos/unreachable", {
         message,

@@ -61,7 +61,9 @@ export async function reviewUpgrade(run: CastleRun, options: ReviewOptions): Pro
   // Before the nodes are read, because another operation may have left one half removed.
   await assertNothingUnfinished(run, finishes);
   return withClusterAccess(run, async (access) => {
-    const repairs = [...(await planResume(run, { ...access, api: requireApi(run.castle.name, access.api) }))];
+    const repairs = [
+      ...(await planResume(run, { ...access, api: requireApi(run.castle.name, access.api) }, spare?.name)),
+    ];
     const partial = await findPartialSpare(run, access.clients);
     if (partial !== undefined) {
       const note = `${partial.name}, the spare worker of an interrupted upgrade, is removed first.`;
