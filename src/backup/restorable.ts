@@ -74,7 +74,7 @@ function assertSameVersions({ name, manifest }: RestoreCandidate, { castle }: Re
 }
 
 /**
- * A restore wipes machines without reinstalling Talos. A newer Talos accepts the backup's configuration and etcd data,
+ * A restore does not reinstall Talos. A newer Talos accepts the backup's configuration and etcd data,
  * which is how Kubernetes is rolled back after an upgrade. An older minor version may not.
  * @param installed the Talos version of each node that responds
  * @returns a warning if the restore can continue with different versions

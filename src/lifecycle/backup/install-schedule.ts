@@ -3,8 +3,10 @@ import { Nodes, Secrets } from "../../kubernetes/model/core.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import { buildMetrics, buildSchedule } from "../../volumes/schedule/manifests.ts";
+import { CronJobs } from "../../kubernetes/model/workload.ts";
+import { isPaused } from "../../volumes/paused-workloads.ts";
 import { FILES, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
-import { CRON_JOB_PATH } from "../../volumes/schedule/status.ts";
+import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
@@ -55,7 +57,9 @@ export async function installSchedule(
   await saveProtection(store, settings, inputs.access);
   const installed = await readAnnotations(api, signal);
   // A restored etcd contains old Jobs, including the unfinished one that took the backup.
-  if (installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id))) {
+  const hasNewNodes =
+    installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id));
+  if (hasNewNodes || (await isPaused(api, CronJobs, SCHEDULE_NAME, signal))) {
     await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   }
   const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);

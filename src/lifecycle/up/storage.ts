@@ -25,6 +25,7 @@ import {
   STORAGE_CLASS,
   STORAGE_NAMESPACE,
 } from "../../volumes/layout.ts";
+import { isPaused } from "../../volumes/paused-workloads.ts";
 import {
   buildStorageObjects,
   DEFAULT_CLASS,
@@ -66,8 +67,12 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
   const uid = await withApiRetry(run, () => readClusterUid(api, signal));
   const marker = adoptedMarker(uid);
   const objects = buildStorageObjects(listStorageNodes(castle), await loadAgent("binder"), uid);
+  // After a restore, the nodes may still have the marker of the former etcd, so the provisioner stays paused for now.
+  const isRestored = await withApiRetry(run, () => isPaused(api, Deployments, PROVISIONER, signal));
+  const deferred = objects.filter(({ kind }) => isRestored && kind === "Deployment");
   await withApiRetry(run, async () => {
-    await applyObjects(api, [NAMESPACE_OBJECT, ...objects], { force: true, signal });
+    const due = objects.filter((object) => !deferred.includes(object));
+    await applyObjects(api, [NAMESPACE_OBJECT, ...due], { force: true, signal });
     await retryFailedPulls(api, await listUnreadyPods(api, signal, STORAGE_NAMESPACE), signal);
     await warnOfOtherDefaults(run, api);
   });
@@ -98,6 +103,7 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
   await runOnAll(
     `[ -e ${marker} ] || { : >${marker}; sync ${marker} ${NODE_STATE_PATH}; }; rm -f ${NODE_STATE_PATH}/adopted`,
   );
+  if (isRestored) await withApiRetry(run, () => applyObjects(api, deferred, { force: true, signal }));
   await waitForWorkload(
     run,
     api,

@@ -14,6 +14,7 @@ import {
 import { up } from "../../lifecycle/up/up.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
+import { pauseWorkloads } from "../../volumes/paused-workloads.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { formatEmptyClaims } from "./empty-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
@@ -30,9 +31,10 @@ import type { SurveyedNode } from "./survey-nodes.ts";
 export async function applyRestore(run: CastleRun, source: RestoreSource, plan: RestorePlan) {
   const { report, store } = run;
   const {
-    contents: { secrets, snapshot },
+    contents: { secrets },
     volumes,
   } = source;
+  const snapshot = pauseWorkloads(source.contents.snapshot);
   const command = `castle restore ${source.repeat}`;
   const reachable = volumes && {
     ...volumes,

@@ -40,7 +40,7 @@ export const settingsShape = z.object({
   volumesKey: z.string().optional(),
   controlPlanes: z.array(z.object({ name: z.string(), address: z.string() })),
   storageNodes: z.array(z.string()),
-  /** A wipe gives a node a new machine ID, so a restored copy of these settings fits no node. */
+  /** A new or wiped node has another machine ID, so a copy of these settings in another cluster fits no node. */
   machineIds: z.array(z.string()),
 });
 
