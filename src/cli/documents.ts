@@ -57,13 +57,10 @@ const part = z.object({
     .meta({ description: "Parts of the requested sets, without those that are only built into others" }),
 });
 
-const unknown = z
-  .array(z.string())
-  .optional()
-  .meta({
-    description:
-      "Control planes that did not respond and are not known to be off, so the other fields may be incomplete",
-  });
+const unknown = z.array(z.string()).optional().meta({
+  description:
+    "Control planes that did not respond and are not known to be off, so the other fields may be incomplete",
+});
 
 const nodeStatus = z.object({
   name: z.string(),
