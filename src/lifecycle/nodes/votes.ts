@@ -77,7 +77,10 @@ export function assertVotesAllowed(votes: readonly PlannedVote[]): void {
   const { what, judged } = refused;
   throw new CastleError("lifecycle/quorum", {
     message: `${what}: refused, ${judged.reason}`,
-    hint: "nothing was changed; first recover the control planes that do not respond: castle status",
+    hint:
+      judged.after.voters === 0 && judged.before.healthy > 0
+        ? "nothing was changed; first add control planes: castle scale --control-planes 3"
+        : "nothing was changed; first recover the control planes that do not respond: castle status",
     details: { votes },
   });
 }

@@ -39,12 +39,14 @@ export async function planUpEffects(
   const joining = [...missing, ...compared.filter(({ change }) => change === "configure")];
   const isEmpty = ({ name }: { readonly name: string }) =>
     [...renewed, ...joining].some((node) => node.name === name);
-  const lost = controlPlanes(run.castle).every(isEmpty)
-    ? await planEmptyEtcd(
-        run,
-        others.filter((node) => !isEmpty(node)),
-      )
-    : undefined;
+  // A control plane is replaced or added only while etcd runs.
+  const lost =
+    renewed.every(({ role }) => role === "worker") && controlPlanes(run.castle).every(isEmpty)
+      ? await planEmptyEtcd(
+          run,
+          others.filter((node) => !isEmpty(node)),
+        )
+      : undefined;
   return {
     replacesEtcd: lost !== undefined,
     effects: [
