@@ -178,10 +178,11 @@ const CLUSTER_GUARDS: Guards = {
   },
 };
 
-/** The refusals of the guards that the plan's effects select, in the order of the tables. */
+/** The refusals of the guards that the plan's effects select, with the plan's own between the two tables. */
 export async function findRefusals(run: CastleRun, plan: ChangePlan): Promise<readonly CastleError[]> {
   const refusals = await runGuards(STATE_GUARDS, run, plan);
-  return refusals.length > 0 ? refusals : runGuards(CLUSTER_GUARDS, run, plan);
+  const later = refusals.length > 0 ? [] : await runGuards(CLUSTER_GUARDS, run, plan);
+  return [...refusals, ...(plan.refusals ?? []), ...later];
 }
 
 /** @throws CastleError lifecycle/handed-over, lifecycle/in-maintenance */

@@ -23,13 +23,12 @@ export async function reviewPlan(
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
   const [guarded, losses] = await Promise.all([
-    existing === undefined ? [] : findRefusals(existing, plan),
+    existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
     findLosses(context, existing, plan),
   ]);
   const lost = describeEffects(losses.effects).join(", and ");
   const refusals = [
     ...guarded,
-    ...(plan.refusals ?? []),
     ...losses.refusals,
     ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
   ];

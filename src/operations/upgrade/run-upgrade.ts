@@ -40,7 +40,11 @@ export async function runUpgrade(
   await assertConfigsValid(context);
   const backups = createBackupTools(context, request);
   const options = { ...request, tools: createUpgradeTools(context, backups), waits };
-  const { plan: review, result } = await runChange(context, request, {
+  const {
+    plan: review,
+    review: { refusals },
+    result,
+  } = await runChange(context, request, {
     ...CHANGE,
     plan: async (run: CastleRun) => {
       const found = await reviewUpgrade(run, options);
@@ -48,10 +52,12 @@ export async function runUpgrade(
         assertLabVersions(withVersions(castle, found.upgrade.targets));
       return found;
     },
-    reports: ({ code }) => code === "lifecycle/upgrade-blocked",
+    reports: () => true,
     apply: (run, reviewed) => upgradeCastle(run, options, reviewed),
   });
   const plan = result ?? review.upgrade;
+  // A dry run lists refusals with the steps. Without steps, it would report that all is well.
+  if (refusals[0] !== undefined && plan?.steps.length === 0) throw refusals[0];
   return {
     review,
     plan,
@@ -65,6 +71,7 @@ export function runUndo(context: CastleContext, request: ChangeFlags & Pick<Upgr
   return runChange(context, request, {
     ...CHANGE,
     plan: reviewUndo,
+    reports: ({ code }) => code === "lifecycle/drain-blocked",
     apply: (run, reviewed) => undoUpgrade(run, options, reviewed),
   });
 }
