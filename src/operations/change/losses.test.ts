@@ -90,3 +90,15 @@ it("a user volume is lost with STATE if all of its keys are locked to it", async
   ]);
   expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toEqual([UNKNOWN]);
 });
+
+it.each([[["attic"]], [["home-worker-1", "removed-node"]]])(
+  "only the cluster's nodes count as having a copy among %j",
+  async (names) => {
+    const { cwd, wipe } = await prepare();
+    const volumes = [{ claim: "home/photos", place: "nodes", copies: [names] }];
+    await writeFile((await castleHome(cwd, "home")).volumes, JSON.stringify({ at: "", volumes }));
+    expect((await wipe("home-worker-1", "EPHEMERAL")).lost).toContain(
+      "lose the persistent volumes home/photos",
+    );
+  },
+);

@@ -11,7 +11,7 @@ import { getAt } from "../../spec/config-tree.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
-import { locateVolumes, isLostWith } from "../../volumes/locations.ts";
+import { locateVolumes, isLostWith, type LocatedVolume } from "../../volumes/locations.ts";
 import type { ChangeReview } from "./review.ts";
 import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
 
@@ -55,11 +55,13 @@ async function findLostVolumes(
   const live =
     run && erased.length > 0 ? await queryRunningCluster(run, locateVolumes).catch(ignoreFailure) : undefined;
   const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
-  const volumes = (live ?? mergeVolumeLists(lists)).filter((volume) =>
-    volume.place === "data-disk"
-      ? isLostWith(volume, emptied)
-      : volume.place === "nodes" && (isTotal || isLostWith(volume, erased)),
-  );
+  const volumes = (live ?? mergeVolumeLists(lists))
+    .map((volume) => omitUnknownCopies(volume, nodes))
+    .filter((volume) =>
+      volume.place === "data-disk"
+        ? isLostWith(volume, emptied)
+        : volume.place === "nodes" && (isTotal || isLostWith(volume, erased)),
+    );
   const lost = volumes.map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
   const unlocated = isTotal
     ? []
@@ -77,6 +79,15 @@ async function findLostVolumes(
     effects: [...lost, { kind: "lose-unknown-volumes" }],
     notes: [`The Kubernetes API does not respond, ${origin}.`, ...notes],
   };
+}
+
+/** An affinity may name a zone, and a replica a node that is gone. Neither shows that a copy survives. */
+function omitUnknownCopies(volume: LocatedVolume, nodes: readonly CastleNode[]): LocatedVolume {
+  if (volume.place !== "nodes") return volume;
+  const copies = (volume.copies ?? [])
+    .map((group) => group.filter((name) => nodes.some((node) => node.name === name)))
+    .filter((group) => group.length > 0);
+  return { ...volume, copies: copies.length === 0 ? undefined : copies };
 }
 
 /** Talos derives the key of such a volume from a salt in STATE, so its data is lost although its disk is not wiped. */
