@@ -94,7 +94,7 @@ function describeEtcd({
   const count = `${voters.length} ${voters.length === 1 ? "voter" : "voters"}`;
   const parts =
     unknown.length === 0
-      ? [`${count}, leader ${leader ?? "none"}`]
+      ? [voters.length === 0 ? "not running" : `${count}, leader ${leader ?? "none"}`]
       : [
           voters.length === 0 ? "unknown" : `at least ${count}, leader ${leader ?? "unknown"}`,
           `no response from ${unknown.join(", ")}`,

@@ -54,7 +54,7 @@ it("counts the voters that respond as a minimum", async () => {
 });
 
 it("reports none if the machines are known to be off", async () => {
-  expect((await readStatus(/cp/, "stopped")).text).toMatch(/0 voters, leader none\n.*no node holds it/);
+  expect((await readStatus(/cp/, "stopped")).text).toMatch(/etcd: not running\n.*no node holds it/);
 });
 
 it("shows a migrated machine on its current host", async () => {
