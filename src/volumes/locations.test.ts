@@ -5,10 +5,12 @@ import { listLostVolumes } from "./locations.ts";
 const csi = (driver: string, volumeAttributes = {}) => ({
   csi: { driver, volumeHandle: "v", volumeAttributes },
 });
-const pinnedTo = (...values: string[]) => ({
+const pinnedBy = (key: string, operator: string, ...values: string[]) => ({
   local: { path: "/var/v" },
-  nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ values }] }] } },
+  nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ key, operator, values }] }] } },
 });
+const pinnedTo = (...names: string[]) => pinnedBy("kubernetes.io/hostname", "In", ...names);
+const [EARLIER, THEN, LATER] = [1, 2, 3].map((day) => `2026-01-0${day}T00:00:00Z`);
 
 function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
   const lists: Record<string, object[]> = {
@@ -28,13 +30,22 @@ function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
         spec: { nodeName },
       })),
     ],
+    "/api/v1/nodes": ["a", "b", "c", "failed", "rebuilding", "replaced"].map((name) => ({
+      metadata: {
+        name,
+        creationTimestamp: name === "replaced" ? LATER : EARLIER,
+        labels: { "kubernetes.io/hostname": name, zone: name === "a" ? "attic" : "cellar" },
+      },
+    })),
     "/api/v1/services": [{ spec: { clusterIP: "10.96.0.7" } }],
     "/apis/longhorn.io/v1beta2/replicas": [
-      { spec: { volumeName: "v", nodeID: "a", healthyAt: "then" } },
-      { spec: { volumeName: "v", nodeID: "b", healthyAt: "then" } },
-      { spec: { volumeName: "v", nodeID: "failed", healthyAt: "then", failedAt: "later" } },
+      { spec: { volumeName: "v", nodeID: "a", healthyAt: THEN } },
+      { spec: { volumeName: "v", nodeID: "b", healthyAt: THEN } },
+      { spec: { volumeName: "v", nodeID: "failed", healthyAt: THEN, failedAt: LATER } },
       { spec: { volumeName: "v", nodeID: "rebuilding" } },
-      { spec: { volumeName: "other", nodeID: "c", healthyAt: "then" } },
+      { spec: { volumeName: "v", nodeID: "removed", healthyAt: THEN } },
+      { spec: { volumeName: "v", nodeID: "replaced", healthyAt: THEN } },
+      { spec: { volumeName: "other", nodeID: "c", healthyAt: THEN } },
     ],
   };
   const call = ({ path }: ApiCall) =>
@@ -69,9 +80,22 @@ it("an annotation overrides the driver", async () => {
   );
 });
 
-it.each([pinnedTo("a", "b"), csi("driver.longhorn.io")])("only the last copy counts for %j", async (spec) => {
-  expect(await listLost(spec, ["a"])).toEqual([]);
-  expect(await listLost(spec, ["a", "b"])).toEqual(["v (blog/data)"]);
+it("a volume of Longhorn is lost with the last healthy replica whose node is still the same", async () => {
+  expect(await listLost(csi("driver.longhorn.io"), ["a"])).toEqual([]);
+  expect(await listLost(csi("driver.longhorn.io"), ["a", "b"])).toEqual(["v (blog/data)"]);
+});
+
+it.each([pinnedTo("a", "b"), pinnedBy("zone", "In", "attic"), pinnedBy("zone", "NotIn", "cellar")])(
+  "any node that matches the affinity may have the only copy of %j",
+  async (spec) => {
+    expect(await listLost(spec, ["a"])).toEqual(["v (blog/data)"]);
+    expect(await listLost(spec, ["c"])).toEqual([]);
+  },
+);
+
+it("a volume stays on its machine when the Node is deleted", async () => {
+  expect(await listLost(pinnedTo("removed"), ["removed"])).toEqual(["v (blog/data)"]);
+  expect(await listLost(pinnedTo("removed"), ["a"])).toEqual([]);
 });
 
 it("a hostPath volume without an affinity is on the node of its pod", async () => {

@@ -1,7 +1,9 @@
 import { z } from "zod";
+import { type Node, Nodes } from "../kubernetes/model/core.ts";
 import { LonghornReplicas } from "../kubernetes/model/operators.ts";
 import { Pods, type Pod } from "../kubernetes/model/pod.ts";
 import { type Api, list, listIfServed } from "../kubernetes/model/read.ts";
+import { listAffinityTerms, matchesAffinity } from "../kubernetes/model/storage.ts";
 import {
   type ForeignVolume,
   type VolumeObject,
@@ -9,12 +11,14 @@ import {
   listAllVolumes,
   selectExternal,
 } from "./foreign.ts";
+import { HOSTNAME } from "./persistent-volumes.ts";
 
 export const locatedVolumeShape = z.object({
   /** NAMESPACE/NAME, or "unclaimed". */
   claim: z.string(),
   /** The name of the PersistentVolume. */
   volume: z.string().optional(),
+  storageClass: z.string().optional(),
   place: z.enum(["nodes", "data-disk", "external"]),
   /** Data is lost with all nodes of any one of these groups. Undefined: any node may have the only copy. */
   copies: z.array(z.array(z.string())).optional(),
@@ -23,8 +27,9 @@ export type LocatedVolume = z.infer<typeof locatedVolumeShape>;
 
 /** The volumes of a cluster at an earlier time. */
 export interface VolumeList {
-  /** For messages: "the backup of 2026-01-01T03:00:00Z". */
-  readonly source: string;
+  readonly source: "record" | "backup";
+  /** An ISO timestamp. */
+  readonly at: string;
   readonly volumes: readonly LocatedVolume[];
 }
 
@@ -34,8 +39,9 @@ const LONGHORN_DRIVER = "driver.longhorn.io";
 export async function locateVolumes(api: Api, signal: AbortSignal): Promise<readonly LocatedVolume[]> {
   const volumes = await listAllVolumes(api, signal);
   const specs = volumes.map(({ object }) => object.spec);
-  const [external, replicas = [], pods] = await Promise.all([
+  const [external, nodes, replicas = [], pods] = await Promise.all([
     selectExternal(api, volumes, signal),
+    specs.length > 0 ? list(api, Nodes, { signal }) : [],
     specs.some(({ csi }) => csi?.driver === LONGHORN_DRIVER)
       ? listIfServed(api, LonghornReplicas, { signal })
       : [],
@@ -46,26 +52,47 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
       const own = replicas
         .map((one) => one.spec)
         .filter(({ volumeName }) => volumeName === spec.csi?.volumeHandle);
-      const healthy = own.filter(({ healthyAt, failedAt }) => healthyAt !== "" && failedAt === "");
-      // A faulted volume can be salvaged from a failed replica.
-      return [(healthy.length > 0 ? healthy : own).map(({ nodeID }) => nodeID)];
+      const healthy = own.filter(
+        ({ nodeID, healthyAt, failedAt }) => failedAt === "" && existedAt(nodes, nodeID, healthyAt),
+      );
+      // Otherwise, any of them may be the one from which the volume can be salvaged.
+      return healthy.length > 0 ? [healthy.map(({ nodeID }) => nodeID)] : own.map(({ nodeID }) => [nodeID]);
     }
     if (isRook(spec))
       return [listHosts(pods.filter(({ metadata }) => metadata.labels["app"] === "rook-ceph-osd"))];
     if (isUnpinned(spec)) return listHosts(pods.filter((pod) => usesClaim(pod, claim))).map((node) => [node]);
-    const terms = spec.nodeAffinity?.required.nodeSelectorTerms ?? [];
-    return terms.flatMap((term) => term.matchExpressions ?? []).map(({ values = [] }) => values);
+    // An affinity says where a volume can be mounted, and not that each of those nodes has a copy.
+    return listAllowedNodes(spec, nodes).map((node) => [node]);
   };
   return volumes.map((volume) => {
-    const copies = findCopies(volume).filter((nodes) => nodes.length > 0);
+    const copies = findCopies(volume).filter((group) => group.length > 0);
     const outside = external.includes(volume) ? "external" : "nodes";
     return {
       claim: volume.claim,
       volume: volume.name,
+      storageClass: volume.storageClass,
       place: isOnDataDisk(volume) ? "data-disk" : outside,
       ...(copies.length > 0 && { copies }),
     };
   });
+}
+
+/** A Node that is newer than a replica may be a new machine with an empty disk. */
+function existedAt(nodes: readonly Node[], name: string, time: string): boolean {
+  const node = nodes.find(({ metadata }) => metadata.name === name);
+  return node !== undefined && Date.parse(node.metadata.creationTimestamp ?? time) <= Date.parse(time);
+}
+
+/** Includes the hosts that an affinity names although their Nodes are gone. */
+function listAllowedNodes(spec: VolumeObject["spec"], nodes: readonly Node[]): readonly string[] {
+  const gone = listAffinityTerms(spec)
+    .flatMap(({ matchExpressions }) => matchExpressions)
+    .flatMap(({ key, operator, values }) => (key === HOSTNAME && operator === "In" ? values : []))
+    .filter((host) => nodes.every(({ metadata }) => metadata.labels[HOSTNAME] !== host));
+  return [
+    ...nodes.filter((node) => matchesAffinity(spec, node)).map(({ metadata }) => metadata.name),
+    ...gone,
+  ];
 }
 
 /** Its data is on whichever node its pods run on. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
-import { listOf, optionalText, text } from "./meta.ts";
+import { listOf, matchesSelector, type Metadata, optionalText, selectorShape, text } from "./meta.ts";
 
 export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", {
   spec: z
@@ -37,6 +37,17 @@ export const volumeSpecShape = z
     local: z.looseObject({ path: z.string() }),
   })
   .partial();
+
+type VolumeSpec = z.infer<typeof volumeSpecShape>;
+
+export function listAffinityTerms({ nodeAffinity }: VolumeSpec) {
+  return (nodeAffinity?.required.nodeSelectorTerms ?? []).map((term) => selectorShape.parse(term));
+}
+
+/** Whether the volume has a node affinity that selects this Node. Like Kubernetes, it compares only labels. */
+export function matchesAffinity(spec: VolumeSpec, { metadata }: { readonly metadata: Metadata }): boolean {
+  return listAffinityTerms(spec).some((term) => matchesSelector(metadata.labels, term));
+}
 
 export const PersistentVolumes = defineKind(
   "v1",

@@ -1,9 +1,9 @@
 import { type Node, Nodes } from "../../kubernetes/model/core.ts";
 import type { ObjectOf } from "../../kubernetes/model/kind.ts";
-import { hasLabels, matchesSelector, selectorShape } from "../../kubernetes/model/meta.ts";
+import { hasLabels } from "../../kubernetes/model/meta.ts";
 import { listClaimNames, type Pod, Pods, UNFINISHED } from "../../kubernetes/model/pod.ts";
 import { type Api, list } from "../../kubernetes/model/read.ts";
-import { PersistentVolumes } from "../../kubernetes/model/storage.ts";
+import { matchesAffinity, PersistentVolumes } from "../../kubernetes/model/storage.ts";
 import { MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
 
 type Volume = ObjectOf<typeof PersistentVolumes>;
@@ -73,10 +73,5 @@ export function listPinnedVolumes(
         claimRef?.namespace === pod.metadata.namespace &&
         claims.includes(claimRef.name ?? ""),
     )
-    .filter((volume) => !isReachable(volume, nodes));
-}
-
-function isReachable({ spec }: Volume, nodes: readonly Node[]): boolean {
-  const terms = spec.nodeAffinity?.required.nodeSelectorTerms.map((term) => selectorShape.parse(term));
-  return terms?.some((term) => nodes.some(({ metadata }) => matchesSelector(metadata.labels, term))) ?? true;
+    .filter(({ spec }) => spec.nodeAffinity && !nodes.some((node) => matchesAffinity(spec, node)));
 }

@@ -29,7 +29,17 @@ async function prepare(more = "") {
     });
     return { lost: describeEffects(effects), notes: notes.join(" ") };
   };
-  return { cwd, context, wipe };
+  const backUp = async (classes: Record<string, string>) => {
+    const name = backupFileName({ castle: "home", taken: context.now() });
+    const foreign = Object.entries(classes).map(([claim, storageClass]) => ({ claim, storageClass }));
+    const storage = openBackupStorage(context);
+    await storage.write(name, Buffer.of());
+    await storage.write(
+      volumesFileName(name),
+      Buffer.from(JSON.stringify({ held: [], missing: [], disks: [], foreign })),
+    );
+  };
+  return { cwd, context, wipe, backUp };
 }
 
 it("without an API, a record, or a backup, the volumes are unknown", async () => {
@@ -42,10 +52,9 @@ it("without an API, a record, or a backup, the volumes are unknown", async () =>
 });
 
 it("the record says where the volumes were, and a backup adds later ones", async () => {
-  const { cwd, context, wipe } = await prepare();
-  const nodeAffinity = {
-    required: { nodeSelectorTerms: [{ matchExpressions: [{ values: ["home-worker-1"] }] }] },
-  };
+  const { cwd, context, wipe, backUp } = await prepare();
+  const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: ["home-worker-1"] }];
+  const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } };
   const items = [
     { metadata: { name: "v" }, spec: { nodeAffinity, claimRef: { namespace: "home", name: "photos" } } },
   ];
@@ -63,20 +72,40 @@ it("the record says where the volumes were, and a backup adds later ones", async
     notes: expect.stringContaining("the record of 2026-01-02"),
   });
 
-  const name = backupFileName({ castle: "home", taken: context.now() });
-  const foreign = ["home/photos", "home/mail"].map((claim) => ({ claim, storageClass: "" }));
-  const storage = openBackupStorage(context);
-  await storage.write(name, Buffer.of());
-  await storage.write(
-    volumesFileName(name),
-    Buffer.from(JSON.stringify({ held: [], missing: [], disks: [], foreign })),
-  );
+  await backUp({ "home/photos": "", "home/mail": "" });
   expect(await wipe("home-cp-1", "EPHEMERAL")).toEqual({
     lost: ["lose the persistent volumes home/mail", UNKNOWN],
     notes: expect.stringMatching(/the backup of 2026-01-02.*unknown which nodes have the data of home\/mail/),
   });
   for (const command of ["reset", "rebuild"])
     expect((await castle({ cwd }, command)).stderr).toMatch(/v \(home\/photos\), home\/mail.*needs-yes/s);
+});
+
+it("a record that is older than the backup only knows which class is external", async () => {
+  const { cwd, wipe, backUp } = await prepare();
+  const volumes = [
+    { claim: "home/photos", storageClass: "nfs", place: "external" },
+    { claim: "home/films", storageClass: "nfs", place: "external" },
+    {
+      claim: "home/mail",
+      volume: "v",
+      storageClass: "longhorn",
+      place: "nodes",
+      copies: [["home-worker-1"]],
+    },
+  ];
+  const record = JSON.stringify({ at: "2025-12-24T00:00:00Z", volumes });
+  await writeFile((await castleHome(cwd, "home")).volumes, record);
+  await backUp({ "home/photos": "longhorn", "home/films": "nfs", "home/mail": "longhorn" });
+  expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toEqual([
+    "lose the persistent volumes home/photos, v (home/mail)",
+    UNKNOWN,
+  ]);
+});
+
+it("says which nodes could not be asked for volumes with lockToState", async () => {
+  const { wipe } = await prepare();
+  expect((await wipe("home-cp-1", "STATE")).notes).toMatch(/home-cp-1.*lockToState.*castle\.yaml/);
 });
 
 it("a user volume is lost with STATE if all of its keys are locked to it", async () => {

@@ -38,7 +38,11 @@ export async function findLosses(
   const lostDisks = (refusals.length > 0 ? [] : await disks).map(
     ({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }),
   );
-  return { effects: [...volumes.effects, ...locked, ...lostDisks], notes: volumes.notes, refusals };
+  return {
+    effects: [...volumes.effects, ...locked.effects, ...lostDisks],
+    notes: [...volumes.notes, ...locked.notes],
+    refusals,
+  };
 }
 
 async function findLostVolumes(
@@ -65,7 +69,7 @@ async function findLostVolumes(
   const lost = volumes.map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
   const unlocated = isTotal
     ? []
-    : volumes.flatMap(({ claim, copies }) => (copies === undefined ? claim : []));
+    : volumes.flatMap(({ claim, copies }) => (copies?.length === 1 ? [] : claim));
   const notes =
     unlocated.length === 0
       ? []
@@ -74,14 +78,14 @@ async function findLostVolumes(
   const origin =
     lists.length === 0
       ? "and no record or backup lists the persistent volumes, so they are unknown"
-      : `so the persistent volumes are those in ${lists.map(({ source }) => source).join(" and ")}`;
+      : `so the persistent volumes are those in ${lists.map(({ source, at }) => `the ${source} of ${at}`).join(" and ")}`;
   return {
     effects: [...lost, { kind: "lose-unknown-volumes" }],
     notes: [`The Kubernetes API does not respond, ${origin}.`, ...notes],
   };
 }
 
-/** An affinity may name a zone, and a replica a node that is gone. Neither shows that a copy survives. */
+/** A copy does not survive on a node that has left the cluster. */
 function omitUnknownCopies(volume: LocatedVolume, nodes: readonly CastleNode[]): LocatedVolume {
   if (volume.place !== "nodes") return volume;
   const copies = (volume.copies ?? [])
@@ -95,11 +99,11 @@ async function findLockedVolumes(
   castle: Castle,
   run: CastleRun | undefined,
   nodes: readonly CastleNode[],
-): Promise<readonly Effect[]> {
-  if (nodes.length === 0) return [];
+): Promise<Omit<ChangeReview, "refusals">> {
+  if (nodes.length === 0) return { effects: [], notes: [] };
   // castle.yaml may be older than what a node runs.
   const configs = run && (await readConfigs(run, nodes).catch(ignoreFailure));
-  return nodes.flatMap((node, index) => {
+  const effects = nodes.flatMap((node, index) => {
     const active = configs?.[index];
     const documents =
       active === undefined
@@ -110,6 +114,9 @@ async function findLockedVolumes(
     );
     return [...names].map((volume): Effect => ({ kind: "lose-user-volume", node: node.name, volume }));
   });
+  const unread = nodes.flatMap(({ name }, index) => (configs?.[index] === undefined ? name : [])).join(", ");
+  const note = `The configuration of ${unread} could not be read, so only the volumes with lockToState in castle.yaml are known.`;
+  return { effects, notes: unread === "" ? [] : [note] };
 }
 
 function readConfigs(run: CastleRun, nodes: readonly CastleNode[]) {

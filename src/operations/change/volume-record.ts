@@ -48,15 +48,16 @@ export async function updateVolumeRecord(
   if (isWritable) await recordVolumes({ ...context, home, infrastructure, store: openSecretStore(context) });
 }
 
-/** This machine's record, and a backup's list, which may be newer. @param given instead of the newest backup's */
+/** This machine's record and a backup's list, the newer one first. @param given instead of the newest backup's */
 export async function recallVolumes(
   context: CastleContext,
   given?: VolumeList,
 ): Promise<readonly VolumeList[]> {
   const text = await readFile(homeOf(context.folder, context.castle.name).volumes, "utf8").catch(() => "");
   const { data } = recordShape.safeParse(parseJson(text));
-  const record = data && { source: `the record of ${data.at}`, volumes: data.volumes };
-  return [record, given ?? (await readNewestList(context))].filter((one) => one !== undefined);
+  return [data && { source: "record" as const, ...data }, given ?? (await readNewestList(context))]
+    .filter((one) => one !== undefined)
+    .toSorted((one, other) => Date.parse(other.at) - Date.parse(one.at));
 }
 
 /** A backup that was taken while the API was down has no list, so some earlier ones are read too. */
@@ -75,18 +76,25 @@ async function readNewestList(context: CastleContext): Promise<VolumeList | unde
 /** A backup does not say where the volumes of other classes are, so any node may have them. */
 export function listBackupVolumes(taken: string, { held, foreign }: BackupVolumes): VolumeList {
   return {
-    source: `the backup of ${taken}`,
+    source: "backup",
+    at: taken,
     volumes: [
       ...held.map(({ claim, node }): LocatedVolume => ({ claim, place: "data-disk", copies: [[node]] })),
-      ...foreign.map(({ claim }): LocatedVolume => ({ claim, place: "nodes" })),
+      ...foreign.map(({ claim, storageClass }): LocatedVolume => ({ claim, storageClass, place: "nodes" })),
     ],
   };
 }
 
-/** Each claim as the first list that has it describes it. */
+/** Each claim as the newer list describes it. If that has only its class, the older one may know what kind of volume it is. */
 export function mergeVolumeLists(lists: readonly VolumeList[]): readonly LocatedVolume[] {
-  return lists.flatMap(({ volumes }, index) => {
-    const earlier = new Set(lists.slice(0, index).flatMap((one) => one.volumes.map(({ claim }) => claim)));
-    return volumes.filter(({ claim }) => !earlier.has(claim));
-  });
+  const [newer = [], older = []] = lists.map(({ volumes }) => volumes);
+  const complete = (volume: LocatedVolume): LocatedVolume => {
+    if (volume.volume !== undefined || volume.copies !== undefined) return volume;
+    const [same, ...others] = older.filter(
+      ({ claim, storageClass }) => claim === volume.claim && storageClass === volume.storageClass,
+    );
+    // Replicas may have moved since.
+    return same === undefined || others.length > 0 ? volume : { ...same, copies: undefined };
+  };
+  return [...newer.map(complete), ...older.filter(({ claim }) => newer.every((one) => one.claim !== claim))];
 }

@@ -149,7 +149,7 @@ function buildPlan(
     ],
     wipes,
     finishes: () => true,
-    backupVolumes: { source: `the backup of ${taken}`, volumes: layout.volumes },
+    backupVolumes: { source: "backup", at: taken, volumes: layout.volumes },
     refuseLoss: acceptDataLoss ? undefined : dataLossError,
   };
 }
