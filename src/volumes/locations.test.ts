@@ -30,12 +30,13 @@ function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
         spec: { nodeName },
       })),
     ],
-    "/api/v1/nodes": ["a", "b", "c", "failed", "rebuilding", "replaced"].map((name) => ({
+    "/api/v1/nodes": ["a", "b", "c", "failed", "rebuilding", "replaced", "dead"].map((name) => ({
       metadata: {
         name,
         creationTimestamp: name === "replaced" ? LATER : EARLIER,
         labels: { "kubernetes.io/hostname": name, zone: name === "a" ? "attic" : "cellar" },
       },
+      status: { conditions: [{ type: "Ready", status: name === "dead" ? "Unknown" : "True" }] },
     })),
     "/api/v1/services": [{ spec: { clusterIP: "10.96.0.7" } }],
     "/apis/longhorn.io/v1beta2/replicas": [
@@ -45,6 +46,7 @@ function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
       { spec: { volumeName: "v", nodeID: "rebuilding" } },
       { spec: { volumeName: "v", nodeID: "removed", healthyAt: THEN } },
       { spec: { volumeName: "v", nodeID: "replaced", healthyAt: THEN } },
+      { spec: { volumeName: "v", nodeID: "dead", healthyAt: THEN } },
       { spec: { volumeName: "other", nodeID: "c", healthyAt: THEN } },
     ],
   };
@@ -80,7 +82,7 @@ it("an annotation overrides the driver", async () => {
   );
 });
 
-it("a volume of Longhorn is lost with the last healthy replica whose node is still the same", async () => {
+it("a volume of Longhorn is lost with the last healthy replica on a node that still has it", async () => {
   expect(await listLost(csi("driver.longhorn.io"), ["a"])).toEqual([]);
   expect(await listLost(csi("driver.longhorn.io"), ["a", "b"])).toEqual(["v (blog/data)"]);
 });

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type Node, Nodes } from "../kubernetes/model/core.ts";
+import { findCondition } from "../kubernetes/model/meta.ts";
 import { LonghornReplicas } from "../kubernetes/model/operators.ts";
 import { Pods, type Pod } from "../kubernetes/model/pod.ts";
 import { type Api, list, listIfServed } from "../kubernetes/model/read.ts";
@@ -53,7 +54,7 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
         .map((one) => one.spec)
         .filter(({ volumeName }) => volumeName === spec.csi?.volumeHandle);
       const healthy = own.filter(
-        ({ nodeID, healthyAt, failedAt }) => failedAt === "" && existedAt(nodes, nodeID, healthyAt),
+        ({ nodeID, healthyAt, failedAt }) => failedAt === "" && keepsReplica(nodes, nodeID, healthyAt),
       );
       // Otherwise, any of them may be the one from which the volume can be salvaged.
       return healthy.length > 0 ? [healthy.map(({ nodeID }) => nodeID)] : own.map(({ nodeID }) => [nodeID]);
@@ -77,10 +78,11 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
   });
 }
 
-/** A Node that is newer than a replica may be a new machine with an empty disk. */
-function existedAt(nodes: readonly Node[], name: string, time: string): boolean {
+/** A Node that is down may have lost its disk, and one that is newer than the replica may be another machine. */
+function keepsReplica(nodes: readonly Node[], name: string, healthyAt: string): boolean {
   const node = nodes.find(({ metadata }) => metadata.name === name);
-  return node !== undefined && Date.parse(node.metadata.creationTimestamp ?? time) <= Date.parse(time);
+  if (node === undefined || findCondition(node, "Ready", "Unknown") !== undefined) return false;
+  return Date.parse(node.metadata.creationTimestamp ?? healthyAt) <= Date.parse(healthyAt);
 }
 
 /** Includes the hosts that an affinity names although their Nodes are gone. */
