@@ -193,7 +193,7 @@ describe.skipIf(!canRunLab)("a pool", () => {
     });
     expect(await castle.try("scale", "--prune")).toMatchObject({
       exitCode: 2,
-      stderr: expect.stringContaining("delete pantry"),
+      stderr: expect.stringContaining("delete the machine and the system disk of pantry"),
     });
     await castle.run("scale", "--prune", "--yes");
     expect(await listNodes()).toBe("t-pools-cp-1");
