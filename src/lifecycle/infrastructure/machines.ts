@@ -1,4 +1,3 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep, type StepResult } from "../../journal/step.ts";
 import {
@@ -15,6 +14,7 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { assertPlanned } from "../effects.ts";
+import { addressTakenError, findOccupants } from "./occupied-addresses.ts";
 import { planPhysical } from "./physical/installer.ts";
 import { askProviders, getShare, type MachineSources, selectNodes, unmanagedError } from "./providers.ts";
 
@@ -170,7 +170,7 @@ export async function updateImage(run: CastleRun): Promise<void> {
 /**
  * Checks that no host responds at the addresses of missing machines, or at the VIP of a cluster without control planes.
  */
-async function assertAddressesFree(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
+export async function assertAddressesFree(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
   const { castle, infrastructure } = run;
   const machines = await listMachines(run);
   const exists = (vmid: number) => machines.some((machine) => machine.vmid === vmid);
@@ -184,20 +184,6 @@ async function assertAddressesFree(run: CastleRun, nodes: readonly CastleNode[])
       ? []
       : [{ who: "the VIP", address: castle.network.vip }]),
   ];
-  const answers = await Promise.all(
-    wanted.map(async ({ who, address }) => ({
-      who,
-      address,
-      occupant: await infrastructure.occupant(address),
-    })),
-  );
-  const taken = answers.filter(({ occupant }) => occupant !== undefined);
-  if (taken.length === 0) return;
-  throw new CastleError("lifecycle/address-taken", {
-    message: taken
-      .map(({ who, address, occupant }) => `${address}, intended for ${who}, is in use by ${occupant}`)
-      .join("; "),
-    hint: "choose other addresses in castle.yaml, or disconnect the other machine",
-    details: { taken },
-  });
+  const taken = await findOccupants(infrastructure, wanted);
+  if (taken.length > 0) throw addressTakenError(taken, "choose other addresses in castle.yaml");
 }

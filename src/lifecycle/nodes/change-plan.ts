@@ -7,12 +7,16 @@ import { affectNodes, listDiskDeletions, listWipes, type Effect } from "../effec
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { listDataDisks } from "../infrastructure/data-disks.ts";
 import { resumeCommand } from "../infrastructure/ledger/unfinished.ts";
+import {
+  addressTakenError,
+  findOccupiedAddresses,
+  type OccupiedAddress,
+} from "../infrastructure/occupied-addresses.ts";
 import { type ChangedRecord, findChangedRecords } from "../platform/dns-records.ts";
 import { foreignNodeError } from "../reset/wipe-node.ts";
 import type { ChangePlan } from "../up/change-plan.ts";
 import { listCreations, planUpEffects } from "../up/effects.ts";
 import { checkLeavingDisks } from "./data-guard.ts";
-import { type OccupiedAddress, findOccupiedAddresses, refuseOccupied } from "./occupied-addresses.ts";
 import { findAddedNodes, findRemovedNodes, includePruned, describeScale } from "./scale.ts";
 import { assertMovable, changesNodeAddresses } from "./shift.ts";
 import { type SpecEdit, runForCastle } from "./spec-edit.ts";
@@ -137,7 +141,10 @@ export async function planShift(run: CastleRun, edit: SpecEdit): Promise<NodeCha
       ...listCreations(moved),
     ],
     question: moves ? `${describeWipe(castle)} and recreate it at ${machines[0]?.address}` : undefined,
-    refusals: [...(occupied.length === 0 ? [] : [refuseOccupied(occupied)]), ...refusals],
+    refusals: [
+      ...(occupied.length === 0 ? [] : [addressTakenError(occupied, "shift to other addresses")]),
+      ...refusals,
+    ],
     edit: lineDifference(edit.before, edit.text),
     machines,
     votes,

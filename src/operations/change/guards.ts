@@ -21,7 +21,11 @@ import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-
 import { assertAddressesAvailable } from "../../lifecycle/infrastructure/ledger/address-guard.ts";
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { assertMachinesListed } from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
-import { assertHypervisorReady, assertMachineRestartable } from "../../lifecycle/infrastructure/machines.ts";
+import {
+  assertAddressesFree,
+  assertHypervisorReady,
+  assertMachineRestartable,
+} from "../../lifecycle/infrastructure/machines.ts";
 import { assertNoMaintenance, findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
 import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { assertVotesAllowed, planVotes } from "../../lifecycle/nodes/votes.ts";
@@ -107,6 +111,7 @@ const CLUSTER_GUARDS: Guards = {
       await assertHypervisorReady(run, select(run, plan, "delete-machine"), (plan.after ?? run.castle).nodes);
     },
   },
+  addressesFree: { on: ["create-machine"], check: assertAddressesNotTaken },
   machinesDeletable: {
     on: ["delete-machine"],
     // With these, the guard above checks the deletion too.
@@ -221,6 +226,15 @@ function selectAdded(run: CastleRun, plan: ChangePlan): readonly CastleNode[] {
   const removed = select(run, plan, "delete-machine", "wipe");
   const staying = run.castle.nodes.filter((node) => !removed.includes(node));
   return (plan.after ?? run.castle).nodes.filter(({ name }) => staying.every((node) => node.name !== name));
+}
+
+/** Another device may have taken the address of a machine that is gone. */
+async function assertAddressesNotTaken(run: CastleRun, plan: ChangePlan): Promise<void> {
+  // A plan that moves all nodes has probed their new addresses.
+  if (hasEffect(plan.effects, "edit-spec") && hasEffect(plan.effects, "delete-etcd")) return;
+  // For a new cluster, the probes run while Terraform plans.
+  if (hasEffect(plan.effects, "restore-etcd") || (await run.store.get("talosconfig")) !== undefined)
+    await assertAddressesFree(run, select(run, plan, "create-machine"));
 }
 
 /** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy or missing is an obstacle. */

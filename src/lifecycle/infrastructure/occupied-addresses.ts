@@ -21,15 +21,7 @@ export async function findOccupiedAddresses(
   run: ProbeContext,
   edited: Castle,
 ): Promise<readonly OccupiedAddress[]> {
-  const answers = await Promise.all(
-    newAddresses(run.castle, edited).map(async (place) => ({
-      ...place,
-      occupant: await run.infrastructure.occupant(place.address),
-    })),
-  );
-  const taken = answers.flatMap(({ occupant, ...place }) =>
-    occupant === undefined ? [] : [{ ...place, occupant }],
-  );
+  const taken = await findOccupants(run.infrastructure, newAddresses(run.castle, edited));
   const own = await findOwnServices(
     run,
     taken.map(({ address }) => address),
@@ -37,12 +29,23 @@ export async function findOccupiedAddresses(
   return taken.filter(({ address }) => !own.has(address));
 }
 
-export function refuseOccupied(taken: readonly OccupiedAddress[]): CastleError {
+export async function findOccupants(
+  infrastructure: Pick<Infrastructure, "occupant">,
+  wanted: readonly Omit<OccupiedAddress, "occupant">[],
+): Promise<readonly OccupiedAddress[]> {
+  const answers = wanted.map(async (place) => {
+    const occupant = await infrastructure.occupant(place.address);
+    return occupant === undefined ? [] : { ...place, occupant };
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+export function addressTakenError(taken: readonly OccupiedAddress[], advice: string): CastleError {
   return new CastleError("lifecycle/address-taken", {
     message: taken
       .map(({ who, address, occupant }) => `${address}, intended for ${who}, is in use by ${occupant}`)
       .join("; "),
-    hint: "nothing was changed; shift to other addresses, or disconnect the other machine",
+    hint: `${advice}, or disconnect the other machine`,
     details: { taken },
   });
 }
