@@ -29,13 +29,13 @@ export async function findOccupiedAddresses(
   return taken.filter(({ address }) => !own.has(address));
 }
 
-export async function findOccupants(
+export async function findOccupants<Place extends { readonly address: string }>(
   infrastructure: Pick<Infrastructure, "occupant">,
-  wanted: readonly Omit<OccupiedAddress, "occupant">[],
-): Promise<readonly OccupiedAddress[]> {
+  wanted: readonly Place[],
+): Promise<readonly (Place & { readonly occupant: string })[]> {
   const answers = wanted.map(async (place) => {
     const occupant = await infrastructure.occupant(place.address);
-    return occupant === undefined ? [] : { ...place, occupant };
+    return occupant === undefined ? [] : [{ ...place, occupant }];
   });
   return (await Promise.all(answers)).flat();
 }

@@ -8,6 +8,7 @@ import { dropDomain } from "../../spec/identity.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { previousTexts, readLedger, recordEdit, changeLedger } from "../infrastructure/ledger/ledger.ts";
 import { listQuarantinedAddresses } from "../infrastructure/ledger/address-guard.ts";
+import { findOccupants } from "../infrastructure/occupied-addresses.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
@@ -55,10 +56,10 @@ export async function planScaleEdit(
       });
     }
     const fresh = [...layout.nodes.values()].flat().filter((address) => !current.has(address));
-    const answers = await Promise.all(
-      fresh.map(async (address) => ({ address, occupant: await infrastructure.occupant(address) })),
+    const taken = await findOccupants(
+      infrastructure,
+      fresh.map((address) => ({ address })),
     );
-    const taken = answers.filter(({ occupant }) => occupant !== undefined);
     if (taken.length === 0) {
       const edit = await toSpecEdit(run, source, { ...layout, names });
       assertNamesUsed(edit, [...(names?.values() ?? [])].flat());
