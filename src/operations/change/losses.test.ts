@@ -103,6 +103,15 @@ it("a record that is older than the backup only knows which class is external", 
   ]);
 });
 
+it("an older record does not show that a volume without a class is still external", async () => {
+  const { cwd, wipe, backUp } = await prepare();
+  const volumes = [{ claim: "home/photos", storageClass: "", place: "external" }];
+  const record = JSON.stringify({ at: "2025-12-24T00:00:00Z", volumes });
+  await writeFile((await castleHome(cwd, "home")).volumes, record);
+  await backUp({ "home/photos": "" });
+  expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toContain("lose the persistent volumes home/photos");
+});
+
 it("says which nodes could not be asked for volumes with lockToState", async () => {
   const { wipe } = await prepare();
   expect((await wipe("home-cp-1", "STATE")).notes).toMatch(/home-cp-1.*lockToState.*castle\.yaml/);

@@ -90,6 +90,8 @@ export function mergeVolumeLists(lists: readonly VolumeList[]): readonly Located
   const [newer = [], older = []] = lists.map(({ volumes }) => volumes);
   const complete = (volume: LocatedVolume): LocatedVolume => {
     if (volume.volume !== undefined || volume.copies !== undefined) return volume;
+    // Volumes without a class can be of any kind.
+    if (volume.storageClass === "") return volume;
     const [same, ...others] = older.filter(
       ({ claim, storageClass }) => claim === volume.claim && storageClass === volume.storageClass,
     );
