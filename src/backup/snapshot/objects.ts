@@ -43,6 +43,7 @@ function decodeObject(key: string, value: Buffer, decode?: (object: Message) => 
     metadata: {
       name: metadata.text(1),
       namespace: metadata.text(3),
+      creationTimestamp: new Date(1000 * Number(metadata.message(8).number(1))).toISOString(),
       labels: metadata.record(11),
       annotations: metadata.record(12),
     },
@@ -51,7 +52,9 @@ function decodeObject(key: string, value: Buffer, decode?: (object: Message) => 
 }
 
 function decodeNode(object: Message): object {
-  return { status: { nodeInfo: { machineID: object.message(3).message(7).text(1) } } };
+  const status = object.message(3);
+  const conditions = status.messages(4).map((one) => ({ type: one.text(1), status: one.text(2) }));
+  return { status: { conditions, nodeInfo: { machineID: status.message(7).text(1) } } };
 }
 
 function decodePod(object: Message): object {

@@ -20,7 +20,10 @@ import { type RestoreTargets, selectByState } from "./survey-nodes.ts";
 export interface VolumeLayout {
   readonly volumes: readonly LocatedVolume[];
   /** The path of each hostPath or local volume, by its name. */
-  readonly folders: ReadonlyMap<string | undefined, unknown>;
+  readonly folders: ReadonlyMap<
+    string | undefined,
+    { readonly path: unknown; readonly hasAffinity: boolean }
+  >;
   /** By the name of the node. Talos generates another ID after a reset. */
   readonly machineIds: ReadonlyMap<string, string>;
 }
@@ -41,7 +44,13 @@ export async function readLayout(
     volumes:
       located ?? (manifest.volumes && listBackupVolumes(manifest.taken, manifest.volumes).volumes) ?? [],
     folders: new Map(
-      foreign.map(({ name, object: { spec } }) => [name, spec.local?.path ?? getAt(spec, "hostPath.path")]),
+      foreign.map(({ name, object: { spec } }) => [
+        name,
+        {
+          path: spec.local?.path ?? getAt(spec, "hostPath.path"),
+          hasAffinity: spec.nodeAffinity !== undefined,
+        },
+      ]),
     ),
     machineIds: new Map(nodes.map(({ metadata, status }) => [metadata.name, status.nodeInfo.machineID])),
   };
@@ -90,11 +99,14 @@ export async function findEmptyClaims(
   const earlier = (await readInterruptedRestore(run))?.emptyClaims ?? [];
   const claims = new Set<string>();
   for (const volume of volumes) {
-    const folder = layout.folders.get(volume.volume);
-    const without = [...gone];
-    for (const node of configured.filter(({ name }) => volume.copies?.flat().includes(name)))
-      if (typeof folder === "string" && (await isMissing(await clients.trusted(node), folder, signal)))
-        without.push(node.name);
+    const { path, hasAffinity = false } = layout.folders.get(volume.volume) ?? {};
+    const candidates = configured.filter(({ name }) => volume.copies?.flat().includes(name));
+    const lacking: string[] = [];
+    for (const node of candidates)
+      if (typeof path === "string" && (await isMissing(await clients.trusted(node), path, signal)))
+        lacking.push(node.name);
+    // An affinity may allow nodes that never had the folder.
+    const without = hasAffinity && lacking.length < candidates.length ? gone : [...gone, ...lacking];
     if (earlier.includes(volume.claim) || isLostWith(volume, without)) claims.add(volume.claim);
   }
   return [...claims].toSorted();
