@@ -10,6 +10,7 @@ const pinnedBy = (key: string, operator: string, ...values: string[]) => ({
   nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ key, operator, values }] }] } },
 });
 const pinnedTo = (...names: string[]) => pinnedBy("kubernetes.io/hostname", "In", ...names);
+const NODES = ["a", "b", "c", "failed", "rebuilding", "replaced", "dead", "wiped", "new-disk"];
 const [EARLIER, THEN, LATER] = [1, 2, 3].map((day) => `2026-01-0${day}T00:00:00Z`);
 
 function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
@@ -30,11 +31,15 @@ function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
         spec: { nodeName },
       })),
     ],
-    "/api/v1/nodes": ["a", "b", "c", "failed", "rebuilding", "replaced", "dead"].map((name) => ({
+    "/api/v1/nodes": NODES.map((name) => ({
       metadata: {
         name,
         creationTimestamp: name === "replaced" ? LATER : EARLIER,
-        labels: { "kubernetes.io/hostname": name, zone: name === "a" ? "attic" : "cellar" },
+        labels: {
+          "kubernetes.io/hostname": name,
+          "openebs.io/nodename": name,
+          zone: name === "a" ? "attic" : "cellar",
+        },
       },
       status: { conditions: [{ type: "Ready", status: name === "dead" ? "Unknown" : "True" }] },
     })),
@@ -47,8 +52,15 @@ function listLost(spec: object, nodes = ["a", "b"], annotations = {}) {
       { spec: { volumeName: "v", nodeID: "removed", healthyAt: THEN } },
       { spec: { volumeName: "v", nodeID: "replaced", healthyAt: THEN } },
       { spec: { volumeName: "v", nodeID: "dead", healthyAt: THEN } },
+      { spec: { volumeName: "v", nodeID: "wiped", healthyAt: THEN } },
+      { spec: { volumeName: "v", nodeID: "new-disk", healthyAt: THEN } },
       { spec: { volumeName: "other", nodeID: "c", healthyAt: THEN } },
-    ],
+    ].map(({ spec }) => ({ spec: { ...spec, diskID: "first" } })),
+    "/apis/longhorn.io/v1beta2/nodes": NODES.map((name) => {
+      const conditions = [{ type: "Ready", status: name === "wiped" ? "False" : "True" }];
+      const disk = { diskUUID: name === "new-disk" ? "second" : "first", conditions };
+      return { metadata: { name }, status: { diskStatus: name === "c" ? null : { disk } } };
+    }),
   };
   const call = ({ path }: ApiCall) =>
     Promise.resolve({ status: 200, body: { items: lists[path] ?? [] }, warnings: [] });
@@ -98,6 +110,12 @@ it.each([pinnedTo("a", "b"), pinnedBy("zone", "In", "attic"), pinnedBy("zone", "
 it("a volume stays on its machine when the Node is deleted", async () => {
   expect(await listLost(pinnedTo("removed"), ["removed"])).toEqual(["v (blog/data)"]);
   expect(await listLost(pinnedTo("removed"), ["a"])).toEqual([]);
+});
+
+it("a machine without a Node may be in any zone, but is not another host", async () => {
+  expect(await listLost(pinnedBy("zone", "In", "attic"), ["removed"])).toEqual(["v (blog/data)"]);
+  expect(await listLost(pinnedTo("a"), ["removed"])).toEqual([]);
+  expect(await listLost(pinnedBy("openebs.io/nodename", "In", "a"), ["removed"])).toEqual([]);
 });
 
 it("a hostPath volume without an affinity is on the node of its pod", async () => {

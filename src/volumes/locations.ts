@@ -1,9 +1,7 @@
 import { z } from "zod";
 import { type Node, Nodes } from "../kubernetes/model/core.ts";
-import { findCondition } from "../kubernetes/model/meta.ts";
-import { LonghornReplicas } from "../kubernetes/model/operators.ts";
 import { Pods, type Pod } from "../kubernetes/model/pod.ts";
-import { type Api, list, listIfServed } from "../kubernetes/model/read.ts";
+import { type Api, list } from "../kubernetes/model/read.ts";
 import { listAffinityTerms, matchesAffinity } from "../kubernetes/model/storage.ts";
 import {
   type ForeignVolume,
@@ -12,6 +10,7 @@ import {
   listAllVolumes,
   selectExternal,
 } from "./foreign.ts";
+import { assessReplicas } from "./longhorn-replicas.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
 
 export const locatedVolumeShape = z.object({
@@ -20,9 +19,13 @@ export const locatedVolumeShape = z.object({
   /** The name of the PersistentVolume. */
   volume: z.string().optional(),
   storageClass: z.string().optional(),
+  /** Its class created it. Static volumes of one class can be of any kind. */
+  isProvisioned: z.boolean().optional(),
   place: z.enum(["nodes", "data-disk", "external"]),
   /** Data is lost with all nodes of any one of these groups. Undefined: any node may have the only copy. */
   copies: z.array(z.array(z.string())).optional(),
+  /** The Nodes whose labels `copies` was selected from. Any other machine may have the only copy. */
+  comparedNodes: z.array(z.string()).optional(),
 });
 export type LocatedVolume = z.infer<typeof locatedVolumeShape>;
 
@@ -35,27 +38,23 @@ export interface VolumeList {
 }
 
 const LONGHORN_DRIVER = "driver.longhorn.io";
+const PROVISIONED_BY = "pv.kubernetes.io/provisioned-by";
 
 /** Finds out where the data of each PersistentVolume is. @throws CastleError kubernetes/… */
 export async function locateVolumes(api: Api, signal: AbortSignal): Promise<readonly LocatedVolume[]> {
   const volumes = await listAllVolumes(api, signal);
   const specs = volumes.map(({ object }) => object.spec);
-  const [external, nodes, replicas = [], pods] = await Promise.all([
+  const [external, nodes, pods] = await Promise.all([
     selectExternal(api, volumes, signal),
     specs.length > 0 ? list(api, Nodes, { signal }) : [],
-    specs.some(({ csi }) => csi?.driver === LONGHORN_DRIVER)
-      ? listIfServed(api, LonghornReplicas, { signal })
-      : [],
     specs.some((spec) => isUnpinned(spec) || isRook(spec)) ? list(api, Pods, { signal }) : [],
   ]);
+  const replicas = specs.some(isLonghorn) ? await assessReplicas(api, nodes, signal) : [];
+  const names = nodes.map(({ metadata }) => metadata.name);
   const findCopies = ({ claim, object: { spec } }: ForeignVolume): string[][] => {
-    if (spec.csi?.driver === LONGHORN_DRIVER) {
-      const own = replicas
-        .map((one) => one.spec)
-        .filter(({ volumeName }) => volumeName === spec.csi?.volumeHandle);
-      const healthy = own.filter(
-        ({ nodeID, healthyAt, failedAt }) => failedAt === "" && keepsReplica(nodes, nodeID, healthyAt),
-      );
+    if (isLonghorn(spec)) {
+      const own = replicas.filter(({ volumeName }) => volumeName === spec.csi?.volumeHandle);
+      const healthy = own.filter(({ isIntact }) => isIntact);
       // Otherwise, any of them may be the one from which the volume can be salvaged.
       return healthy.length > 0 ? [healthy.map(({ nodeID }) => nodeID)] : own.map(({ nodeID }) => [nodeID]);
     }
@@ -66,23 +65,19 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
     return listAllowedNodes(spec, nodes).map((node) => [node]);
   };
   return volumes.map((volume) => {
+    const { metadata, spec } = volume.object;
     const copies = findCopies(volume).filter((group) => group.length > 0);
     const outside = external.includes(volume) ? "external" : "nodes";
     return {
       claim: volume.claim,
       volume: volume.name,
       storageClass: volume.storageClass,
+      isProvisioned: metadata.annotations?.[PROVISIONED_BY] !== undefined,
       place: isOnDataDisk(volume) ? "data-disk" : outside,
       ...(copies.length > 0 && { copies }),
+      ...(isLocatedByLabels(spec, names) && { comparedNodes: names }),
     };
   });
-}
-
-/** A Node that is down may have lost its disk, and one that is newer than the replica may be another machine. */
-function keepsReplica(nodes: readonly Node[], name: string, healthyAt: string): boolean {
-  const node = nodes.find(({ metadata }) => metadata.name === name);
-  if (node === undefined || findCondition(node, "Ready", "Unknown") !== undefined) return false;
-  return Date.parse(node.metadata.creationTimestamp ?? healthyAt) <= Date.parse(healthyAt);
 }
 
 /** Includes the hosts that an affinity names although their Nodes are gone. */
@@ -97,9 +92,24 @@ function listAllowedNodes(spec: VolumeObject["spec"], nodes: readonly Node[]): r
   ];
 }
 
+/** By a zone or a similar label, and not by the names of hosts, for which CSI drivers have labels of their own. */
+function isLocatedByLabels(spec: VolumeObject["spec"], nodes: readonly string[]): boolean {
+  if (isLonghorn(spec) || isRook(spec)) return false;
+  return !listAffinityTerms(spec).every(({ matchExpressions }) =>
+    matchExpressions.some(
+      ({ key, operator, values }) =>
+        operator === "In" && (key === HOSTNAME || values.every((value) => nodes.includes(value))),
+    ),
+  );
+}
+
 /** Its data is on whichever node its pods run on. */
 function isUnpinned(spec: VolumeObject["spec"]): boolean {
   return "hostPath" in spec && spec.nodeAffinity === undefined;
+}
+
+function isLonghorn({ csi }: VolumeObject["spec"]): boolean {
+  return csi?.driver === LONGHORN_DRIVER;
 }
 
 function isRook({ csi }: VolumeObject["spec"]): boolean {
@@ -116,8 +126,14 @@ function usesClaim({ metadata, spec }: Pod, claim: string): boolean {
   );
 }
 
-export function isLostWith({ copies }: LocatedVolume, nodes: readonly string[]): boolean {
-  return copies?.some((group) => group.every((node) => nodes.includes(node))) ?? nodes.length > 0;
+/** Whether one of these machines had no Node, so that it is unknown if the volume's affinity selects it. */
+export function hasUnknownLabels({ comparedNodes }: LocatedVolume, nodes: readonly string[]): boolean {
+  return comparedNodes !== undefined && nodes.some((node) => !comparedNodes.includes(node));
+}
+
+export function isLostWith(volume: LocatedVolume, nodes: readonly string[]): boolean {
+  if (hasUnknownLabels(volume, nodes)) return true;
+  return volume.copies?.some((group) => group.every((node) => nodes.includes(node))) ?? nodes.length > 0;
 }
 
 /**

@@ -50,8 +50,15 @@ export const LonghornVolumes = defineKind(LONGHORN, "Volume", {
 
 export const LonghornReplicas = defineKind(LONGHORN, "Replica", {
   /** `healthyAt` is empty until the replica has been rebuilt. */
-  spec: z.object({ volumeName: text, nodeID: text, healthyAt: text, failedAt: text }),
+  spec: z.object({ volumeName: text, nodeID: text, diskID: text, healthyAt: text, failedAt: text }),
   status: z.object({ currentState: text }).prefault({}),
+});
+
+export const LonghornNodes = defineKind(LONGHORN, "Node", {
+  /** A disk that was wiped keeps its former UUID here, and is not Ready. */
+  status: z
+    .object({ diskStatus: z.record(z.string(), z.object({ diskUUID: text, conditions })).nullish() })
+    .prefault({}),
 });
 
 export const PostgresClusters = defineKind("postgresql.cnpg.io/v1", "Cluster", {

@@ -93,7 +93,7 @@ it("a record that is older than the backup only knows which class is external", 
       place: "nodes",
       copies: [["home-worker-1"]],
     },
-  ];
+  ].map((volume) => ({ ...volume, isProvisioned: true }));
   const record = JSON.stringify({ at: "2025-12-24T00:00:00Z", volumes });
   await writeFile((await castleHome(cwd, "home")).volumes, record);
   await backUp({ "home/photos": "longhorn", "home/films": "nfs", "home/mail": "longhorn" });
@@ -103,13 +103,28 @@ it("a record that is older than the backup only knows which class is external", 
   ]);
 });
 
-it("an older record does not show that a volume without a class is still external", async () => {
-  const { cwd, wipe, backUp } = await prepare();
-  const volumes = [{ claim: "home/photos", storageClass: "", place: "external" }];
-  const record = JSON.stringify({ at: "2025-12-24T00:00:00Z", volumes });
-  await writeFile((await castleHome(cwd, "home")).volumes, record);
-  await backUp({ "home/photos": "" });
-  expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toContain("lose the persistent volumes home/photos");
+it.each(["", "manual"])(
+  "an older record does not show that a static volume of class %j is still external",
+  async (storageClass) => {
+    const { cwd, wipe, backUp } = await prepare();
+    const volumes = [{ claim: "home/photos", storageClass, place: "external" }];
+    const record = JSON.stringify({ at: "2025-12-24T00:00:00Z", volumes });
+    await writeFile((await castleHome(cwd, "home")).volumes, record);
+    await backUp({ "home/photos": storageClass });
+    expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toContain("lose the persistent volumes home/photos");
+  },
+);
+
+it("a machine that had no Node may have a volume of a zone", async () => {
+  const { cwd, wipe } = await prepare();
+  const volumes = [
+    { claim: "home/photos", place: "nodes", copies: [["home-cp-1"]], comparedNodes: ["home-cp-1"] },
+  ];
+  await writeFile((await castleHome(cwd, "home")).volumes, JSON.stringify({ at: "", volumes }));
+  expect(await wipe("home-worker-1", "EPHEMERAL")).toEqual({
+    lost: ["lose the persistent volumes home/photos", UNKNOWN],
+    notes: expect.stringContaining("unknown which nodes have the data of home/photos"),
+  });
 });
 
 it("says which nodes could not be asked for volumes with lockToState", async () => {

@@ -11,7 +11,7 @@ import { getAt } from "../../spec/config-tree.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
-import { locateVolumes, isLostWith, type LocatedVolume } from "../../volumes/locations.ts";
+import { hasUnknownLabels, locateVolumes, isLostWith, type LocatedVolume } from "../../volumes/locations.ts";
 import type { ChangeReview } from "./review.ts";
 import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
 
@@ -69,7 +69,7 @@ async function findLostVolumes(
   const lost = volumes.map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
   const unlocated = isTotal
     ? []
-    : volumes.flatMap(({ claim, copies }) => (copies?.length === 1 ? [] : claim));
+    : volumes.flatMap((one) => (one.copies?.length === 1 && !hasUnknownLabels(one, erased) ? [] : one.claim));
   const notes =
     unlocated.length === 0
       ? []

@@ -90,13 +90,11 @@ export function mergeVolumeLists(lists: readonly VolumeList[]): readonly Located
   const [newer = [], older = []] = lists.map(({ volumes }) => volumes);
   const complete = (volume: LocatedVolume): LocatedVolume => {
     if (volume.volume !== undefined || volume.copies !== undefined) return volume;
-    // Volumes without a class can be of any kind.
-    if (volume.storageClass === "") return volume;
     const [same, ...others] = older.filter(
       ({ claim, storageClass }) => claim === volume.claim && storageClass === volume.storageClass,
     );
     // Replicas may have moved since.
-    return same === undefined || others.length > 0 ? volume : { ...same, copies: undefined };
+    return same?.isProvisioned !== true || others.length > 0 ? volume : { ...same, copies: undefined };
   };
   return [...newer.map(complete), ...older.filter(({ claim }) => newer.every((one) => one.claim !== claim))];
 }

@@ -50,9 +50,13 @@ function encodeNode(name: string, created: number, ready: string): Buffer {
 }
 
 it("a snapshot shows which of Longhorn's replicas were on dead or recreated Nodes", async () => {
-  const replicas = ["intact", "dead", "recreated"].map((nodeID) => [
-    `longhorn.io/replicas/${nodeID}`,
-    { spec: { volumeName: "v", nodeID, healthyAt: "1970-01-01T00:01:00Z" } },
+  const disk = { diskUUID: "d", conditions: [{ type: "Ready", status: "True" }] };
+  const replicas = ["intact", "dead", "recreated"].flatMap((nodeID) => [
+    [
+      `longhorn.io/replicas/${nodeID}`,
+      { spec: { volumeName: "v", nodeID, diskID: "d", healthyAt: "1970-01-01T00:01:00Z" } },
+    ],
+    [`longhorn.io/nodes/${nodeID}`, { metadata: { name: nodeID }, status: { diskStatus: { disk } } }],
   ]);
   const { volumes } = await readSnapshot(
     { csi: { driver: "driver.longhorn.io", volumeHandle: "v" } },
