@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { ApiCall } from "../kubernetes/api.ts";
-import { listLostVolumes } from "./locations.ts";
+import { listLostVolumes, locateVolumes } from "./locations.ts";
 
 const csi = (driver: string, volumeAttributes = {}) => ({
   csi: { driver, volumeHandle: "v", volumeAttributes },
@@ -131,3 +131,24 @@ it("a volume of Rook is lost with the last host that has an OSD", async () => {
 it("a volume whose location is unknown may be on any node", async () => {
   expect(await listLost(csi("unknown.example"), ["c"])).toEqual(["v (blog/data)"]);
 });
+
+const GENERATED = "pvc-5870de39-0c1f-4b7e-9a52-3d6f1e8b2c47";
+
+it.each([
+  [GENERATED, "nfs", true],
+  [GENERATED, "", false],
+  ["photos", "nfs", false],
+])(
+  "%s of class %j with a provisioner's annotation is provisioned: %s",
+  async (name, storageClassName, isProvisioned) => {
+    const annotations = { "pv.kubernetes.io/provisioned-by": "nfs.csi.k8s.io" };
+    const volume = { metadata: { name, annotations }, spec: { ...csi("nfs.csi.k8s.io"), storageClassName } };
+    const call = ({ path }: ApiCall) =>
+      Promise.resolve({
+        status: 200,
+        body: { items: path.endsWith("volumes") ? [volume] : [] },
+        warnings: [],
+      });
+    expect(await locateVolumes({ call }, new AbortController().signal)).toMatchObject([{ isProvisioned }]);
+  },
+);

@@ -65,19 +65,27 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
     return listAllowedNodes(spec, nodes).map((node) => [node]);
   };
   return volumes.map((volume) => {
-    const { metadata, spec } = volume.object;
     const copies = findCopies(volume).filter((group) => group.length > 0);
     const outside = external.includes(volume) ? "external" : "nodes";
     return {
       claim: volume.claim,
       volume: volume.name,
       storageClass: volume.storageClass,
-      isProvisioned: metadata.annotations?.[PROVISIONED_BY] !== undefined,
+      isProvisioned: isProvisioned(volume),
       place: isOnDataDisk(volume) ? "data-disk" : outside,
       ...(copies.length > 0 && { copies }),
-      ...(isLocatedByLabels(spec, names) && { comparedNodes: names }),
+      ...(isLocatedByLabels(volume.object.spec, names) && { comparedNodes: names }),
     };
   });
+}
+
+/** The annotation is not enough, because people also put it on static volumes. */
+function isProvisioned({ name, storageClass, object: { metadata } }: ForeignVolume): boolean {
+  return (
+    storageClass !== "" &&
+    /^pvc-[\da-f-]{36}$/.test(name) &&
+    metadata.annotations?.[PROVISIONED_BY] !== undefined
+  );
 }
 
 /** Includes the hosts that an affinity names although their Nodes are gone. */
