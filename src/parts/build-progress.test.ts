@@ -30,3 +30,16 @@ it("the estimate adapts to this host's speed while the first part is overdue", a
     expect(events.at(-1)).toMatchObject({ message: `${first.name}, about 16 min left` });
   });
 });
+
+it("no time is promised while the last part is overdue", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { first, second, events, progress } = startTwoParts(2);
+  await progress.track(first, () => vi.advanceTimersByTimeAsync(300_000));
+  await progress.track(second, async () => {
+    await vi.advanceTimersByTimeAsync(100_000);
+    expect(events.at(-1)).toMatchObject({ message: `${second.name}, about 4 min left` });
+    await vi.advanceTimersByTimeAsync(300_000);
+    expect(events.at(-1)).toMatchObject({ message: `${second.name}, taking longer than estimated` });
+  });
+});

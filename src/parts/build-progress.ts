@@ -77,10 +77,11 @@ export class BuildProgress {
 
   #reportProgress(part: Part, seconds: number): void {
     const done = this.#done + Math.min(seconds, part.seconds * 0.95);
+    const isOverdue = part === this.#parts.at(-1) && seconds > part.seconds;
     this.#report({
       type: "progress",
       id: "parts",
-      message: `${part.name}, ${this.#left(done)} left`,
+      message: `${part.name}, ${isOverdue ? "taking longer than estimated" : `${this.#left(done)} left`}`,
       done,
       total: this.#total,
     });
