@@ -10,7 +10,7 @@ import {
   listAllVolumes,
   selectExternal,
 } from "./foreign.ts";
-import { assessReplicas } from "./longhorn-replicas.ts";
+import { isKnownToHaveData, listReplicas } from "./longhorn-replicas.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
 
 export const locatedVolumeShape = z.object({
@@ -44,17 +44,17 @@ const PROVISIONED_BY = "pv.kubernetes.io/provisioned-by";
 export async function locateVolumes(api: Api, signal: AbortSignal): Promise<readonly LocatedVolume[]> {
   const volumes = await listAllVolumes(api, signal);
   const specs = volumes.map(({ object }) => object.spec);
-  const [external, nodes, pods] = await Promise.all([
+  const [external, nodes, pods, replicas] = await Promise.all([
     selectExternal(api, volumes, signal),
     specs.length > 0 ? list(api, Nodes, { signal }) : [],
     specs.some((spec) => isUnpinned(spec) || isRook(spec)) ? list(api, Pods, { signal }) : [],
+    specs.some(isLonghorn) ? listReplicas(api, signal) : [],
   ]);
-  const replicas = specs.some(isLonghorn) ? await assessReplicas(api, nodes, signal) : [];
   const names = nodes.map(({ metadata }) => metadata.name);
   const findCopies = ({ claim, object: { spec } }: ForeignVolume): string[][] => {
     if (isLonghorn(spec)) {
       const own = replicas.filter(({ volumeName }) => volumeName === spec.csi?.volumeHandle);
-      const healthy = own.filter(({ isIntact }) => isIntact);
+      const healthy = own.filter((replica) => isKnownToHaveData(replica, nodes));
       // Otherwise, any of them may be the one from which the volume can be salvaged.
       return healthy.length > 0 ? [healthy.map(({ nodeID }) => nodeID)] : own.map(({ nodeID }) => [nodeID]);
     }

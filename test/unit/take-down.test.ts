@@ -52,12 +52,19 @@ function setCeph({ lists }: Objects, checks: readonly string[], lastChecked?: Da
   lists["cephclusters"] = [{ metadata, status: { ceph: { health, details, lastChecked } } }];
 }
 
-function setLonghorn({ lists }: Objects, healthy: number): void {
+function setLonghorn({ lists }: Objects, healthy: number, readyDisks = healthy): void {
   const status = { state: "attached", robustness: healthy === 3 ? "healthy" : "degraded" };
   lists["volumes"] = [{ metadata, spec: { numberOfReplicas: 3 }, status }];
-  lists["replicas"] = Array.from({ length: healthy }, () => ({
-    spec: { volumeName: "data", nodeID: NODE, healthyAt: "2026-01-01T00:00:00Z" },
+  lists["replicas"] = Array.from({ length: healthy }, (_, disk) => ({
+    spec: { volumeName: "data", nodeID: NODE, diskID: `${disk}`, healthyAt: "2026-01-01T00:00:00Z" },
   }));
+  const disks = [0, 1, 2].map((disk) => [
+    disk,
+    { diskUUID: `${disk}`, conditions: [{ type: "Ready", status: disk < readyDisks ? "True" : "False" }] },
+  ]);
+  lists["nodes.longhorn.io"] = [
+    { metadata: { name: NODE }, status: { diskStatus: Object.fromEntries(disks) } },
+  ];
 }
 
 const SYSTEMS: Record<string, (objects: Objects, isWell: boolean) => unknown> = {
@@ -102,6 +109,14 @@ describe("a restart", () => {
       expect.stringContaining("shop/osd: 0 of 1"),
       "CephCluster shop/data: Rook has not checked its health again yet",
     ]);
+  });
+
+  it("does not count a Longhorn replica whose disk has not come back", async () => {
+    const { run, objects } = await open();
+    setLonghorn(objects, 2);
+    await expect(restart({ ...run, timeout: 0 }, () => setLonghorn(objects, 2, 1))).rejects.toThrow(
+      "degraded, with 1 of 3",
+    );
   });
 
   it("does not begin while Longhorn copies a volume from the node", async () => {

@@ -1,20 +1,8 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { LonghornReplicas } from "../../kubernetes/model/operators.ts";
-import { type Api, listIfServed } from "../../kubernetes/model/read.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
 import { poll } from "../../support/poll.ts";
+import { listReplicas } from "../../volumes/longhorn-replicas.ts";
 import type { CastleRun } from "../castle-run.ts";
-
-export async function listReplicas(api: Api, signal: AbortSignal) {
-  const replicas = ((await listIfServed(api, LonghornReplicas, { signal })) ?? [])
-    .map(({ spec, status }) => ({ ...spec, ...status }))
-    .filter(({ failedAt }) => failedAt === "");
-  return {
-    healthy: replicas.filter(({ healthyAt }) => healthyAt !== ""),
-    rebuilding: replicas.filter(
-      ({ healthyAt, currentState }) => healthyAt === "" && currentState === "running",
-    ),
-  };
-}
 
 /**
  * Waits while Longhorn copies a volume from these nodes to another one. Its budgets protect only the last replica, and
@@ -28,12 +16,15 @@ export async function waitForRebuilds(
 ): Promise<void> {
   let last = "";
   const check = async () => {
-    const { healthy, rebuilding } = await listReplicas(api, signal);
+    const replicas = await listReplicas(api, signal);
     const sources = new Set(
-      healthy.filter(({ nodeID }) => nodes.includes(nodeID)).map(({ volumeName }) => volumeName),
+      replicas
+        .filter(({ isComplete, nodeID }) => isComplete && nodes.includes(nodeID))
+        .map(({ volumeName }) => volumeName),
     );
-    const volumes = rebuilding.filter(
-      ({ volumeName, nodeID }) => sources.has(volumeName) && !nodes.includes(nodeID),
+    const volumes = replicas.filter(
+      ({ isRebuilding, volumeName, nodeID }) =>
+        isRebuilding && sources.has(volumeName) && !nodes.includes(nodeID),
     );
     if (volumes.length === 0) return true;
     const message = `Longhorn is rebuilding ${volumes.map(({ volumeName }) => volumeName).join(", ")}`;

@@ -5,8 +5,8 @@ import { type Api, list, listIfServed } from "../../kubernetes/model/read.ts";
 import { countPods } from "../../kubernetes/model/rollout.ts";
 import { WORKLOAD_KINDS } from "../../kubernetes/model/workload.ts";
 import type { UpgradeCheck } from "../../spec/castle.ts";
+import { listReplicas } from "../../volumes/longhorn-replicas.ts";
 import { describeCephHealth, storesCephData } from "./ceph.ts";
-import { listReplicas } from "./longhorn.ts";
 import { findFailingUserChecks } from "./user-checks.ts";
 
 /** How much of a workload, a database, a storage system or a check works. */
@@ -91,11 +91,13 @@ async function readCeph(api: Api, { pods, signal }: ReadinessQuery): Promise<rea
 async function readLonghorn(api: Api, { signal }: ReadinessQuery): Promise<readonly Readiness[]> {
   const volumes = (await listIfServed(api, LonghornVolumes, { signal })) ?? [];
   if (volumes.length === 0) return [];
-  const { healthy } = await listReplicas(api, signal);
+  const replicas = await listReplicas(api, signal);
   return volumes.map((volume) => {
     const { metadata, spec, status } = volume;
     const all = spec.numberOfReplicas;
-    const intact = healthy.filter(({ volumeName }) => volumeName === metadata.name).length;
+    const intact = replicas.filter(
+      ({ isIntact, volumeName }) => isIntact && volumeName === metadata.name,
+    ).length;
     const ready = { healthy: all, degraded: Math.min(intact, all - 1) }[status.robustness] ?? 0;
     return {
       id: `Longhorn volume ${metadata.name}`,
