@@ -38,6 +38,8 @@ export interface FluxComponent {
   readonly isOutdated: boolean;
   /** It was healthy at an older revision, and nothing keeps Flux from applying the new one. */
   readonly isUpdating: boolean;
+  /** Its last finished attempt failed. `verdict` does not show that while Flux retries. */
+  readonly hasFailed?: boolean;
   /** The last request that was handled. */
   readonly handled?: string | undefined;
   readonly isSuspended?: boolean | undefined;
@@ -112,15 +114,14 @@ function assessComponents(
         lastHandledReconcileAt: handled,
       } = kustomization.status;
       const verdict = assessAttempt(kustomization);
-      const isBlocked =
-        verdict.kind === "false" ||
-        hasLastRunSucceeded(kustomization) === false ||
-        kustomization.spec.suspend;
+      const hasFailed = verdict.kind === "false" || hasLastRunSucceeded(kustomization) === false;
+      const isBlocked = hasFailed || kustomization.spec.suspend;
       const component: FluxComponent = {
         revision,
         current: revision !== undefined && revision === source.revision,
         isOutdated: attempted !== undefined && source.revision !== undefined && attempted !== source.revision,
         isUpdating: revision !== undefined && revision !== source.revision && !isBlocked,
+        hasFailed,
         handled,
         isSuspended: kustomization.spec.suspend,
         source: name,

@@ -3,7 +3,7 @@ import { GitRemote } from "../../../../test/fixtures/git-remote.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import { parseSpec } from "../../../spec/parse.ts";
-import type { FluxComponent, FluxState } from "./flux-state.ts";
+import { type FluxComponent, type FluxState, readFluxState } from "./flux-state.ts";
 import { findPendingChanges } from "./pending-changes.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
@@ -50,11 +50,49 @@ it("a commit affects only the component whose folder it changed", async () => {
 it("an up-to-date component is not affected, but one that failed or has an unknown revision is", async () => {
   expect(await pushed([component("sites", first)])).toEqual([]);
   const [name, failed] = component("sites", first);
-  const condition = { type: "Ready", status: "False" } as const;
-  const verdict = { kind: "false", words: "no", final: false, condition } as const;
-  expect(await pushed([[name, { ...failed, verdict }]])).toEqual(["sites"]);
+  expect(await pushed([[name, { ...failed, hasFailed: true }]])).toEqual(["sites"]);
   expect(await pushed([component("sites", "f".repeat(40))])).toEqual(["sites"]);
 });
+
+it.each([
+  ["retries it", "broken", "ReconciliationFailed", ["traefik"]],
+  ["applies it for the first time", "broken", "ReconciliationSucceeded", ["traefik"]],
+  ["recovers from it", "reverted", "ReconciliationFailed", ["traefik"]],
+  ["has never fetched it", "first", "ReconciliationSucceeded", []],
+] as const)(
+  "finds what the revert of a commit affects while Flux %s",
+  async (_, fetched, result, expected) => {
+    const commit = async (text: string) => {
+      await remote.commit({ "clusters/fortress/castle/traefik/service.yaml": text });
+      return (await (await remote.open()).fetchTip()).commit;
+    };
+    const commits = { first, broken: await commit("two"), reverted: await commit("one") };
+    const metadata = { namespace: "flux-system", name: "flux-system" };
+    const source = {
+      metadata,
+      spec: { url: "https://git.example.com/fortress" },
+      status: { artifact: { revision: `main@sha1:${commits[fetched]}` } },
+    };
+    const traefik = {
+      metadata: { ...metadata, name: "traefik" },
+      spec: { sourceRef: { kind: "GitRepository", ...metadata } },
+      status: {
+        lastAppliedRevision: `main@sha1:${first}`,
+        conditions: [{ type: "Ready", status: "Unknown", reason: "Progressing" }],
+        history: [{ lastReconciledStatus: result }],
+      },
+    };
+    const flux = readFluxState({
+      call: async ({ path }) => ({
+        status: 200,
+        body: { items: [path.includes("gitrepositories") ? source : traefik] },
+        warnings: [],
+      }),
+    });
+    const { affected } = await findPendingChanges(castle, remote.open(), flux, Promise.resolve([]));
+    expect(affected).toEqual(expected);
+  },
+);
 
 it("all components are affected if the repository is unreachable", async () => {
   const away = Promise.reject<Repository>(

@@ -47,9 +47,13 @@ export async function findPendingChanges(
   const affected = own.filter((name) => {
     const component = components.get(name);
     if (component === undefined) return false;
-    const { paths, isFetched } = since(component.revision);
-    if (paths === undefined || component.verdict.kind === "false") return true;
-    return !isFetched && isAffected(gitops, name, paths, apps.listFolders());
+    if (component.hasFailed === true) return true;
+    // The tip may revert a commit that Flux has fetched, and is still applying.
+    const fetched = sources.get(component.source)?.revision ?? component.revision;
+    return [since(component.revision), since(fetched)].some(
+      ({ paths, isFetched }) =>
+        paths === undefined || (!isFetched && isAffected(gitops, name, paths, apps.listFolders())),
+    );
   });
   return { affected: affected.toSorted(), apps };
 }
