@@ -139,9 +139,9 @@ export async function inspectCastle<T>(
   operation: (run: CastleRun | undefined) => Promise<T>,
 ): Promise<T> {
   const { castle, folder } = context;
-  const home = await castleHome(folder, castle.name);
   const infrastructure = await findInfrastructure(context);
   if (infrastructure === undefined) return operation(undefined);
+  const home = await castleHome(folder, castle.name);
   return withScratchHome(home, async (scratch) => {
     const loading = loadPlatform(context, overwrite);
     const platform = await (needsTools ? loading : loading.catch(ignoreFailure));
