@@ -55,13 +55,14 @@ it("an up-to-date component is not affected, but one that failed or has an unkno
 });
 
 it.each([
-  ["retries it", "broken", "ReconciliationFailed", ["traefik"]],
-  ["applies it for the first time", "broken", "ReconciliationSucceeded", ["traefik"]],
-  ["recovers from it", "reverted", "ReconciliationFailed", ["traefik"]],
-  ["has never fetched it", "first", "ReconciliationSucceeded", []],
+  ["retries it", "broken", ["ReconciliationFailed", "Unknown"], ["traefik"]],
+  ["applies it for the first time", "broken", ["ReconciliationSucceeded", "Unknown"], ["traefik"]],
+  ["recovers from it", "reverted", ["ReconciliationFailed", "Unknown"], ["traefik"]],
+  ["reports a failure that its history lacks", "reverted", ["ReconciliationSucceeded", "False"], ["traefik"]],
+  ["has never fetched it", "first", ["ReconciliationSucceeded", "Unknown"], []],
 ] as const)(
   "finds what the revert of a commit affects while Flux %s",
-  async (_, fetched, result, expected) => {
+  async (_, fetched, [result, status], expected) => {
     const commit = async (text: string) => {
       await remote.commit({ "clusters/fortress/castle/traefik/service.yaml": text });
       return (await (await remote.open()).fetchTip()).commit;
@@ -78,7 +79,7 @@ it.each([
       spec: { sourceRef: { kind: "GitRepository", ...metadata } },
       status: {
         lastAppliedRevision: `main@sha1:${first}`,
-        conditions: [{ type: "Ready", status: "Unknown", reason: "Progressing" }],
+        conditions: [{ type: "Ready", status }],
         history: [{ lastReconciledStatus: result }],
       },
     };
