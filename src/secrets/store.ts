@@ -42,6 +42,7 @@ const SINGLE_NAMES = [
   "backup-credentials",
   "backup-settings",
   "external-volumes",
+  "literal-placeholders",
   "ca-rotation",
   "former-age-identities",
   "former-sops-keys",
