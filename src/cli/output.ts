@@ -44,11 +44,12 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     const insecureRegistries = typeof hosts === "string" ? hosts.split(",").map((host) => host.trim()) : [];
     const progress = openProgress(this, output);
     let plan: ShownPlan | undefined;
-    const showPlan = ({ effects, refusals, notes }: ShownPlan) => {
+    const showPlan = ({ effects, refusals, notes, variables }: ShownPlan) => {
       plan = {
         effects,
         refusals: refusals.map(({ code, message, hint }) => ({ code, message, hint })),
         notes,
+        variables,
       };
     };
     const isDryRun = "dryRun" in flags && flags.dryRun === true;

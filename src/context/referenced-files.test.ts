@@ -35,7 +35,7 @@ const withValue = (A: string) => ({ talos: { patches: [{ content: { machine: { e
 
 async function save(KEY: string): Promise<void> {
   const loaded = await load({ KEY });
-  await saveValues(loaded.castle, openSecretStore(loaded));
+  await saveValues({ ...loaded, store: openSecretStore(loaded) });
 }
 
 test("a value from the environment is saved, and a new one takes precedence", async () => {
@@ -63,7 +63,12 @@ test("a value in a store that cannot be decrypted is locked, and not missing", a
 });
 
 test("a backup supplies a value that the store lacks", async () => {
-  const backup = { read: () => undefined, keys: [], secrets: new Map([["value-KEY", new Secret("saved")]]) };
+  const backup = {
+    spec: SPEC,
+    read: () => undefined,
+    keys: [],
+    secrets: new Map([["value-KEY", new Secret("saved")]]),
+  };
   const parse = () => parseWithFiles(createContext(), { file: "castle.yaml", text: SPEC }, backup);
   expect(await parse()).toMatchObject({ castle: withValue("saved") });
   await save("newer");

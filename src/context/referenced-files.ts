@@ -7,7 +7,7 @@ import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import { type ParsedSpec, parseSpec } from "../spec/parse.ts";
 import { NOT_READ, type ReferencedFile, type SpecFiles, type UnreadableFile } from "../spec/references.ts";
-import { parsePlaceholder, toValueFile } from "../spec/values.ts";
+import { listTemplates, parsePlaceholder, provideLiterals, toValueFile } from "../spec/values.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { Secret } from "../support/secret.ts";
 import type { HostContext } from "./context.ts";
@@ -19,6 +19,8 @@ const MIB = 2 ** 20;
 
 /** What a backup adds to the files on disk. */
 export interface FileFallback {
+  /** Its castle.yaml. */
+  readonly spec: string;
   /** The content of a file that does not exist. */
   readonly read: (name: string) => Uint8Array | undefined;
   readonly keys: readonly Secret[];
@@ -55,14 +57,22 @@ export async function parseWithFiles(
     return parse(keys);
   };
   const parsed = await parse(fallback?.keys ?? []);
-  if ("faults" in parsed || listLocked(parsed.castle).length === 0) return parsed;
+  if ("faults" in parsed) return parsed;
+  const locked = listLocked(parsed.castle);
+  const hasTemplates = listTemplates(parsed.castle).length > 0;
+  if (locked.length === 0 && !hasTemplates) return parsed;
   // Only the parsed spec says where the secret store is. Without the store, the files stay locked.
   const { openSecretStore } = await import("./secret-store.ts");
-  store = openSecretStore({ ...context, castle: parsed.castle, path, text, folder });
-  const locked = listLocked(parsed.castle);
+  const castleContext = { ...context, castle: parsed.castle, path, text, folder };
+  store = openSecretStore(castleContext);
+  if (hasTemplates) {
+    const { findLiterals } = await import("./literal-placeholders.ts");
+    const literals = await findLiterals(castleContext, store, fallback);
+    if (literals !== undefined) files.set(...provideLiterals(literals));
+  }
   const lockedFiles = locked.filter(({ name }) => parsePlaceholder(name) === undefined);
   const keys = lockedFiles.length === 0 ? [] : await readSopsKeys(store).catch(() => []);
-  for (const { name } of locked) if (parsePlaceholder(name) !== undefined) files.delete(name);
+  for (const name of files.keys()) if (parsePlaceholder(name) !== undefined) files.delete(name);
   for (const { name, bytes } of keys.length === 0 ? [] : lockedFiles)
     files.set(name, await openFile(context, bytes, keys));
   return parse(keys);
@@ -82,7 +92,12 @@ async function openValue(
   const { name, isVariable } = parsePlaceholder(placeholder) ?? {};
   if (name === undefined) return undefined;
   const given = isVariable && Object.hasOwn(env, name) ? (env[name] ?? "") : "";
-  if (given !== "") return { ...toValueFile(new Secret(given)), isFromEnvironment: true };
+  if (given !== "")
+    return {
+      ...toValueFile(new Secret(given)),
+      isFromEnvironment: true,
+      backedUp: backup?.get(`value-${name}`),
+    };
   const unknown = toValueFile(new Secret(""));
   if (store === undefined) return { ...unknown, locked: NOT_READ };
   const stored = await store.get(`value-${name}`).catch((error: unknown) => {

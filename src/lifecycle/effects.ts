@@ -28,6 +28,7 @@ const CLUSTER_ACTIONS = {
   "issue-credential": "issue a credential",
   "take-over": "start managing the cluster",
   "hand-over": "stop managing the cluster",
+  "assume-placeholders": "apply patches whose placeholders the nodes may have received in another form",
   "lose-unknown-volumes": "lose any volume on these disks that castle does not know of",
 } as const;
 
@@ -58,6 +59,7 @@ export type Effect =
       /** The Proxmox option that refers to it. */
       readonly key?: string;
     }
+  | { readonly kind: "replace-value"; readonly name: string }
   | { readonly kind: "lose-user-volume"; readonly node: string; readonly volume: string }
   | {
       readonly kind: keyof typeof VOLUME_ACTIONS;
@@ -115,14 +117,19 @@ export function selectAffected<Item extends Named>(
   return nodes.filter(({ name }) => matching.some((effect) => "node" in effect && effect.node === name));
 }
 
-export function losesData({ kind }: Effect): boolean {
+function losesData({ kind }: Effect): boolean {
   return kind.startsWith("lose-") || ["overwrite-volume", "delete-disk", "delete-data-disk"].includes(kind);
+}
+
+/** Whether it is marked in a plan, and printed as a warning with --yes. */
+export function needsWarning(effect: Effect): boolean {
+  return losesData(effect) || hasEffect([effect], "replace-value", "assume-placeholders");
 }
 
 /** Whether the user has to agree to it. */
 export function isDestructive(effect: Effect): boolean {
   if (effect.kind === "delete-machine") return effect.temporary !== true;
-  return losesData(effect) || ["wipe", "delete-etcd", "restore-etcd"].includes(effect.kind);
+  return needsWarning(effect) || ["wipe", "delete-etcd", "restore-etcd"].includes(effect.kind);
 }
 
 /**
@@ -155,6 +162,7 @@ export function describeEffects(effects: readonly Effect[]): readonly string[] {
 
 function splitEffect(effect: Effect): readonly [action: string, ...objects: string[]] {
   if ("claim" in effect) return [VOLUME_ACTIONS[effect.kind], nameVolume(effect)];
+  if (effect.kind === "replace-value") return ["replace the stored value of", effect.name];
   if (!("node" in effect)) return [CLUSTER_ACTIONS[effect.kind]];
   const { node } = effect;
   if ("disk" in effect) {
@@ -179,12 +187,14 @@ export interface ShownPlan {
   readonly effects: readonly Effect[];
   readonly refusals: readonly Pick<CastleError, "code" | "message" | "hint">[];
   readonly notes: readonly string[];
+  /** The environment variables that placeholders have read. */
+  readonly variables?: readonly string[] | undefined;
 }
 
 export function formatShownPlan({ effects, refusals, notes }: ShownPlan): readonly string[] {
   return [
-    ...describeEffects(effects.filter((effect) => !losesData(effect))).map((line) => `  - ${line}`),
-    ...describeEffects(effects.filter(losesData)).map((line) => `  ! ${line}`),
+    ...describeEffects(effects.filter((effect) => !needsWarning(effect))).map((line) => `  - ${line}`),
+    ...describeEffects(effects.filter(needsWarning)).map((line) => `  ! ${line}`),
     ...notes.map((note) => `  · ${note}`),
     ...refusals.map(({ message, hint }) => `  ✗ ${message}${hint === undefined ? "" : `\n    → ${hint}`}`),
   ];

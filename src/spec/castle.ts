@@ -1,5 +1,5 @@
 import type { Path } from "./fault.ts";
-import type { ReferencedFile } from "./references.ts";
+import type { ReferencedFile, Template } from "./references.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { MetalSettings } from "./metal.ts";
 
@@ -352,6 +352,7 @@ export interface UserPatch {
   };
   /** SOPS encrypted it, or it has placeholders: its values must stay out of all output. */
   readonly encrypted?: true;
+  readonly templates?: readonly Template[];
 }
 
 export interface TalosSettings {

@@ -76,6 +76,10 @@ export class Draft {
     return this.#files.get(name);
   }
 
+  get files(): SpecFiles {
+    return this.#files;
+  }
+
   /** Whether some patches or Helm values are unknown. */
   get hasLockedFiles(): boolean {
     return (

@@ -1,7 +1,7 @@
 import type { Castle, UserPatch } from "./castle.ts";
 import { formatPath, type Path, withoutCredentials } from "./fault.ts";
 import { findStrayCharacter } from "./stray-characters.ts";
-import { isInScript } from "./values.ts";
+import { isInScript, removePlaceholders } from "./values.ts";
 import type { SpecWarning } from "./warnings.ts";
 import { findPlaceholder, PLACEHOLDER_HINT } from "./yaml-documents.ts";
 
@@ -26,7 +26,8 @@ function describePlace({ file, path }: UserPatch["origin"], keys: Path): string 
 function listPlaceholders(castle: Castle) {
   return listValues(castle).flatMap(({ value, keys, origin }) => {
     if (typeof value !== "string" || isInScript(keys)) return [];
-    const name = findPlaceholder(value);
+    // One of castle's own is left only if it is meant as text.
+    const name = findPlaceholder(removePlaceholders(value));
     return name === undefined ? [] : [{ name, place: describePlace(origin, keys), keys, origin }];
   });
 }

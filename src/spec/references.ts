@@ -15,6 +15,26 @@ export interface ReferencedFile {
   readonly locked?: UnreadableFile & { readonly isMissing?: true };
   /** A value that `castle up` saves in the secret store. */
   readonly isFromEnvironment?: true;
+  /** For such a value, the one in the backup that is being restored. */
+  readonly backedUp?: Secret | undefined;
+  /** Only in the entry of `provideLiterals`. */
+  readonly literals?: Literals;
+}
+
+/** A string of a patch with placeholders or their escapes, as it is written. */
+export interface Template {
+  /** A hash of the text and of the keys above it. The secret store contains these. */
+  readonly id: string;
+  readonly text: Secret;
+}
+
+export interface Literals {
+  /** The templates that stay as they are written, because the nodes got them before castle replaced placeholders. */
+  readonly ids: readonly string[];
+  /** The templates, literal or not, whose nodes could not be read. */
+  readonly assumed: readonly string[];
+  /** Not even the secret store could be read, so the cluster may not exist. */
+  readonly lacksStore?: boolean;
 }
 
 export interface UnreadableFile {

@@ -126,13 +126,18 @@ function toPatch(draft: Draft, patch: Unchecked): UserPatch | undefined {
 function fillPatch(draft: Draft, patch: UserPatch, takesVariables: boolean): UserPatch {
   const target = ([index]: Path) =>
     isJsonPatch(patch.content) ? (patch.content[Number(index)]?.path.split("/") ?? []) : [];
-  const { content, hasValues } = fillValues(
+  const { content, hasValues, templates } = fillValues(
     draft,
     patch.origin.path,
     patch.content,
     (keys) => takesVariables && !isInScript([...target(keys), ...keys]),
   );
-  return { ...patch, content, ...(hasValues && { encrypted: true }) };
+  return {
+    ...patch,
+    content,
+    ...(hasValues && { encrypted: true }),
+    ...(templates.length > 0 && { templates }),
+  };
 }
 
 /** Replaces "@path" as the text of an inline manifest with that file. */

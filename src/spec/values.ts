@@ -1,9 +1,10 @@
-import type { Secret } from "../support/secret.ts";
+import { Secret } from "../support/secret.ts";
+import { sha256 } from "../support/sha256.ts";
 import type { Castle } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
-import { NOT_READ, type ReferencedFile, type SpecFiles } from "./references.ts";
+import { NOT_READ, type Literals, type ReferencedFile, type SpecFiles, type Template } from "./references.ts";
 
 /** Not ${secret:-default} and ${secret:4}, which belong to the shell. */
 const NAME = String.raw`(?!-|\d+(?![\w.-]))[\w.-]+`;
@@ -53,11 +54,81 @@ export function provideValues(values: ReadonlyMap<string, Secret>): SpecFiles {
   );
 }
 
+/** The name of the entry for `Literals`. Among the files, they also apply when an edited spec is parsed. */
+const LITERALS = "\0literals";
+
+export function provideLiterals(literals: Literals): readonly [string, ReferencedFile] {
+  return [LITERALS, { ...toValueFile(new Secret("")), literals }];
+}
+
+export function getLiterals(files: SpecFiles | undefined): Literals | undefined {
+  const file = files?.get(LITERALS);
+  return file === undefined || "problem" in file ? undefined : file.literals;
+}
+
+export function hasAssumedTemplates({ files }: Castle): boolean {
+  return (getLiterals(files)?.assumed.length ?? 0) > 0;
+}
+
+export function listTemplates({ talos, nodes }: Castle): readonly Template[] {
+  const all = [talos, ...nodes].flatMap(({ patches }) => patches).flatMap(({ templates = [] }) => templates);
+  return [...new Map(all.map((template) => [template.id, template])).values()];
+}
+
+/** Escaped ones keep both dollar signs. */
+export function listPlaceholders({ text }: Template): readonly string[] {
+  return text.reveal().match(ANY) ?? [];
+}
+
+export function removeEscapes({ text }: Template): string {
+  return text.reveal().replaceAll(ANY, (found) => found.replace(/^\$(?=\$)/, ""));
+}
+
+export function removePlaceholders(text: string): string {
+  return text.replaceAll(ANY, "");
+}
+
+/** The values that came from the environment. */
+export function listVariables({ files }: Castle) {
+  return [...(files ?? [])].flatMap(([placeholder, { text, backedUp, isFromEnvironment }]) => {
+    const name = parsePlaceholder(placeholder)?.name;
+    return isFromEnvironment && name !== undefined ? [{ name, text, backedUp }] : [];
+  });
+}
+
+/** Names the variables that were read and the placeholders that stay text, without any value. */
+export function describeValues(castle: Castle): {
+  readonly variables?: readonly string[];
+  readonly notes: readonly string[];
+} {
+  const variables = listVariables(castle).map(({ name }) => name);
+  const { ids = [], assumed = [], lacksStore } = getLiterals(castle.files) ?? {};
+  const select = (isLiteral: boolean, isAssumed: boolean) =>
+    listTemplates(castle)
+      .filter(({ id }) => ids.includes(id) === isLiteral && assumed.includes(id) === isAssumed)
+      .flatMap(listPlaceholders);
+  const unread = "No node shows whether it runs these as text, as before castle 0.4.0, so castle";
+  const groups = [
+    ["Values from the environment", variables, ""],
+    ["Kept as text, as before castle 0.4.0", select(true, false), ""],
+    [`${unread} keeps them`, select(true, true), `. To insert a value, write \${secret:NAME}`],
+    [
+      `${unread} replaces them`,
+      lacksStore ? [] : select(false, true),
+      ". To keep one as it is, put another $ before it",
+    ],
+  ] as const;
+  const notes = groups.flatMap(([title, names, advice]) =>
+    names.length === 0 ? [] : `${title}: ${[...new Set(names)].join(", ")}${advice}`,
+  );
+  return { notes, ...(variables.length > 0 && { variables }) };
+}
+
 /** The files of the spec as they are on disk, without its values. */
 export function listFileBytes({ files }: Castle): ReadonlyMap<string, Uint8Array> {
   return new Map(
     [...(files ?? [])].flatMap(([name, { bytes }]) =>
-      parsePlaceholder(name) ? [] : [[name, bytes] as const],
+      parsePlaceholder(name) || name === LITERALS ? [] : [[name, bytes] as const],
     ),
   );
 }
@@ -83,16 +154,23 @@ export function fillValues<Content>(
   path: Path,
   content: Content,
   takesVariables: (keys: Path, text: string) => boolean,
-): { readonly content: Content; readonly hasValues: boolean } {
+): { readonly content: Content; readonly hasValues: boolean; readonly templates: readonly Template[] } {
+  const templates: Template[] = [];
   let hasValues = false;
   const replace = (found: string) => {
     if (found.startsWith("$$")) return found.slice(1);
     hasValues = true;
     return readValue(draft, path, found) ?? found;
   };
+  const fillText = (text: string, keys: Path) => {
+    if (!takesVariables(keys, text)) return text.replaceAll(STORED_ONLY, replace);
+    if (!hasPlaceholder(text)) return text;
+    const id = sha256(JSON.stringify([...keys.filter((key) => typeof key === "string"), text]));
+    templates.push({ id, text: new Secret(text) });
+    return getLiterals(draft.files)?.ids.includes(id) === true ? text : text.replaceAll(ANY, replace);
+  };
   const fill = (value: unknown, keys: Path): unknown => {
-    if (typeof value === "string")
-      return value.replaceAll(takesVariables(keys, value) ? ANY : STORED_ONLY, replace);
+    if (typeof value === "string") return fillText(value, keys);
     if (Array.isArray(value)) return value.map((item, index) => fill(item, [...keys, index]));
     if (!isMapping(value)) return value;
     if (Object.keys(value).some((key) => key.search(STORED_ONLY) >= 0)) {
@@ -106,5 +184,5 @@ export function fillValues<Content>(
     );
   };
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only the text of strings changes
-  return { content: fill(content, []) as Content, hasValues };
+  return { content: fill(content, []) as Content, hasValues, templates };
 }

@@ -27,6 +27,8 @@ import {
 import { describeChange, type PlanSummary, type ResourceChange } from "../../machines/plan.ts";
 import { inspectCastle } from "../../operations/change/change-castle.ts";
 import { reviewPlan } from "../../operations/change/review.ts";
+import { reviewValues } from "../../operations/change/values.ts";
+import { formatShownPlan } from "../../lifecycle/effects.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
@@ -44,7 +46,7 @@ export const showPlan = createCommand((context, flags: PlanFlags) => describePla
 
 export async function describePlan(
   context: Context,
-  { file, installTools, ignoreBudgets }: PlanFlags & BudgetFlags,
+  { file, installTools, ignoreBudgets, dryRun }: PlanFlags & BudgetFlags & { readonly dryRun?: boolean },
 ): Promise<ResultOf<"CastlePlan">> {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
@@ -57,10 +59,16 @@ export async function describePlan(
   if (lab === undefined) await assertConfigsValid(castleContext);
   const unchecked = lab === undefined ? [] : await validateConfigsIfPossible(castleContext);
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
+    const values = { ...(await reviewValues(castleContext, opened, [RECONCILE])), refusals: [] };
+    // A dry run prints these lines with its plan.
+    const remarks = { unchecked, valueLines: dryRun === true ? [] : formatShownPlan(values) };
     if (opened === undefined) {
       const kept = lab === undefined ? [] : await readKeptDisks(labFoldersFor(context, lab), castle.name);
-      context.showPlan?.({ effects: [...listCreations(castle.nodes), RECONCILE], refusals: [], notes: [] });
-      return formatPlan(castle, planNewCastle(castle, kept), true, unchecked);
+      context.showPlan?.({
+        ...values,
+        effects: [...listCreations(castle.nodes), RECONCILE, ...values.effects],
+      });
+      return formatPlan(castle, planNewCastle(castle, kept), true, remarks);
     }
     const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Configuration compared with hypervisor and nodes" };
@@ -75,7 +83,7 @@ export async function describePlan(
       const plan = addRefusal(compared, refusal);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
     });
-    return formatPlan(run.castle, plan, false, unchecked);
+    return formatPlan(run.castle, plan, false, remarks);
   });
 }
 
@@ -101,7 +109,7 @@ function formatPlan(
   castle: Castle,
   plan: CastlePlan,
   labMissing: boolean,
-  unchecked: readonly SpecWarning[],
+  { unchecked, valueLines }: { unchecked: readonly SpecWarning[]; valueLines: readonly string[] },
 ): ResultOf<"CastlePlan"> {
   const { machines, faults, nodes, platform, backupSchedule, podNetwork = [], bootstrap = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
@@ -149,6 +157,7 @@ function formatPlan(
       ...(platform === undefined ? [] : platformLines(platform)),
       ...(backupSchedule === undefined ? [] : [`  ~ backup schedule: ${backupSchedule}`]),
       ...specWarnings.flatMap(warningLines),
+      ...valueLines,
       ...specNotes.map((note) => `  · ${note}`),
       ...(standIns.length === 0 ? [] : ["", "Simulated in the lab:"]),
       ...standIns.map((standIn) => `  · ${standIn}`),

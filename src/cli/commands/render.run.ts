@@ -21,6 +21,7 @@ import { renderIdentity } from "../../lifecycle/up/identity.ts";
 import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { describeValues, hasAssumedTemplates } from "../../spec/values.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -45,7 +46,8 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const home = await castleHome(castleContext.folder, castle.name);
   const { configs } = await renderIdentity({
     castle,
-    home,
+    // Later commands take the files in home.talos for what the nodes run.
+    home: hasAssumedTemplates(castle) ? { ...home, talos: join(home.talos, "assumed") } : home,
     infrastructure,
     store: openSecretStore(castleContext),
     programs: { talosctl: await findTalosctl(context, castle) },
@@ -68,10 +70,14 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   ]);
   await prepareFolder(folder, [...contents.keys()]);
   await Promise.all([...contents].map(([name, content]) => writeFileAtomic(join(folder, name), content)));
+  const values = describeValues(castle);
   return {
     kind: "Rendered",
-    data: { castle: castle.name, folder, files: [...contents.keys()] },
-    text: `Wrote ${contents.size} files to ${to}, readable only by you because they contain the cluster's secrets. ${join(to, "README.md")} explains how to use them`,
+    data: { castle: castle.name, folder, files: [...contents.keys()], ...values },
+    text: [
+      `Wrote ${contents.size} files to ${to}, readable only by you because they contain the cluster's secrets. ${join(to, "README.md")} explains how to use them`,
+      ...values.notes.map((note) => `· ${note}`),
+    ].join("\n"),
   };
 });
 

@@ -24,6 +24,11 @@ async function set(name: string, input: string | Buffer): Promise<string> {
 test.each([
   ["line", "hunter2\n", "hunter2"],
   ["lines", "hunter2\nb\n", "hunter2\nb\n"],
+  ["bom", "\uFEFFhunter2\r\n", "hunter2"],
+  ["utf-16le", Buffer.from("\uFEFFhunter2é\r\n", "utf16le"), "hunter2é"],
+  ["utf-16be", Buffer.from("\uFEFFhunter2\r\n", "utf16le").swap16(), "hunter2"],
+  ["utf-16-without-bom", Buffer.from("hunter2", "utf16le"), "hunter2"],
+  ["carriage-return", "hunter2\rb", "hunter2\rb"],
 ])("a stored value is read back into a private file: %s", async (name, input, expected) => {
   const output = await set(name, input);
   const { stdout } = await castle({ cwd }, "secrets", "get", name, name);
@@ -37,6 +42,9 @@ test.each([
   ["KEY=hunter2", "a", "consists of letters"],
   ["KEY", "\n", "is empty"],
   ["KEY", Buffer.of(0xff), "not UTF-8"],
+  ["KEY", "\uFEFF\r\n", "is empty"],
+  ["KEY", Buffer.of(0xff, 0xfe, 0x61), "not UTF-8"],
+  ["KEY", Buffer.of(0xff, 0xfe, 0, 0, 0x61, 0, 0, 0), "not UTF-8"],
 ])("secrets set refuses %s with %j", async (name, input, message) => {
   const output = await set(name, input);
   expect(output).toContain(message);
@@ -46,4 +54,13 @@ test.each([
 test("a stored patch that is not valid can be replaced", async () => {
   await set("patch", "machine: [");
   expect(await set("patch", "debug: true")).toContain("Stored patch");
+});
+
+test("each replaced value is kept under the name in the output", async () => {
+  expect((await set("PASS", "first")) + (await set("PASS", "first"))).not.toContain("former");
+  const outputs = { first: await set("PASS", "second"), second: await set("PASS", "third") };
+  for (const [value, output] of Object.entries(outputs)) {
+    await castle({ cwd }, "secrets", "get", /secrets get (\S+)/.exec(output)?.[1] ?? "", value);
+    expect(await readFile(join(cwd, value), "utf8")).toBe(value);
+  }
 });

@@ -1,4 +1,3 @@
-import { isUtf8 } from "node:buffer";
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { openSecretStore } from "../../context/secret-store.ts";
@@ -6,7 +5,9 @@ import { readBareSpec } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
+import { putWithCopy } from "../../secrets/values.ts";
 import { isValueName } from "../../spec/values.ts";
+import { detectEncoding } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleProcess } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -21,15 +22,18 @@ export const setValue = createCommand(async (context, { file }: FileFlags & Outp
   const value = await readInput(context.process.stdin, name);
   const { lock } = await castleHome(folder, castle.name);
   const store = openSecretStore(castleContext, context.report);
-  await withLocalLock(lock, "secrets set", () => store.put({ [`value-${name}`]: value }));
+  const former = await withLocalLock(lock, "secrets set", () =>
+    putWithCopy({ store, now: context.now }, `value-${name}`, value),
+  );
+  const copy = former === undefined ? "" : `. To read the former value: castle secrets get ${former} FILE`;
   if (castle.files?.has(`\${${name}}`) === true && (context.env[name] ?? "") !== "") {
-    const message = `${name} is also set in the environment, so castle up would replace the stored value`;
+    const message = `${name} is also set in the environment, so castle up would ask to replace the stored value`;
     context.report({ type: "warning", message, hint: `unset ${name}` });
   }
   return {
     kind: "SecretValue",
-    data: { castle: castle.name, store: store.description, name },
-    text: `Stored ${name} in ${store.description}`,
+    data: { castle: castle.name, store: store.description, name, former },
+    text: `Stored ${name} in ${store.description}${copy}`,
   };
 });
 
@@ -85,9 +89,25 @@ async function readInput(stdin: CastleProcess["stdin"], name: string): Promise<S
       throw invalid(`The value is larger than ${MAX_VALUE_MIB} MiB`, "let Flux apply large manifests");
     chunks.push(bytes);
   }
-  const input = Buffer.concat(chunks);
-  if (!isUtf8(input)) throw invalid("The value is not UTF-8 text", "encode binary data with base64");
-  const text = input.toString().replace(/^([^\r\n]*)\r?\n$/, "$1");
+  const input = decodeValue(Buffer.concat(chunks));
+  if (input === undefined)
+    throw invalid(
+      "The value is not UTF-8 or UTF-16 text",
+      "save it as UTF-8, or encode binary data with base64",
+    );
+  const text = input.replace(/^([^\r\n]*)\r?\n$/, "$1");
   if (text === "") throw invalid("The value is empty", hint);
   return new Secret(text);
+}
+
+/** Drops a byte order mark. Unlike `decodeText`, it repairs nothing, because a key must stay exact. */
+function decodeValue(bytes: Uint8Array): string | undefined {
+  const encoding = detectEncoding(bytes);
+  try {
+    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    // UTF-32 begins like UTF-16.
+    return encoding !== "utf-8" && text.includes("\0") ? undefined : text;
+  } catch {
+    return undefined;
+  }
 }

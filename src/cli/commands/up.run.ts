@@ -44,7 +44,8 @@ export const raiseCastle = createCommand(async (context, { yes, ...flags }: UpFl
   assertNoMistakes(castleContext);
   const { raised } = await runUp(
     castleContext,
-    { ...flags, overwrite: yes, agrees: yes },
+    // A question is rare, so the plan is made only once, under the lock.
+    { ...flags, overwrite: yes, agrees: yes, ...(yes && { yes }) },
     {
       verb: "up",
       plan: planUp,

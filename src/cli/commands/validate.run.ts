@@ -3,6 +3,7 @@ import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { describeValues } from "../../spec/values.ts";
 import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
@@ -34,16 +35,18 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     vmid,
     macs: [mac, ...nics.map((card) => card.mac)],
   }));
+  const values = describeValues(castle);
   const physical = new Set(listPhysical(castle).map(({ name }) => name));
   return {
     kind: "Validation",
-    data: { castle: castle.name, nodes, faults: [], warnings: specWarnings },
+    data: { castle: castle.name, nodes, faults: [], warnings: specWarnings, ...values },
     text: [
       `${file} is valid: cluster ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
       ...nodes.map(
         ({ name, pool, address, host }) =>
           `  ${name}  ${address}  ${physical.has(name) ? "physical" : `on ${host}`}${BUILT_IN_POOLS.includes(pool) ? "" : `  in pool ${pool}`}`,
       ),
+      ...values.notes.map((note) => `· ${note}`),
       ...specWarnings.map(({ message, hint }) => `! ${message}${hint === undefined ? "" : `\n  ${hint}`}`),
     ].join("\n"),
   };

@@ -2,6 +2,11 @@ import { z } from "zod";
 
 const optional = z.string().optional();
 
+export const variables = z
+  .array(z.string())
+  .optional()
+  .meta({ description: "The environment variables that placeholders in castle.yaml have read, if any" });
+
 export const changePlan = z
   .object({
     effects: z.array(
@@ -14,10 +19,12 @@ export const changePlan = z
         key: optional,
         claim: optional,
         volume: optional,
+        name: optional,
       }),
     ),
     refusals: z.array(z.object({ code: z.string(), message: z.string(), hint: optional })),
     notes: z.array(z.string()),
+    variables,
   })
   .optional()
   .meta({ description: "What the command does, and why it is refused; the same with and without --dry-run" });

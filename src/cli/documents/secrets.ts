@@ -28,6 +28,15 @@ export const secretDocuments = {
     .object({ castle: z.string(), store: z.string(), written: z.array(z.string()) })
     .meta({ description: "castle secrets sync: the names of the secrets that were written" }),
   SecretValue: z
-    .object({ castle: z.string(), store: z.string(), name: z.string(), file: z.string().optional() })
+    .object({
+      castle: z.string(),
+      store: z.string(),
+      name: z.string(),
+      file: z.string().optional(),
+      former: z
+        .string()
+        .optional()
+        .meta({ description: "The name of the copy of the value that was replaced" }),
+    })
     .meta({ description: "castle secrets set and get: the value that was stored, or written to a file" }),
 };

@@ -1,3 +1,4 @@
+import { saveValues } from "../../secrets/values.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Cure, AssessedGhost } from "../../ghosts/ghost.ts";
 import type { MembershipReport } from "../../ghosts/membership-report.ts";
@@ -133,6 +134,7 @@ export async function wipeAndRejoin(run: CastleRun, access: ClusterAccess, node:
       wipe(run, access, node),
     ),
   );
+  await saveValues(run);
   await runStep(run.report, { id: `rejoin-${name}`, title: `${name}: configured and rejoined` }, async () => {
     const { configs } = await ensureIdentity(await resolveZones(await omitMissingImages(run)));
     const { clients } = access;

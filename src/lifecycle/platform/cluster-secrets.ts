@@ -4,6 +4,7 @@ import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { buildCiliumValues } from "../../platform/cilium-values.ts";
 import { CILIUM_VALUES_SECRET } from "../../platform/cilium.ts";
 import { FLUX_NAMESPACE } from "../../platform/flux-controller.ts";
+import { saveGivenSecret, type ValueRun } from "../../secrets/values.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
@@ -92,17 +93,19 @@ async function readPullLogin(store: SecretStore, site: string): Promise<PullLogi
  * @throws CastleError platform/webhook-unknown, secrets/…
  */
 export async function buildWebhookObjects(
-  { castle, store }: Pick<CastleRun, "castle" | "store">,
+  run: ValueRun,
   provided: Secret | undefined,
 ): Promise<readonly KubernetesObject[]> {
+  const { castle } = run;
   const configured = castle.monitoring?.webhook;
   if (configured === undefined || !isMonitored(castle)) return [];
-  const address = configured === "secret" ? await resolveAddress(store, provided) : new Secret(configured);
+  const address = configured === "secret" ? await resolveAddress(run, provided) : new Secret(configured);
   return [monitoringNamespace(), webhookSecret(address.reveal())];
 }
 
-async function resolveAddress(store: CastleRun["store"], provided: Secret | undefined): Promise<Secret> {
-  if (provided !== undefined) await store.put({ "monitoring-webhook": provided });
+async function resolveAddress(run: ValueRun, provided: Secret | undefined): Promise<Secret> {
+  const { store } = run;
+  if (provided !== undefined) await saveGivenSecret(run, "monitoring-webhook", provided);
   const address = provided ?? (await store.get("monitoring-webhook"));
   if (address !== undefined) return address;
   throw new CastleError("platform/webhook-unknown", {

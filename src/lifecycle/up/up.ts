@@ -58,7 +58,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
   await assertUpMayResume(run);
   await assertSecretsExist(run);
   await assertAddressesAvailable(run, run.castle.nodes);
-  await saveValues(run.castle, run.store);
+  await saveValues(run);
   const startup = new MachineStartup(run.castle.nodes, run.report);
 
   // Machines and Talos. Machines are planned at once, but created only after the secrets are saved.

@@ -6,7 +6,7 @@ import {
   describeEffects,
   formatShownPlan,
   isDestructive,
-  losesData,
+  needsWarning,
 } from "../../lifecycle/effects.ts";
 import type { ChangeReview } from "./review.ts";
 
@@ -27,7 +27,7 @@ export function createAgreement(
       ...formatShownPlan(review),
     ].join("\n");
     if (yes === true) {
-      const losses = describeEffects(open.filter(losesData)).map((loss) => `This will ${loss}`);
+      const losses = describeEffects(open.filter(needsWarning)).map((loss) => `This will ${loss}`);
       for (const message of losses.length === 0 ? [] : [...losses, ...review.notes])
         report({ type: "warning", message });
     } else if ((await ask?.(`This will ${what}\nContinue?`)) !== true) {

@@ -7,6 +7,7 @@ import { runForCastle } from "../../lifecycle/nodes/spec-edit.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { findRefusals } from "./guards.ts";
 import { findLosses } from "./losses.ts";
+import { reviewValues } from "./values.ts";
 
 export interface ChangeReview extends ShownPlan {
   readonly refusals: readonly CastleError[];
@@ -22,9 +23,10 @@ export async function reviewPlan(
   plan: ChangePlan,
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
-  const [guarded, losses] = await Promise.all([
+  const [guarded, losses, values] = await Promise.all([
     existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
     findLosses(context, existing, plan),
+    reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
   ]);
   const lost = describeEffects(losses.effects).join(", and ");
   const refusals = [
@@ -33,10 +35,11 @@ export async function reviewPlan(
     ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
   ];
   return {
-    effects: [...plan.effects, ...losses.effects].filter(
+    ...values,
+    effects: [...plan.effects, ...losses.effects, ...values.effects].filter(
       (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
     ),
     refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
-    notes: [...(plan.notes ?? []), ...losses.notes],
+    notes: [...(plan.notes ?? []), ...losses.notes, ...values.notes],
   };
 }

@@ -14,6 +14,7 @@ import { checkScheduleAccess, updateScheduleAfter } from "./backup-schedule.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
 import { assertPlannable } from "./guards.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
+import { saveLiteralsBeforeLoss } from "./values.ts";
 import { recordVolumes } from "./volume-record.ts";
 
 export interface ChangeFlags {
@@ -112,6 +113,7 @@ export async function runChange<P extends ChangePlan, T>(
     };
     const run = { ...locked, effects, extendPlan };
     await saveOwnKeys(run, keys);
+    await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
     const result = await change.apply(run, plan);
     await Promise.all([

@@ -37,7 +37,7 @@ export async function openRestore(
   );
   const text = hasSpec ? await readSpecText(context, file) : contents.spec;
   const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
-  const saved = { read: (one: string) => contents.files.get(one), keys, secrets: contents.secrets };
+  const saved = { ...contents, read: (one: string) => contents.files.get(one), keys };
   const read = await parseSpecFile(context, { file, text }, saved, hasSpec ? contents.manifest : undefined);
   assertUnlocked(read.castle);
   const spec = hasSpec ? read : pinVersions(read, contents);

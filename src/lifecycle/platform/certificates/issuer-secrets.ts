@@ -10,8 +10,8 @@ import {
   siteIssuer,
 } from "../../../platform/issuers.ts";
 import type { SecretName } from "../../../secrets/store.ts";
+import { saveGivenSecret, type ValueRun } from "../../../secrets/values.ts";
 import { Secret } from "../../../support/secret.ts";
-import type { CastleRun } from "../../castle-run.ts";
 import type { PlatformEndpoints } from "../../infrastructure.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -24,10 +24,11 @@ const VARIABLES = { dns: "CASTLE_DNS_SECRET", eab: "CASTLE_EAB_KEY" } as const;
  * @throws CastleError platform/issuer-secret-unknown, secrets/…
  */
 export async function buildIssuerSecrets(
-  { castle, store }: Pick<CastleRun, "castle" | "store">,
+  run: ValueRun,
   environment: Environment,
   { acme }: Pick<PlatformEndpoints, "acme">,
 ): Promise<readonly KubernetesObject[]> {
+  const { castle, store } = run;
   const main = siteIssuer(castle, undefined)?.name;
   const secrets: KubernetesObject[] = [];
   for (const { name, dns, eab } of listIssuers(castle, acme)) {
@@ -40,7 +41,7 @@ export async function buildIssuerSecrets(
         VARIABLES[purpose] + (name === main ? "" : `_${name.toUpperCase().replaceAll("-", "_")}`);
       const given = environment[variable];
       const kept: SecretName = `issuer-${issuerSecretName(name, purpose)}`;
-      if (given !== undefined && given !== "") await store.put({ [kept]: new Secret(given) });
+      if (given !== undefined && given !== "") await saveGivenSecret(run, kept, new Secret(given));
       const value = await store.get(kept);
       if (value === undefined) throw unknownSecretError(name, purpose, variable, store.description);
       const place = { namespace: CERT_MANAGER_NAMESPACE, name: issuerSecretName(name, purpose) };
