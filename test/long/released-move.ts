@@ -24,6 +24,11 @@ const OUTDATED_IMAGES: Readonly<Record<Release, number>> = {
   de5d05f8: 0,
 };
 
+const ANNOTATIONS = { plain: `\${GREETING}`, escaped: `$\${GREETING}` };
+const SPEC = `nodes: { controlPlanes: { count: 1 } }
+talos: { patches: [{ machine: { nodeAnnotations: ${JSON.stringify(ANNOTATIONS)} } }] }
+`;
+
 /** A release raises a castle and publishes the blog; this checkout takes over. */
 export function testMoveFrom(
   origin: Release,
@@ -37,7 +42,8 @@ export function testMoveFrom(
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-released");
     castle.installation = await installCommit(origin, castle.folder);
-    blog = await BlogCastle.raise(castle, "nodes: { controlPlanes: { count: 1 } }\n");
+    castle.env["GREETING"] = "hello";
+    blog = await BlogCastle.raise(castle, SPEC);
     release = await blog.publish();
     page = await visit(castle, blog.ingress);
     await castle.run("backup");
@@ -57,6 +63,12 @@ export function testMoveFrom(
     );
     return [...new Set(images.split(" "))].filter(
       (image) => /fluxcd|metallb|traefik/.test(image) && !CURRENT_IMAGES.includes(image),
+    );
+  }
+
+  async function readAnnotations(): Promise<unknown> {
+    return JSON.parse(
+      await castle.kubectl("get", "nodes", "-o", "jsonpath={.items[0].metadata.annotations}"),
     );
   }
 
@@ -135,5 +147,19 @@ export function testMoveFrom(
     const { stdout, stderr } = await castle.try("restore", "newest", "--yes");
     expect(stderr + stdout).toMatch(/✓ Flux: traefik.*is restored.*castle publish blog/s);
     await expect.poll(listOutdatedImages, EVENTUALLY).toEqual([]);
+  });
+
+  const hasValues = origin === "de5d05f8";
+
+  it("still has the placeholders of its patch as that release applied them", async () => {
+    const applied = hasValues ? { plain: "hello", escaped: ANNOTATIONS.plain } : ANNOTATIONS;
+    await expect.poll(readAnnotations, EVENTUALLY).toMatchObject(applied);
+  });
+
+  it.runIf(hasValues)("replaces the value that the release stored only with --yes", async () => {
+    castle.env["GREETING"] = "welcome";
+    expect((await castle.try("up")).stderr).toContain("lifecycle/needs-yes");
+    expect(await castle.run("up", "--yes")).toContain("castle secrets get GREETING-former-");
+    await expect.poll(readAnnotations, EVENTUALLY).toMatchObject({ plain: "welcome" });
   });
 }
