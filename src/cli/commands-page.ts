@@ -53,6 +53,8 @@ const GUIDES = new Map([
   ["castle events", "troubleshooting.md"],
   ["castle login", "secrets.md"],
   ["castle secrets", "secrets.md"],
+  ["castle secrets set", "values.md"],
+  ["castle secrets get", "values.md"],
   ["castle publish", "publish.md"],
   ["castle rollback", "publish.md"],
   ["castle releases", "publish.md"],

@@ -10,7 +10,7 @@ import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
 import { nodeChangeDocuments } from "./documents/moves.ts";
 import { hostsInMaintenance, operateDocuments } from "./documents/operate.ts";
-import { changePlan, CHANGE_KINDS, variables } from "./documents/plan.ts";
+import { changePlan, CHANGE_KINDS, valueFields } from "./documents/plan.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { secretDocuments } from "./documents/secrets.ts";
@@ -119,8 +119,7 @@ export const documents = {
         .array(z.unknown())
         .meta({ description: "Always empty: an invalid configuration results in kind Error" }),
       warnings: z.array(warning),
-      notes: z.array(z.string()).optional(),
-      variables,
+      ...valueFields,
     })
     .meta({ description: "castle validate" }),
   CastlePlan: z
@@ -178,13 +177,7 @@ export const documents = {
     })
     .meta({ description: "castle plan" }),
   Rendered: z
-    .object({
-      castle: z.string(),
-      folder: path,
-      files: z.array(z.string()),
-      notes: z.array(z.string()).optional(),
-      variables,
-    })
+    .object({ castle: z.string(), folder: path, files: z.array(z.string()), ...valueFields })
     .meta({ description: "castle render" }),
   CastleRaised: z
     .object({

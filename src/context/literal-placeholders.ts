@@ -88,10 +88,12 @@ function compareWithNodes({ castle }: CastleContext, templates: readonly Templat
   });
   const running = templates.filter((one) => selectStrings(one).some((own) => own?.has(one.text.reveal())));
   // A node also has ${NAME} if a later release has made it from $${NAME}.
-  const unescaped = templates
-    .filter((one) => !running.includes(one) && !unknown.includes(one))
-    .flatMap((one) => (removeEscapes(one) === one.text.reveal() ? [] : removeEscapes(one)));
-  return { literal: running.filter(({ text }) => !unescaped.includes(text.reveal())), unknown };
+  const unescaped = new Set(
+    templates
+      .filter((one) => !running.includes(one) && !unknown.includes(one))
+      .flatMap((one) => (removeEscapes(one) === one.text.reveal() ? [] : removeEscapes(one))),
+  );
+  return { literal: running.filter(({ text }) => !unescaped.has(text.reveal())), unknown };
 }
 
 /** A later release would have saved the value of a variable before any node got it. */

@@ -2,10 +2,13 @@ import { z } from "zod";
 
 const optional = z.string().optional();
 
-export const variables = z
+const variables = z
   .array(z.string())
   .optional()
   .meta({ description: "The environment variables that placeholders in castle.yaml have read, if any" });
+
+/** For the commands that read placeholders and have no plan. */
+export const valueFields = { notes: z.array(z.string()).optional(), variables };
 
 export const changePlan = z
   .object({
