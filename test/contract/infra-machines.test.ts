@@ -71,7 +71,9 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
 
   it("cuts the power of a guest that does not shut down", async () => {
     const { vmid = 0 } = first ?? {};
+    rack.lab.driver.deaf.add(vmid);
     expect(await shutDown(client, { vmid }, { askGuest: isSilent, timeout: 1000 })).toBe(false);
+    rack.lab.driver.deaf.delete(vmid);
     await powerOn(client, { host: "pve1", vmid });
     expect(await shutDown(client, { vmid }, { askGuest: async () => undefined, timeout: 100 })).toBe(false);
     await powerOn(client, { host: "pve1", vmid });

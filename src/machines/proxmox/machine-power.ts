@@ -12,6 +12,7 @@ const START_TIMEOUT_MS = 3_600_000;
 /** Until the HA manager begins a shutdown: the cluster's manager and the host's each act every 10 s, then a task starts. */
 const HA_DELAY_MS = 25_000;
 const POLL_INTERVAL_MS = 500;
+const RETRY_DELAY_MS = 1_000;
 
 export async function machinePower(
   client: ProxmoxClient,
@@ -88,9 +89,10 @@ export async function cutPower(
 }
 
 /**
- * Shuts the guest down gracefully, and powers it off if that times out. Proxmox presses the power button only if the
- * machine has no guest agent. Otherwise it relies on the agent, which may not respond; the request is then sent
- * directly to the guest. Afterward, high availability does not start the machine, even if it was off before.
+ * Shuts the guest down gracefully, and powers it off if that times out. Proxmox prefers the guest agent to the power
+ * button, and for the agent Talos first drains the node, for up to five minutes. So Proxmox shuts down such a machine
+ * only if the guest does not accept the request itself. Afterward, high availability does not start the machine, even
+ * if it was off before.
  * @returns false: the power had to be cut
  * @throws CastleError infra/host-offline; infra/machine-running if high availability would start it
  */
@@ -108,12 +110,35 @@ export async function shutDown(
   if (!isRunning && staysOff(machine)) return true;
   if (ha?.managed === true && machine.haState !== "ignored")
     return requestManagedShutdown(client, machine, { askGuest, end, signal });
-  const isBegun = (await client.hasAgent(machine.host, vmid, signal))
-    ? await askGuest().then(() => true, ignoreFailure)
-    : isSuccess(await client.changePower(machine, "shutdown", { timeout, signal }));
-  if (isBegun === true && (await waitForPower(client, machine, "stopped", { timeout, signal }))) return true;
+  const remaining = () => Math.max(0, end - performance.now());
+  const isBegun =
+    ((await client.hasAgent(machine.host, vmid, signal)) &&
+      (await askGuest().then(() => true, ignoreFailure)) === true) ||
+    (await repeatShutdown(client, machine, remaining, signal));
+  if (await waitForPower(client, machine, "stopped", { timeout: isBegun ? remaining() : 0, signal }))
+    return true;
   await cutPower(client, machine, signal);
   return false;
+}
+
+/**
+ * A shutdown task can fail before its timeout, for example on an error of the guest agent.
+ * @returns false: no task succeeded in time
+ * @throws CastleError infra/api-failed if the machine is locked
+ */
+async function repeatShutdown(
+  client: ProxmoxClient,
+  machine: Guest,
+  remaining: () => number,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const request = async () => {
+    const ended = await client.changePower(machine, "shutdown", { timeout: remaining(), signal });
+    if (!ended.includes("VM is locked")) return isSuccess(ended) || undefined;
+    const message = `VM ${machine.vmid} on ${machine.host} could not be stopped: ${ended}`;
+    throw new CastleError("infra/api-failed", { message });
+  };
+  return (await tryPoll(request, { interval: RETRY_DELAY_MS, timeout: remaining(), signal })) === true;
 }
 
 /** Whether the HA manager leaves the machine off once it is off. */

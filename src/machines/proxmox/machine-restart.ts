@@ -84,7 +84,7 @@ export async function restartMachine(
   const { signal } = options;
   const before = await readOwnMachine(client, spec, signal);
   const persist = <T>(work: () => Promise<T>) => outlastObstacles(work, { warn, signal });
-  // A guest that is already shutting down refuses a second request, and its power would be cut.
+  // A guest that is already shutting down refuses a second request.
   let request: Promise<unknown> | undefined;
   const askGuest = () => (request ??= options.askGuest());
   if (!(await persist(() => shutDown(client, node, { ...options, askGuest }))))
