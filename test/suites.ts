@@ -218,11 +218,11 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "operate",
-    tests: ["test/contract/{access,renovate,rotate*}", "test/e2e/operate*"],
+    tests: ["test/contract/{access,renovate,stop-credentials,rotate*}", "test/e2e/operate*"],
     covers: [
       "src/operations/{access,rotate}/**",
       "src/lifecycle/{maintenance,drain}/**",
-      "src/cli/commands/{access,maintenance,rotate}.*",
+      "src/cli/commands/{access,maintenance,rotate,stop}.*",
       "src/{secrets/**,backup/rotated-secrets.ts,volumes/passwords.ts}",
       "{src/spec/renovate.ts,docs/ci.md}",
     ],

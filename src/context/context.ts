@@ -4,7 +4,9 @@ import { dirname, join } from "node:path";
 import type { Report } from "../journal/step.ts";
 import { type LabFolders, labFolders } from "../lab/folders.ts";
 import type { ShownPlan } from "../lifecycle/effects.ts";
+import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
+import type { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
 
 /** The machine and the process that castle runs in. Nothing below src/cli reads environment, arguments, streams or clock. */
@@ -41,13 +43,22 @@ export interface SpecFile {
 }
 
 /** All that an operation on a cluster needs: built once, from the flags of the command line. */
-export interface CastleContext extends HostContext, SpecFile {}
+export interface CastleContext extends HostContext, SpecFile {
+  /** From `openUrgentStore`. A change uses it instead of the store of the spec. */
+  readonly urgentStore?: SecretStore;
+  /** The secrets of the backup that is being restored, and the name of the hypervisor that it was taken on. */
+  readonly restored?: { readonly secrets: ReadonlyMap<string, Secret>; readonly hypervisor: string };
+  /** It exists only during this command, so its secrets get no history. */
+  readonly isTemporary?: boolean;
+}
 
 /** Files that belong to a user or a machine rather than to one cluster (XDG base directories). */
 interface CastlePaths {
   readonly parts: string;
   /** One folder for each lab. */
   readonly labs: string;
+  /** One folder for each cluster name, with all versions of its secret store. */
+  readonly secrets: string;
   /** The age identity that decrypts secrets. */
   readonly identity: string;
   /** castle's own installation: `parts/` with the pinned modules is in it. */
@@ -56,10 +67,11 @@ interface CastlePaths {
 
 export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "executable">): CastlePaths {
   const home = env["HOME"] ?? homedir();
+  const state = join(env["XDG_STATE_HOME"] || join(home, ".local", "state"), "castle");
   return {
     parts: env["CASTLE_PARTS"] ?? join(env["XDG_CACHE_HOME"] ?? join(home, ".cache"), "castle", "parts"),
-    labs:
-      env["CASTLE_LABS"] ?? join(env["XDG_STATE_HOME"] ?? join(home, ".local", "state"), "castle", "labs"),
+    labs: env["CASTLE_LABS"] ?? join(state, "labs"),
+    secrets: join(state, "secrets"),
     identity: join(env["XDG_CONFIG_HOME"] ?? join(home, ".config"), "castle", "identity"),
     installation: dirname(dirname(executable)),
   };

@@ -37,7 +37,7 @@ async function shutDownMachine(
   machines: ManagedMachines,
   query: MachineQuery,
   node: CastleNode,
-  { guest, timeout }: { readonly guest: Guest; readonly timeout: number },
+  { guest, timeout }: { readonly guest: Guest | undefined; readonly timeout: number },
 ): Promise<ShutdownResult> {
   const { signal } = query;
   const end = performance.now() + timeout;
@@ -61,7 +61,7 @@ async function shutDownMachine(
     if (code === "infra/machine-running")
       return { outcome: "failed", reason: hint === undefined ? message : `${message}; ${hint}` };
     const result = await shutDownGuest(guest, remaining(), signal);
-    if (result.outcome === "failed") return { ...result, reason: message };
+    if (result.outcome === "failed") return { ...result, reason: `${message}; ${result.reason}` };
     if (code === "infra/host-offline") return result;
     return {
       ...result,

@@ -219,4 +219,23 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
     await expectCleanShutdown();
     await expectHealthy();
   });
+
+  it("shuts the database down cleanly from a checkout that cannot decrypt its secrets", async () => {
+    await castle.kubectl("delete", "deployment/stubborn", "pdb/stubborn");
+    await castle.kubectl("delete", "pods", "-l", "app=stubborn", "--grace-period=1");
+    const hook = await castle.elsewhere();
+    onTestFinished(() => rm(hook.folder, { recursive: true }));
+    const store = `${castle.name}.secrets.age`;
+    await cp(join(castle.folder, store), join(hook.folder, store));
+    expect(await hook.try("stop", "--dry-run")).toMatchObject({
+      exitCode: 3,
+      stdout: expect.stringContaining("The talosconfig is unavailable"),
+    });
+    const { nodes } = await database.whileWriting(() =>
+      hook.ask(documents.CastleStopped, "stop", "--deadline", "180"),
+    );
+    expect(nodes.map(({ outcome }) => outcome)).toEqual(nodes.map(() => "shut down"));
+    await show("start");
+    await expectCleanShutdown();
+  });
 });

@@ -26,6 +26,7 @@ async function openHanging(probes: string) {
     off: async () => seen.push("!") === 0,
     on: () => machine.enter("maintenance"),
     listMaintenance: async () => [],
+    assertAccess: async () => undefined,
     setMaintenance: async () => undefined,
   };
   const occupant = async () => {

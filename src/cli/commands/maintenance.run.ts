@@ -2,8 +2,6 @@ import { prepareAccessFile } from "../../context/access.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { affectNodes } from "../../lifecycle/effects.ts";
-import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { listMachines } from "../../lifecycle/infrastructure/machines.ts";
 import { findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
 import {
   endMaintenance,
@@ -13,9 +11,7 @@ import {
   startMaintenance,
 } from "../../lifecycle/maintenance/host-maintenance.ts";
 import { planReboot, rebootNodes } from "../../lifecycle/maintenance/reboot.ts";
-import { assertAllOff } from "../../lifecycle/maintenance/shut-down-node.ts";
 import { startNodes, checkStartable } from "../../lifecycle/maintenance/start-nodes.ts";
-import { STOP_SHARES, stopCluster } from "../../lifecycle/maintenance/stop.ts";
 import { type ChangeFlags, runChange } from "../../operations/change/run-change.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { CastleNode, Castle } from "../../spec/castle.ts";
@@ -25,12 +21,11 @@ import {
   groupByHost,
   type Maintenance,
 } from "../../spec/maintenance.ts";
-import { listPhysical } from "../../spec/metal.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
 import { isFailure } from "../../errors/failure.ts";
 
-interface OperateFlags extends FileFlags, OutputFlags, YesFlags {
+export interface OperateFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;
   /** Milliseconds. */
   readonly timeout?: number;
@@ -46,11 +41,11 @@ function withoutQuestion(flags: OperateFlags & BudgetFlags): ChangeFlags {
   return { ...flags, yes: undefined };
 }
 
-function listNames(nodes: readonly Pick<CastleNode, "name">[]): string[] {
+export function listNames(nodes: readonly Pick<CastleNode, "name">[]): string[] {
   return nodes.map(({ name }) => name);
 }
 
-function formatList(lines: readonly string[]): string {
+export function formatList(lines: readonly string[]): string {
   return lines.map((line) => `\n  - ${line}`).join("");
 }
 
@@ -165,60 +160,6 @@ export const rebootCastle = createCommand(
       text: flags.dryRun
         ? `This would drain and restart, one at a time: ${nodes.join(", ")}`
         : `Restarted ${nodes.join(", ")}`,
-    };
-  },
-);
-
-export const stopCastle = createCommand(
-  async (context, { deadline, ...flags }: OperateFlags & { readonly deadline?: number }) => {
-    const castleContext = await loadCastle(context, flags.file);
-    const { name: castle, nodes: all } = castleContext.castle;
-    const order = listNames(
-      all.toSorted((one, other) => Number(other.role === "worker") - Number(one.role === "worker")),
-    );
-    const what = `stop all applications of cluster ${castle}, and shut down ${order.join(", ")}`;
-    // performance.now() counts from the start of the process.
-    const until = (share: number) => Math.max(0, share * (deadline ?? 0) - performance.now());
-    const isUrgent = deadline !== undefined;
-    const { result: nodes } = await runChange(
-      castleContext,
-      { ...flags, yes: flags.yes || isUrgent },
-      {
-        verb: "stop",
-        urgency: {
-          limits: isUrgent ? { lock: until(STOP_SHARES.lock), total: until(STOP_SHARES.end) } : undefined,
-        },
-        plan: async (run) => {
-          // So that a UPS hook can be tested. A real run uses whatever still responds.
-          if (flags.dryRun) await withClusterAccess(run, () => listMachines(run));
-          return { effects: affectNodes("shut-down", all), question: what };
-        },
-        apply: (run) =>
-          stopCluster(run, (phase) => {
-            if (isUrgent) return until(STOP_SHARES[phase]);
-            return phase === "end" ? Infinity : run.timeout;
-          }),
-      },
-    );
-    if (nodes === undefined) {
-      return {
-        kind: "CastleStopped",
-        data: { castle, done: false, nodes: order.map((name) => ({ name })) },
-        text: `This would ${what}`,
-      };
-    }
-    assertAllOff(nodes);
-    const physical = listNames(listPhysical(castleContext.castle));
-    const isConfirmed = nodes.every(
-      ({ name, outcome }) => outcome !== "unconfirmed" || physical.includes(name),
-    );
-    const notes = nodes.flatMap(({ name, outcome, reason }) =>
-      outcome === "forced off" || reason !== undefined ? `${name}: ${reason ?? outcome}` : [],
-    );
-    return {
-      kind: "CastleStopped",
-      data: { castle, done: true, nodes },
-      text: `Cluster ${castle} ${isConfirmed ? "is stopped" : "was shut down, but castle could not confirm that every machine is off"}${formatList(notes)}\nNext: castle start`,
     };
   },
 );

@@ -71,7 +71,7 @@ export const stopCommand = buildCommand({
   docs: {
     brief: "Shut down the whole cluster cleanly, keeping all data",
     fullDescription:
-      "Stops the applications, then the workers with their storage, then the control planes. castle start brings the cluster back, and so do hosts that start its machines when they boot.\n\nWith --deadline, as in a UPS hook, it asks no question, does not wait for another command's lock, and cuts the power of the machines that are not off in time.",
+      "Stops the applications, then the workers with their storage, then the control planes. castle start brings the cluster back, and so do hosts that start its machines when they boot.\n\nWith --deadline, as in a UPS hook, it asks no question, does not wait for another command's lock, and cuts the power of the machines that are not off in time. If the cluster refuses its credentials, or the secret store cannot be read, it shuts the VMs down through Proxmox. --dry-run tests each credential.\n\nExit code 3 if it has cut the power of a machine, or if the dry run cannot confirm that every credential works.",
   },
   parameters: {
     flags: {
@@ -86,7 +86,7 @@ export const stopCommand = buildCommand({
     },
     aliases: aliasesWithYes,
   },
-  loader: async () => (await import("./maintenance.run.ts")).stopCastle,
+  loader: async () => (await import("./stop.run.ts")).stopCastle,
 });
 
 export const startCommand = buildCommand({

@@ -49,6 +49,20 @@ export const operateDocuments = {
           reason: z.string().optional(),
         }),
       ),
+      credentials: z
+        .array(
+          z.object({
+            name: z.enum(["secret-store", "proxmox-token", "talosconfig", "kubeconfig"]),
+            status: z
+              .enum(["ok", "refused", "unavailable", "unknown"])
+              .meta({ description: "unavailable: missing or unreadable; unknown: it could not be tested" }),
+            reason: z.string().optional(),
+            consequence: z.string().optional().meta({ description: "What castle stop does without it" }),
+            hint: z.string().optional(),
+          }),
+        )
+        .optional()
+        .meta({ description: "Only with --dry-run. The exit code is 3 unless all are ok" }),
     })
     .meta({ description: "castle stop" }),
   CastleStarted: z
@@ -64,6 +78,7 @@ export const operateDocuments = {
       lan: z.boolean(),
       dryRun: z.boolean(),
       file: z.string().optional().meta({ description: "Mode 0600; absent in a dry run" }),
+      warnings,
     })
     .meta({
       description: "castle kubeconfig --role and castle talosconfig --role: the file, not its content",

@@ -4,6 +4,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { TRANSIENT_ERRORS } from "../../kubernetes/conditions.ts";
 import { poll } from "../../support/poll.ts";
+import type { Secret } from "../../support/secret.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { localKubeconfig } from "./client-config.ts";
 import { NodeClients } from "./node-clients.ts";
@@ -22,15 +23,7 @@ export async function withClusterAccess<T>(
   run: CastleRun,
   work: (access: ClusterAccess) => Promise<T>,
 ): Promise<T> {
-  const { castle, store } = run;
-  const [talosconfig, kubeconfig] = await Promise.all([store.get("talosconfig"), store.get("kubeconfig")]);
-  if (talosconfig === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `Cluster ${castle.name} has no credentials in ${store.description}: it has not been created`,
-      hint: "castle up",
-    });
-  }
-  const clients = new NodeClients(run, readCredentials(talosconfig));
+  const [clients, kubeconfig] = await Promise.all([openNodeClients(run), run.store.get("kubeconfig")]);
   const power = new PowerControl(run);
   const api =
     kubeconfig === undefined ? undefined : new KubernetesApi(await localKubeconfig(run, kubeconfig));
@@ -40,6 +33,21 @@ export async function withClusterAccess<T>(
     clients.close();
     api?.close();
   }
+}
+
+/** The caller closes them. @throws CastleError lifecycle/not-raised */
+export async function openNodeClients(run: CastleRun): Promise<NodeClients> {
+  return new NodeClients(run, readCredentials(await requireTalosconfig(run)));
+}
+
+/** @throws CastleError lifecycle/not-raised */
+export async function requireTalosconfig({ castle, store }: CastleRun): Promise<Secret> {
+  const talosconfig = await store.get("talosconfig");
+  if (talosconfig !== undefined) return talosconfig;
+  throw new CastleError("lifecycle/not-raised", {
+    message: `Cluster ${castle.name} has no credentials in ${store.description}: it has not been created`,
+    hint: "castle up",
+  });
 }
 
 /** @throws CastleError lifecycle/not-raised */

@@ -152,9 +152,7 @@ export function startMaintenance(run: CastleRun, plan: HostPlan): Promise<void> 
             await withApiRetry(run, () => storeBaseline(api, stored ?? baseline, run.signal));
             canCancel = false;
             assertAllOff(
-              await Promise.all(
-                nodes.map((node) => shutDownNode(run, { clients }, node, SHUTDOWN_TIMEOUT_MS)),
-              ),
+              await Promise.all(nodes.map((node) => shutDownNode(run, clients, node, SHUTDOWN_TIMEOUT_MS))),
             );
           },
         );

@@ -3,7 +3,6 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleRun } from "../castle-run.ts";
-import type { ClusterAccess } from "../infrastructure/cluster-access.ts";
 import { shutDownGuest } from "../../machines/shut-down-guest.ts";
 import type { ShutdownResult } from "../../machines/provider.ts";
 import { openGuest } from "../infrastructure/guest.ts";
@@ -16,11 +15,12 @@ export interface NodeShutdown extends ShutdownResult {
 
 /**
  * Shuts a node down through its provider, or else through Talos. It reports a failure instead of throwing it.
+ * @param clients undefined: there is no talosconfig
  * @param timeout milliseconds after which the power is cut, if that is possible
  */
 export async function shutDownNode(
   run: CastleRun,
-  { clients }: Pick<ClusterAccess, "clients">,
+  clients: NodeClients | undefined,
   node: CastleNode,
   timeout: number,
 ): Promise<NodeShutdown> {
@@ -43,11 +43,11 @@ export async function shutDownNode(
 
 async function powerOff(
   run: CastleRun,
-  clients: NodeClients,
+  clients: NodeClients | undefined,
   node: CastleNode,
   timeout: number,
 ): Promise<ShutdownResult> {
-  const guest = await openGuest(run, clients, node);
+  const guest = clients && (await openGuest(run, clients, node));
   // The hypervisor's token may be missing.
   const share = await getShare({ ...run, castle: { ...run.castle, nodes: [node] } }, node).catch(
     ignoreFailure,

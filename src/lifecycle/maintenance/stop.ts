@@ -14,7 +14,7 @@ import { tryPoll } from "../../support/poll.ts";
 import { stopService } from "../../talos/services.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { cordonNode, listCordoned, uncordonNode } from "../drain/cordon.ts";
-import { withClusterAccess } from "../infrastructure/cluster-access.ts";
+import { openNodeClients } from "../infrastructure/cluster-access.ts";
 import { openDirectApi } from "../infrastructure/direct-api.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { type NodeShutdown, shutDownNode } from "./shut-down-node.ts";
@@ -38,28 +38,31 @@ export type StopClock = (phase: keyof typeof STOP_SHARES) => number;
 
 /**
  * Shuts down applications, then workers, then control planes. No failure of one phase prevents the next. It leaves
- * no mark, so the cluster also comes back when the hosts start its machines after a power failure.
+ * no mark, so the cluster also comes back when the hosts start its machines after a power failure. It uses
+ * whichever credentials work.
  */
-export function stopCluster(run: CastleRun, remaining: StopClock): Promise<readonly NodeShutdown[]> {
+export async function stopCluster(run: CastleRun, remaining: StopClock): Promise<readonly NodeShutdown[]> {
   const { castle, report } = run;
   const signal = limit(run.signal, remaining("end"));
-  return withClusterAccess({ ...run, signal }, async (access) => {
-    const shutDown = (role: Role) =>
-      Promise.all(
-        castle.nodes
-          .filter((node) => node.role === role)
-          .map((node) =>
-            shutDownNode({ ...run, signal }, access, node, remaining("machines")).catch(
-              (error: unknown): NodeShutdown => {
-                if (run.signal.aborted || !signal.aborted) throw error;
-                return { name: node.name, outcome: "failed", reason: "the deadline has passed" };
-              },
-            ),
+  const clients = await openNodeClients(run).catch(ignoreFailure);
+  const shutDown = (role: Role) =>
+    Promise.all(
+      castle.nodes
+        .filter((node) => node.role === role)
+        .map((node) =>
+          shutDownNode({ ...run, signal }, clients, node, remaining("machines")).catch(
+            (error: unknown): NodeShutdown => {
+              if (run.signal.aborted || !signal.aborted) throw error;
+              return { name: node.name, outcome: "failed", reason: "the deadline has passed" };
+            },
           ),
-      );
-    const api = await openDirectApi(run, controlPlanes(castle));
-    try {
-      const isCordoned = await attempt(
+        ),
+    );
+  const api = await openDirectApi(run, controlPlanes(castle)).catch(ignoreFailure);
+  try {
+    const isCordoned =
+      api !== undefined &&
+      (await attempt(
         run,
         STEPS.cordon,
         Math.min(API_TIMEOUT_MS, remaining("applications")),
@@ -67,29 +70,28 @@ export function stopCluster(run: CastleRun, remaining: StopClock): Promise<reado
           await Promise.all(castle.nodes.map(({ name }) => cordonNode(api, name, until)));
           return undefined;
         },
+      ));
+    if (isCordoned) {
+      await attempt(run, STEPS.applications, remaining("applications"), (until) =>
+        stopApplications({ report, signal: until }, api, remaining("applications") - KILL_MARGIN_MS),
       );
-      if (isCordoned) {
-        await attempt(run, STEPS.applications, remaining("applications"), (until) =>
-          stopApplications({ report, signal: until }, api, remaining("applications") - KILL_MARGIN_MS),
-        );
-      }
-      const workers = shutDown("worker");
-      await interruptible(limit(run.signal, remaining("workers")), workers).catch(() =>
-        run.signal.throwIfAborted(),
-      );
-      const isReleased = await attempt(
-        run,
-        STEPS.uncordon,
-        Math.min(API_TIMEOUT_MS, remaining("machines") / 4),
-        (until) => releaseNodes({ castle, signal: until }, access.clients, api),
-      );
-      const message = "The nodes may stay cordoned, so applications do not start by themselves";
-      if (isCordoned && !isReleased) report({ type: "warning", message, hint: "castle start" });
-      return (await Promise.all([workers, shutDown("controlplane")])).flat();
-    } finally {
-      api.close();
     }
-  });
+    const workers = shutDown("worker");
+    await interruptible(limit(run.signal, remaining("workers")), workers).catch(() =>
+      run.signal.throwIfAborted(),
+    );
+    const isReleased =
+      api !== undefined &&
+      (await attempt(run, STEPS.uncordon, Math.min(API_TIMEOUT_MS, remaining("machines") / 4), (until) =>
+        releaseNodes({ castle, signal: until }, clients, api),
+      ));
+    const message = "The nodes may stay cordoned, so applications do not start by themselves";
+    if (isCordoned && !isReleased) report({ type: "warning", message, hint: "castle start" });
+    return (await Promise.all([workers, shutDown("controlplane")])).flat();
+  } finally {
+    api?.close();
+    clients?.close();
+  }
 }
 
 const STEPS = {
@@ -130,14 +132,14 @@ const NOT_READY = "node.kubernetes.io/not-ready";
  */
 async function releaseNodes(
   { castle, signal }: Pick<CastleRun, "castle" | "signal">,
-  clients: NodeClients,
+  clients: NodeClients | undefined,
   api: KubernetesApi,
 ): Promise<undefined> {
   const nodes = await list(api, Nodes, { signal });
   const isRunning = ({ name }: CastleNode) => isReady(nodes.find(({ metadata }) => metadata.name === name));
   const release = async (name: string) => {
     const node = castle.nodes.find((one) => one.name === name);
-    if (node?.role === "controlplane" && isRunning(node))
+    if (clients !== undefined && node?.role === "controlplane" && isRunning(node))
       await stopService(await clients.trusted(node), "kubelet", {
         signal,
         deadline: API_TIMEOUT_MS / 2,

@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import { withNewMachines } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
@@ -9,6 +10,7 @@ import { findOptionFaults } from "./option-faults.ts";
 import { formatParts, parseParts } from "./option-parts.ts";
 import { ownershipTag } from "./ownership.ts";
 import { assertNoFaults } from "./preflight.ts";
+import { missingPrivileges, pveumLines, readTokenId } from "./privileges.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
 
 /* Read-only checks for what would stop a deletion, a wipe or a change of tags halfway. */
@@ -52,6 +54,31 @@ export async function assertWipeable(query: ProxmoxQuery, nodes: readonly Castle
 export async function assertTaggable(query: ProxmoxQuery): Promise<void> {
   const guests = await locateMachines(query, query.castle.nodes, ({ kind }) => kind === "machine");
   assertNoFaults(guests.flatMap((guest) => findLockFaults(guest, "changed")));
+}
+
+/** @throws CastleError infra/permission-denied */
+export async function assertPowerPrivileges({
+  castle,
+  client,
+  connection,
+  signal,
+}: ProxmoxQuery): Promise<void> {
+  const permissions = await client.permissions(signal);
+  // Proxmox also lists the permissions that a machine has through its pool.
+  const required = castle.nodes.map(({ vmid }) => ({
+    path: `/vms/${vmid}`,
+    privileges: ["VM.Audit", "VM.PowerMgmt"],
+  }));
+  const missing = missingPrivileges(permissions, required);
+  if (missing.length === 0) return;
+  const tokenId = readTokenId(connection.token);
+  const names = new Set(missing.flatMap(({ privileges }) => privileges));
+  throw new CastleError("infra/permission-denied", {
+    message: `${tokenId} lacks ${[...names].join(", ")} on ${missing.map(({ path }) => path).join(", ")}`,
+    hint: ["as root on a Proxmox host:", ...pveumLines(tokenId, permissions, missing, connection.pool)].join(
+      "\n",
+    ),
+  });
 }
 
 /** Those that exist, on their current hosts and under the given names. @throws CastleError infra/host-offline */

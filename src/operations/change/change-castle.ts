@@ -80,7 +80,7 @@ export async function changeCastle<T>(
 export interface Urgency {
   /**
    * Milliseconds from now: for the locks, and for everything including their release. Undefined: the operation goes on
-   * without the locks only if the hypervisor does not respond.
+   * without the locks only if the hypervisor does not respond, is not trusted, or rejects the token.
    */
   readonly limits: { readonly lock: number; readonly total: number } | undefined;
 }
@@ -110,7 +110,7 @@ export async function changeCastleUrgently<T>(
   } catch (error) {
     clearTimeout(timer);
     if (begun !== undefined) return begun;
-    if (signal.aborted || (limits === undefined && !isUnreachable(error))) throw error;
+    if (signal.aborted || (limits === undefined && !isHypervisorUnusable(error))) throw error;
     const reason =
       late.signal.aborted || !(error instanceof Error) ? "it was not available in time" : error.message;
     const [home, infrastructure] = await Promise.all([
@@ -165,8 +165,11 @@ export async function inspectCastle<T>(
   });
 }
 
-function isUnreachable(error: unknown): boolean {
-  return isFailure(error) && error.code === "infra/endpoint-unreachable";
+function isHypervisorUnusable(error: unknown): boolean {
+  return (
+    isFailure(error) &&
+    ["infra/endpoint-unreachable", "infra/token-rejected", "infra/certificate-untrusted"].includes(error.code)
+  );
 }
 
 async function loadPlatform(context: CastleContext, overwrite: boolean | undefined) {
@@ -184,6 +187,7 @@ function createRun(
   return {
     castle,
     ...opened,
+    store: context.urgentStore ?? opened.store,
     imageSources,
     charts: {
       folder: context.folder,
