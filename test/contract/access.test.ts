@@ -69,6 +69,18 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
     expect(await readdir(join(cwd, ".castle", "home"))).not.toContain("issued");
   });
 
+  it.each(["reader", "operator"])("a talosconfig for the role %s comes with a warning", async (role) => {
+    const words = ["talosconfig", "--role", role, "--dry-run"];
+    expect((await run(...words)).stderr).toMatch(/join token.*castle kubeconfig --role reader/s);
+    expect(JSON.parse((await run(...words, "-o", "json")).stdout)).toMatchObject({
+      warnings: [{ message: expect.stringContaining("castle rebuild --new-identity") }],
+    });
+  });
+
+  it("a reader's kubeconfig comes without a warning", async () => {
+    expect(await run("kubeconfig", "--role", "reader", "--dry-run")).toMatchObject({ exit: 0, stderr: "" });
+  });
+
   it.each([
     ["--role reader --ttl 0m", "from 1m to 365d"],
     ["--role reader --ttl 366d", "from 1m to 365d"],

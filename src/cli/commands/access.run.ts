@@ -6,7 +6,7 @@ import { type AccessRequest, issueAccess, planAccess } from "../../operations/ac
 import { runChange } from "../../operations/change/run-change.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createCommand, type Warning } from "../output.ts";
 
 interface AccessFlags<Role> extends FileFlags, OutputFlags {
   readonly lan: boolean;
@@ -19,6 +19,13 @@ interface AccessFlags<Role> extends FileFlags, OutputFlags {
 
 const DEFAULT_TTL_MS = 12 * 3_600_000;
 const KINDS = { kubeconfig: "Kubeconfig", talosconfig: "Talosconfig" } as const;
+
+/** Talos does not mark its manifest resources as sensitive, so all roles that read resources can read them. */
+const MANIFESTS_WARNING: Warning = {
+  message:
+    "This talosconfig can read the cluster's join token, and every Secret in its inline and extra manifests. The token stays valid after the talosconfig expires or the CA is rotated; only castle rebuild --new-identity replaces it",
+  hint: "for someone who must not read Secrets, use castle kubeconfig --role reader",
+};
 
 export const printKubeconfig = createCommand(async (context, flags: AccessFlags<"reader" | "admin">) =>
   flags.role === undefined
@@ -77,9 +84,22 @@ async function printIssued(context: Context, { file, dryRun }: AccessFlags<strin
   );
   const expires = (issued ?? planned).expires.toISOString();
   const castle = castleContext.castle.name;
+  const warnings = credential === "talosconfig" && role !== "admin" ? [MANIFESTS_WARNING] : [];
+  // Standard output is the credential itself.
+  for (const warning of warnings) context.report({ type: "warning", ...warning });
   return {
     kind: "CredentialIssued" as const,
-    data: { castle, credential, role, user, expires, lan, dryRun, ...(issued && { file: issued.path }) },
+    data: {
+      castle,
+      credential,
+      role,
+      user,
+      expires,
+      lan,
+      dryRun,
+      warnings,
+      ...(issued && { file: issued.path }),
+    },
     text:
       issued?.content.reveal() ??
       `This would issue a ${credential} of cluster ${castle} for ${user}, with the role ${role}, until ${expires}`,

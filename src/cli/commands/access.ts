@@ -58,7 +58,7 @@ export const talosconfigCommand = buildCommand({
   docs: {
     brief: "Print the administrator's talosconfig, or issue one for someone else",
     fullDescription:
-      "Prints the administrator's talosconfig, with full access to every node. For a lab it contains forwarded ports on 127.0.0.1; with --lan it contains the nodes' own addresses. With --role it issues a talosconfig for someone else, which expires and has the Talos role os:reader, os:operator or os:admin.",
+      "Prints the administrator's talosconfig, with full access to every node. For a lab it contains forwarded ports on 127.0.0.1; with --lan it contains the nodes' own addresses. With --role it issues a talosconfig for someone else, which expires and has the Talos role os:reader, os:operator or os:admin. Even a reader can read the cluster's join token and the Secrets in inline manifests, so prefer castle kubeconfig --role reader.",
   },
   parameters: defineParameters(["reader", "operator", "admin"]),
   loader: async () => (await import("./access.run.ts")).printTalosconfig,
