@@ -35,6 +35,10 @@ export const dryRunFlag = {
   dryRun: switchFlag("Only show what would be done"),
 } as const;
 
+export const keyLossFlag = {
+  acceptKeyLoss: switchFlag("Create new keys even if only this checkout or this CI job would have them"),
+} as const;
+
 export const installToolsFlag = {
   installTools: switchFlag(
     "Install missing system packages, and download OpenTofu if Terraform is not installed",

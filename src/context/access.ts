@@ -9,6 +9,7 @@ import { writeFileAtomic } from "../support/write-file.ts";
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
+import { assertFileNotNewer } from "../lifecycle/infrastructure/outdated-secrets.ts";
 
 interface AccessOptions {
   /** Use the addresses of the cluster's network instead of those that work from this machine. */
@@ -16,6 +17,8 @@ interface AccessOptions {
   /** An open store, so that several files need only one request. */
   readonly store?: SecretStore;
   readonly infrastructure?: Infrastructure;
+  /** The store has just been compared with the cluster, so its credential replaces any other. */
+  readonly isChecked?: boolean;
 }
 
 interface AccessFile {
@@ -31,7 +34,7 @@ interface AccessFile {
 export async function prepareAccessFile(
   context: CastleContext,
   kind: "kubeconfig" | "talosconfig",
-  { lan = false, store = openSecretStore(context), infrastructure }: AccessOptions = {},
+  { lan = false, store = openSecretStore(context), infrastructure, isChecked }: AccessOptions = {},
 ): Promise<AccessFile> {
   const { castle, folder } = context;
   const [home, stored] = await Promise.all([castleHome(folder, castle.name), store.get(kind)]);
@@ -48,6 +51,7 @@ export async function prepareAccessFile(
     kind === "kubeconfig"
       ? await localKubeconfig({ infrastructure: reachable }, stored)
       : await localTalosconfig(castle, reachable, stored);
+  if (!isChecked) await assertFileNotNewer(store, kind, path);
   await writeFileAtomic(path, content.reveal());
   return { path, content };
 }

@@ -24,7 +24,10 @@ export function openBackupStorage(context: CastleContext, place?: string): Backu
 }
 
 /** Without a key in the environment, the backups are listed with that of the schedule. */
-export async function addStoredAccess(context: CastleContext, store: SecretStore): Promise<CastleContext> {
+export async function addStoredAccess(
+  context: CastleContext,
+  store: Pick<SecretStore, "get">,
+): Promise<CastleContext> {
   const { castle, env } = context;
   if (castle.backup?.schedule === undefined || (env["AWS_ACCESS_KEY_ID"] ?? "") !== "") return context;
   const access = await readStoredAccess(store).catch(ignoreFailure);

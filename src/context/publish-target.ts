@@ -30,6 +30,7 @@ import { closeManifests, type ManifestsOptions, openCastleManifests, openManifes
 import { nodeArchitecture } from "./node-architecture.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { readSiteFile, readSpecFile } from "./spec-file.ts";
+import { checkSecrets } from "./current-secrets.ts";
 
 /** A login file with an account that may only pull. Without it, nodes get the login that pushes. */
 const PULL_AUTH_FILE_VARIABLE = "CASTLE_PULL_AUTH_FILE";
@@ -119,6 +120,7 @@ async function openCastleTarget(
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
+  await checkSecrets(context);
   const store = openSecretStore(context);
   const infrastructure = await requireInfrastructure(context);
   const ingress = castle.ingress === undefined ? undefined : ingressAddress(castle);

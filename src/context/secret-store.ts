@@ -5,15 +5,20 @@ import { CastleError } from "../errors/castle-error.ts";
 import type { Report } from "../journal/step.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import { withRenewedCredentials } from "../lifecycle/infrastructure/saved-credentials.ts";
-import { encryptedFileStore, findFileKey } from "../secrets/encrypted-file.ts";
+import { encryptedFileStore, type FileStore, findFileKey } from "../secrets/encrypted-file.ts";
 import { joinKeys, splitKeys } from "../secrets/former-keys.ts";
 import { ageIdentity } from "../secrets/identity.ts";
 import { type InfisicalSettings, infisicalStore } from "../secrets/infisical.ts";
 import { offlineStore, type OfflineStoreOptions } from "../secrets/offline-store.ts";
-import type { SecretStore } from "../secrets/store.ts";
+import { extendStore, type SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import { Secret } from "../support/secret.ts";
 import { type CastleContext, type HostContext, resolvePaths } from "./context.ts";
+import { ignoreFailure } from "../errors/failure.ts";
+import { deriveRecipient } from "../secrets/age.ts";
+import { preferCurrentKey } from "../secrets/recipients.ts";
+import { isCi } from "../support/ci.ts";
+import { captureVersion, createFileHistory, saveVersions } from "./secret-history.ts";
 
 /** The names that Infisical's own command line uses. */
 export const CLIENT_ID = "INFISICAL_UNIVERSAL_AUTH_CLIENT_ID";
@@ -42,7 +47,7 @@ type StoreOptions = Pick<OfflineStoreOptions, "offlineError" | "onOffline">;
 function createStore(context: CastleContext, { offlineError, onOffline }: StoreOptions): SecretStore {
   const { castle, now } = context;
   const encrypted = (path: string) =>
-    encryptedFileStore({ path, identity: (locked) => loadUserIdentity(context, locked), now });
+    encryptedFileStore({ path, identity: (locked) => loadFileIdentity(context, locked), now });
   const { secrets = { kind: "file" } } = castle;
   const [file, secretsCopy, secretsWaiting] = listStoreFiles(context);
   const withLocalCopy = (remote: SecretStore, earlier?: SecretStore) =>
@@ -58,14 +63,44 @@ function createStore(context: CastleContext, { offlineError, onOffline }: StoreO
   switch (secrets.kind) {
     case "file":
       // After a change from another store, the secrets are only in its local copy until the file has them.
-      return existsSync(file) || !existsSync(secretsCopy) ? encrypted(file) : withLocalCopy(encrypted(file));
+      return existsSync(file) || !existsSync(secretsCopy)
+        ? createFileStore(context)
+        : withLocalCopy(createFileStore(context));
     case "infisical": {
       const login = () => readInfisicalLogin(context);
-      return withLocalCopy(infisicalStore({ ...secrets, castle: castle.name, login }), encrypted(file));
+      const remote = infisicalStore({ ...secrets, castle: castle.name, login });
+      return withHistory(context, withLocalCopy(remote, encrypted(file)));
     }
     default:
       return secrets satisfies never;
   }
+}
+
+/** Undefined: the secrets are in Infisical. */
+export function openStoreFile(context: CastleContext): FileStore | undefined {
+  return context.castle.secrets?.kind === "infisical" ? undefined : createFileStore(context);
+}
+
+function createFileStore(context: CastleContext): FileStore {
+  const [path] = listStoreFiles(context);
+  const identity = (locked?: string) => loadFileIdentity(context, locked);
+  const history = context.isTemporary ? undefined : createFileHistory(context, () => identity(path));
+  return encryptedFileStore({ path, identity, now: context.now, history });
+}
+
+/** While Infisical is offline, a new secret would otherwise exist only in the checkout. */
+function withHistory(context: CastleContext, store: SecretStore): SecretStore {
+  return extendStore(store, {
+    put: async (values) => {
+      await store.put(values);
+      const version = await captureVersion(store).catch(ignoreFailure);
+      // Without Talos secrets, a version's ID would confirm a guessed password.
+      if (version?.entries["talos-secrets"] === undefined) return;
+      const isKept = !isCi(context.env) || context.env["CASTLE_AGE_IDENTITY"] !== undefined;
+      const own = await deriveRecipient(await preferCurrentKey(await loadFileIdentity(context), version));
+      await saveVersions(context, [version], isKept ? [own] : []);
+    },
+  });
 }
 
 /**
@@ -88,11 +123,23 @@ export async function loadUserIdentity(
   context: HostContext | CastleContext,
   locked?: string,
 ): Promise<Secret> {
-  const identity = await ageIdentity(
-    resolvePaths(context).identity,
-    context.env["CASTLE_AGE_IDENTITY"],
-    locked,
-  );
+  const identity = await loadFileIdentity(context, locked);
+  if (splitKeys(identity).length === 1 || !("folder" in context)) return identity;
+  const content = await openStoreFile(context)?.inspect().catch(ignoreFailure);
+  return content === undefined ? identity : preferCurrentKey(identity, content.version);
+}
+
+/** The environments of the commands that have generated the user's identity. */
+const generating = new WeakSet<HostContext["env"]>();
+
+export function isIdentityNew({ env }: HostContext): boolean {
+  return generating.has(env);
+}
+
+async function loadFileIdentity(context: HostContext | CastleContext, locked?: string): Promise<Secret> {
+  const [file, given] = [resolvePaths(context).identity, context.env["CASTLE_AGE_IDENTITY"]];
+  if (given === undefined && !existsSync(file)) generating.add(context.env);
+  const identity = await ageIdentity(file, given, locked);
   const keys = splitKeys(identity);
   for (const path of keys.length > 1 && "folder" in context ? listStoreFiles(context) : []) {
     const key = await findFileKey(path, identity);

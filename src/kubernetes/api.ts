@@ -40,6 +40,8 @@ export interface ApiResponse {
 const CALL_TIMEOUT_MS = 10_000;
 /** Milliseconds without a byte after which the request is repeated on a new connection. */
 const HEDGE_DELAY_MS = 2_500;
+const OTHER_AUTHORITY =
+  /self-signed certificate|unable to verify|unable to get.* issuer|certificate signature/i;
 
 /** A minimal Kubernetes client for objects of any kind. The caller must close it. */
 export class KubernetesApi {
@@ -140,6 +142,7 @@ export class KubernetesApi {
       }
       throw new CastleError("kubernetes/unreachable", {
         message: `The Kubernetes API at ${this.#credentials.server.host} does not respond: ${deadline.aborted ? `timed out after ${timeout} ms` : String(cause)}`,
+        ...(OTHER_AUTHORITY.test(String(cause)) && { details: { hasOtherAuthority: true } }),
         hint: "castle status shows which machines are on",
         cause,
       });

@@ -68,7 +68,12 @@ export interface MachineProvider extends ManagedMachines {
   /** Restarts the machine gracefully: Talos releases the VIP and stops etcd first. */
   restart(run: MachineRun, node: CastleNode, options: RestartOptions): Promise<void>;
   /** Reports a failure instead of throwing it. @param timeout milliseconds until the power is cut, if that is possible */
-  shutDown(query: MachineQuery, node: CastleNode, guest: Guest, timeout: number): Promise<ShutdownResult>;
+  shutDown(
+    query: MachineQuery,
+    node: CastleNode,
+    guest: Guest | undefined,
+    timeout: number,
+  ): Promise<ShutdownResult>;
   /** Makes sure that the machine is found again after a wipe. @throws CastleError infra/plan-refused */
   prepareWipe?(query: MachineQuery, node: CastleNode, guest: Guest): Promise<void>;
   /** Deletes the machine of a node that has left the cluster, or else wipes it. It reports a step of its own. */
@@ -109,12 +114,22 @@ export interface ManagedMachines {
   readUsage?(node: CastleNode, signal: AbortSignal): Promise<MachineUsage>;
   /** A place for the cluster's lock that every operator can reach. */
   createLock?(query: MachineQuery): LockBackend;
+  createNote?(query: MachineQuery): ClusterNote;
   readonly power?: PowerSwitch;
   readonly manager?: MachineManager;
   readonly disks?: DiskManager;
 }
 
+/** A line of text that every operator can read, and that outlives the machines. */
+export interface ClusterNote {
+  read(): Promise<string | undefined>;
+  /** Only under the cluster's lock. */
+  write(text: string): Promise<void>;
+}
+
 export interface PowerSwitch {
+  /** Checks the privileges for finding the machines and switching them. @throws CastleError infra/permission-denied */
+  assertAccess(query: MachineQuery): Promise<void>;
   /** Does nothing if the machine is running. */
   on(node: CastleNode, signal: AbortSignal): Promise<void>;
   /** Shuts the machine down gracefully. @returns false if its power had to be cut */

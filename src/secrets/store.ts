@@ -20,7 +20,7 @@ export type SecretName =
   /** The progress of `castle rotate`, by credential. Backups leave it out. */
   | `${typeof PROGRESS_PREFIX}${string}`;
 
-const FORMER_PREFIX = "former-talos-secrets-";
+export const FORMER_PREFIX = "former-talos-secrets-";
 
 export const PROGRESS_PREFIX = "begun-rotation-";
 const PREFIXES = ["certificate-", "issuer-", "pull-", "value-", FORMER_PREFIX, PROGRESS_PREFIX];
@@ -41,6 +41,8 @@ const SINGLE_NAMES = [
   "handed-over-tags",
   "backup-credentials",
   "backup-settings",
+  "backup-recipients",
+  "generation",
   "external-volumes",
   "literal-placeholders",
   "ca-rotation",
@@ -60,7 +62,7 @@ export interface KeptSecret {
   readonly name: string;
   /** When it was last written, ISO 8601. */
   readonly kept: string;
-  /** Not in the store yet, because that did not answer. */
+  /** Not in the store yet, because that did not answer, or because its file is outdated. */
   readonly pending: boolean;
 }
 
@@ -81,6 +83,23 @@ export interface SecretStore {
    * @returns their names
    */
   sync(): Promise<readonly string[]>;
+}
+
+/** The same store with other methods. Its description may change while it is in use. */
+export function extendStore(
+  store: SecretStore,
+  methods: Partial<Pick<SecretStore, "get" | "put">>,
+): SecretStore {
+  return {
+    get description() {
+      return store.description;
+    },
+    get: (name) => store.get(name),
+    put: (values) => store.put(values),
+    list: () => store.list(),
+    sync: () => store.sync(),
+    ...methods,
+  };
 }
 
 /** Everything that a store holds, by its name. */

@@ -77,6 +77,16 @@ export function listTrusted(config: string, name: AuthorityName): readonly strin
   return splitDocuments(config).flatMap((document) => listCertificates(document, name));
 }
 
+/** The CA that a control plane's configuration issues certificates with. */
+export function findIssuing(config: string, name: AuthorityName): Authority | undefined {
+  const document = splitDocuments(config).find((one) => findLayout(one, name) !== undefined);
+  const [certificate] = listTrusted(config, name);
+  const key = getAt(document, "issuingCA.key") ?? fromBase64(getAt(document, `${SECTIONS[name]}.ca.key`));
+  return certificate && typeof key === "string" && key !== ""
+    ? { certificate, key: new Secret(key) }
+    : undefined;
+}
+
 export interface Trust {
   readonly issuing: Authority;
   readonly accepted: readonly string[];
@@ -133,7 +143,7 @@ export function assertAuthoritiesCurrent(active: string, wanted: Secret | undefi
   }
 }
 
-function isSuccessor(pem: string, of: string): boolean {
+export function isSuccessor(pem: string, of: string): boolean {
   if (pem === of) return false;
   try {
     const [one, other] = [new X509Certificate(pem), new X509Certificate(of)];
@@ -144,9 +154,12 @@ function isSuccessor(pem: string, of: string): boolean {
   }
 }
 
+export const UPDATE_HINT =
+  'pull the current .secrets.age file. If Git does not have it, run castle secrets recover on the computer that rotated, and commit it there. See "Recover an outdated store" in docs/secrets.md';
+
 export function outdatedError(name: AuthorityName): CastleError {
   return new CastleError("talos/secrets-outdated", {
     message: `The nodes trust a ${AUTHORITY_TITLES[name]} CA that is newer than this computer's secrets`,
-    hint: `commit the cluster's .secrets.age file on the computer that ran castle rotate ${name}-ca, and pull it here`,
+    hint: UPDATE_HINT,
   });
 }

@@ -123,7 +123,9 @@ it("a warning then names the volumes that only backups have, until there are new
 it("no backup is taken until a restore has filled the new disks", async () => {
   const run = { ...(await openRun()), spec: "", identity: new Secret(""), retention: {} };
   await markRestoreStarted(run, "newest", { volumes: true });
-  await expect(createBackup(run)).rejects.toMatchObject({ code: "lifecycle/unfinished" });
+  await expect(createBackup({ ...run, recipient: "" })).rejects.toMatchObject({
+    code: "lifecycle/unfinished",
+  });
 });
 
 function createDataDisks(spec: Castle): Promise<void> {

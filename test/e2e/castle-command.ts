@@ -9,6 +9,7 @@ import { type RunningLab, findLab } from "../../src/lab/daemon/launch.ts";
 import { readOwner } from "../../src/lab/daemon/owner.ts";
 import { labFolders } from "../../src/lab/folders.ts";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
+import { isCi } from "../../src/support/ci.ts";
 import type { Installation } from "../fixtures/released-castle.ts";
 
 const EXECUTABLE = fileURLToPath(new URL("../../bin/castle.js", import.meta.url));
@@ -97,7 +98,13 @@ export class CastleCommand {
 
   /** What its commands find in their environment beside that of the tests. */
   get environment(): Readonly<Record<string, string>> {
-    return { CASTLE_LABS: this.#states, XDG_CONFIG_HOME: join(this.folder, "config"), ...this.env };
+    return {
+      CASTLE_LABS: this.#states,
+      XDG_CONFIG_HOME: join(this.folder, "config"),
+      XDG_STATE_HOME: join(this.folder, "state"),
+      ...(isCi(process.env) && { CI: "false" }),
+      ...this.env,
+    };
   }
 
   /** A JSON file beside the spec. @returns its path */

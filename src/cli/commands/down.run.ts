@@ -43,6 +43,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   }
   const { plan, review, result } = await runChange(castleContext, flags, {
     verb: "down",
+    needsNoNodes: true,
     plan: async (run) => {
       const [doomed, disks] = await Promise.all([listOwnMachines(run), listDataDisks(run)]);
       return { ...planDown(castle, doomed, disks, flags), doomed };

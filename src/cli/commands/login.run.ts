@@ -3,19 +3,31 @@ import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
+import type { SecretStore } from "../../secrets/store.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
+import { requireInfrastructure } from "../../context/infrastructure.ts";
+import { localKubeconfig } from "../../lifecycle/infrastructure/client-config.ts";
+import { UPDATE_HINT } from "../../talos/authorities.ts";
 
-/** Writes both credential files from the store, and checks whether the cluster accepts them. */
+/** Writes both credential files from the store, unless the cluster refuses them. */
 export const login = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
   const { name } = castleContext.castle;
+  await checkSecrets(castleContext);
   const store = openSecretStore(castleContext);
-  const kubeconfig = await prepareAccessFile(castleContext, "kubeconfig", { store });
-  const talosconfig = await prepareAccessFile(castleContext, "talosconfig", { store });
-  const answers = await isApiReachable(context, kubeconfig.content);
+  const { content } = await prepareAccessFile(castleContext, "kubeconfig", { store, lan: true });
+  const infrastructure = await requireInfrastructure(castleContext);
+  const answers = await isApiReachable(context, await localKubeconfig({ infrastructure }, content), store);
+  const options = { store, infrastructure, isChecked: true };
+  const kubeconfig = await prepareAccessFile(castleContext, "kubeconfig", options);
+  const talosconfig = await prepareAccessFile(castleContext, "talosconfig", options);
+  const summary = answers
+    ? `Logged in to cluster ${name} with the credentials from ${store.description}`
+    : `Wrote the credentials from ${store.description}. They are untested, because cluster ${name} does not respond`;
   return {
     kind: "CastleLogin",
     data: {
@@ -25,18 +37,27 @@ export const login = createCommand(async (context, { file }: FileFlags & OutputF
       talosconfig: talosconfig.path,
       answers,
     },
-    text: `Logged in to cluster ${name} with the credentials from ${store.description}\n  export KUBECONFIG=${kubeconfig.path}\n  export TALOSCONFIG=${talosconfig.path}`,
+    text: `${summary}\n  export KUBECONFIG=${kubeconfig.path}\n  export TALOSCONFIG=${talosconfig.path}`,
   };
 });
 
 /** A cluster that is down keeps its credentials, so this is a warning and not an error. */
-async function isApiReachable({ report, signal }: Context, kubeconfig: Secret): Promise<boolean> {
+async function isApiReachable(
+  { report, signal }: Context,
+  kubeconfig: Secret,
+  { description }: SecretStore,
+): Promise<boolean> {
   const api = new KubernetesApi(kubeconfig);
   try {
     await api.call({ path: "/version", signal });
     return true;
   } catch (error) {
-    if (!(error instanceof CastleError) || error.code !== "kubernetes/unreachable") throw error;
+    if (!(error instanceof CastleError)) throw error;
+    if (error.details["hasOtherAuthority"] === true) {
+      const message = `${description} is outdated: the Kubernetes API has a certificate from another CA`;
+      throw new CastleError("talos/secrets-outdated", { message, hint: UPDATE_HINT, cause: error });
+    }
+    if (error.code !== "kubernetes/unreachable") throw error;
     report({ type: "warning", message: error.message, hint: "castle status" });
     return false;
   } finally {

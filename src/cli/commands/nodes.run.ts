@@ -44,6 +44,7 @@ import type { YesFlags, BudgetFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf, collectWarnings } from "../output.ts";
 import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
 import { formatUpResult, type RaiseFlags, runUp } from "./up.run.ts";
+import { assertDurable, createRotationStore, type KeyLossFlags } from "../../operations/rotate/durable.ts";
 
 interface NodeChangeFlags extends RaiseFlags, YesFlags {
   readonly dryRun: boolean;
@@ -58,7 +59,7 @@ interface ShiftFlags extends NodeChangeFlags {
   readonly pool?: string;
 }
 
-interface RebuildFlags extends NodeChangeFlags {
+interface RebuildFlags extends NodeChangeFlags, KeyLossFlags {
   readonly newIdentity: boolean;
 }
 
@@ -126,6 +127,9 @@ export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
 export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const { castle } = castleContext;
+  if (flags.newIdentity) await assertDurable(castleContext, flags);
+  const openStore = (run: CastleRun) =>
+    flags.newIdentity ? createRotationStore(castleContext, run, flags, "rebuild --new-identity") : undefined;
   const { raised, ...reviewed } = await runUp(castleContext, flags, {
     verb: "rebuild",
     reports: isReported,
@@ -134,7 +138,7 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
       return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
     },
     planWithoutLab: () => planRebuild(castle, planFullWipe(castle), flags.newIdentity),
-    apply: async (run) => rebuild(await addBackedUpVolumes(castleContext, run), flags),
+    apply: async (run) => rebuild(await addBackedUpVolumes(castleContext, run), openStore(run)),
   });
   return raised === undefined
     ? formatNodeChange(castle, "rebuild", reviewed)

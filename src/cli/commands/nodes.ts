@@ -4,6 +4,7 @@ import {
   aliasesWithYes,
   dryRunFlag,
   fileFlag,
+  keyLossFlag,
   nodeChangeFlags,
   outputFlag,
   parseWholeNumber,
@@ -147,6 +148,7 @@ export const rebuildCommand = buildCommand({
       newIdentity: switchFlag(
         "Create new certificate authorities, tokens and keys; the store keeps the old ones",
       ),
+      ...keyLossFlag,
     },
     aliases: aliasesWithYes,
   },

@@ -37,6 +37,7 @@ import { type SpecWarning, warnings } from "../../spec/warnings.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, RegistryFlags, BudgetFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
@@ -52,6 +53,7 @@ export async function describePlan(
   const { castle, report } = castleContext;
   assertValuesSet(castle);
   assertNoMistakes(castleContext);
+  await checkSecrets(castleContext);
   const lab = getLab(castle)?.lab;
   // A lab that is not up is planned without Terraform.
   if (needsTerraform(castle) && (installTools || lab === undefined))

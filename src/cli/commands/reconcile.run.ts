@@ -10,6 +10,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
 
 interface ReconcileFlags extends FileFlags, OutputFlags {
   /** Milliseconds. */
@@ -57,6 +58,7 @@ async function applyPushed(
   timeout: number,
 ): Promise<Reconciled> {
   const { castle, report, signal } = context;
+  await checkSecrets(context);
   const store = openSecretStore(context);
   const platform = (await requireInfrastructure(context)).platform();
   // Opened while the cluster is queried. `reconcile` works without the repository, so errors are ignored here.

@@ -32,6 +32,7 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { exists } from "../../support/exists.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
+import { assertSecretsCurrent } from "../../context/current-secrets.ts";
 
 interface RenderFlags extends FileFlags, OutputFlags {
   readonly to: string;
@@ -43,6 +44,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const { castle, cwd, signal } = castleContext;
   const infrastructure = await findRenderInfrastructure(castleContext);
   await assertConfigsValid(castleContext);
+  await assertSecretsCurrent(castleContext, {});
   const home = await castleHome(castleContext.folder, castle.name);
   const { configs } = await renderIdentity({
     castle,

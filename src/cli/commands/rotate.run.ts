@@ -4,6 +4,7 @@ import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
 interface RotateFlags extends FileFlags, OutputFlags, YesFlags {
+  readonly acceptKeyLoss: boolean;
   readonly dryRun: boolean;
   readonly timeout?: number;
 }

@@ -1,5 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliasesWithYes, dryRunFlag, fileFlag, machineTimeoutFlag, outputFlag, yesFlag } from "../flags.ts";
+import {
+  aliasesWithYes,
+  dryRunFlag,
+  fileFlag,
+  keyLossFlag,
+  machineTimeoutFlag,
+  outputFlag,
+  yesFlag,
+} from "../flags.ts";
 
 export const rotateCommand = buildCommand({
   docs: {
@@ -18,7 +26,7 @@ export const rotateCommand = buildCommand({
         },
       ],
     },
-    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag },
+    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...keyLossFlag, ...machineTimeoutFlag },
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./rotate.run.ts")).rotateCredential,

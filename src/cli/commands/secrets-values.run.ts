@@ -12,6 +12,7 @@ import { Secret } from "../../support/secret.ts";
 import type { CastleProcess } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { fetchSecrets } from "../../context/current-secrets.ts";
 
 const MAX_VALUE_MIB = 8;
 
@@ -21,6 +22,7 @@ export const setValue = createCommand(async (context, { file }: FileFlags & Outp
   const { castle, folder } = castleContext;
   const value = await readInput(context.process.stdin, name);
   const { lock } = await castleHome(folder, castle.name);
+  await fetchSecrets(castleContext);
   const store = openSecretStore(castleContext, context.report);
   const former = await withLocalLock(lock, "secrets set", () =>
     putWithCopy({ store, now: context.now }, `value-${name}`, value),

@@ -17,6 +17,7 @@ import type { KeptSecret, SecretStore } from "../../secrets/store.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
+import { fetchSecrets } from "../../context/current-secrets.ts";
 
 /** Errors of a cluster that is down or not created yet. */
 const UNREACHABLE_CODES = new Set(["lifecycle/not-raised", "kubernetes/unreachable"]);
@@ -91,6 +92,7 @@ async function readClusterSecrets(
 export const syncSecrets = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
   const { castle, folder } = castleContext;
+  await fetchSecrets(castleContext);
   const { lock } = await castleHome(folder, castle.name);
   return withLocalLock(lock, "secrets sync", async () => {
     const store = openSecretStore(castleContext);

@@ -1,6 +1,14 @@
 import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
-import { aliases, fileFlag, outputFlag } from "../flags.ts";
+import {
+  aliases,
+  aliasesWithYes,
+  dryRunFlag,
+  fileFlag,
+  optionalText,
+  outputFlag,
+  yesFlag,
+} from "../flags.ts";
 
 const listCommand = buildCommand({
   docs: {
@@ -53,8 +61,100 @@ const getCommand = buildCommand({
   loader: async () => (await import("./secrets-values.run.ts")).getValue,
 });
 
+const historyFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  from: {
+    ...optionalText,
+    brief: "Another backup location to read: a folder, or s3://BUCKET/PREFIX",
+    placeholder: "PLACE",
+  },
+} as const;
+
+const historyCommand = buildCommand({
+  docs: {
+    brief: "List the versions of the secret store",
+    fullDescription:
+      "Reads the history on this computer and in the backup location. Shows which entries each version changed, never values.",
+  },
+  parameters: { flags: historyFlags, aliases },
+  loader: async () => (await import("./secrets-history.run.ts")).listHistory,
+});
+
+function parseChoice(text: string): readonly [string, number] {
+  const [, name, number] = /^([^=]+)=([1-9])$/.exec(text) ?? [];
+  if (name === undefined)
+    throw new SyntaxError("specify the entry and the number of its value, such as MESH_KEY=2");
+  return [name, Number(number)];
+}
+
+const recoverCommand = buildCommand({
+  docs: {
+    brief: "Fix a secret store that is outdated, missing, or has a merge conflict",
+    fullDescription:
+      "Merges by entry: both sides of Git's conflict markers, the history on this computer and in the backup location, and newer CAs in .castle. If an entry was changed in two places, it asks which value to use, and keeps a copy of the other.",
+  },
+  parameters: {
+    positional: {
+      kind: "tuple",
+      parameters: [
+        {
+          brief: "Another copy of the file, or a version, to merge too",
+          placeholder: "SOURCE",
+          parse: String,
+          optional: true,
+        },
+      ],
+    },
+    flags: {
+      ...historyFlags,
+      ...dryRunFlag,
+      keep: {
+        kind: "parsed",
+        parse: parseChoice,
+        variadic: ",",
+        brief: "The values to use for conflicts, as NAME=NUMBER, separated by commas; 1 is the oldest",
+        placeholder: "CHOICES",
+        optional: true,
+      },
+    },
+    aliases,
+  },
+  loader: async () => (await import("./secrets-history.run.ts")).recoverStore,
+});
+
+const rollbackCommand = buildCommand({
+  docs: {
+    brief: "Give entries of the secret store their earlier values",
+    fullDescription:
+      "Stores them as a new version, and changes nothing in the cluster. Without names, it covers all entries of that version.",
+  },
+  parameters: {
+    positional: {
+      kind: "array",
+      minimum: 1,
+      parameter: {
+        brief: "A version from castle secrets history, optionally followed by names of entries",
+        placeholder: "VERSION",
+        parse: String,
+      },
+    },
+    flags: { ...historyFlags, ...yesFlag, ...dryRunFlag },
+    aliases: aliasesWithYes,
+  },
+  loader: async () => (await import("./secrets-history.run.ts")).rollBackStore,
+});
+
 export const secretsRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "List and sync secrets, and set the values of placeholders" },
-  routes: { list: listCommand, sync: syncCommand, set: setCommand, get: getCommand },
+  docs: { brief: "List, sync and recover secrets, and set the values of placeholders" },
+  routes: {
+    list: listCommand,
+    sync: syncCommand,
+    set: setCommand,
+    get: getCommand,
+    history: historyCommand,
+    recover: recoverCommand,
+    rollback: rollbackCommand,
+  },
   defaultCommand: "list",
 });

@@ -6,9 +6,13 @@ import { adviseEndingMaintenance, describeMaintenance } from "../../spec/mainten
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
+import { warnIfOutdated } from "../../context/current-secrets.ts";
 
 export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const status = await readCastleStatus(await openStatusSources(await loadCastle(context, file)));
+  const castleContext = await loadCastle(context, file);
+  const status = await readCastleStatus(await openStatusSources(castleContext));
+  if (!status.healthy && status.nodes.some(({ talos }) => talos !== "silent"))
+    await warnIfOutdated(castleContext);
   return {
     kind: "CastleStatus",
     data: { ...status },

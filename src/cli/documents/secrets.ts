@@ -27,6 +27,33 @@ export const secretDocuments = {
   SecretsSynced: z
     .object({ castle: z.string(), store: z.string(), written: z.array(z.string()) })
     .meta({ description: "castle secrets sync: the names of the secrets that were written" }),
+  SecretsHistory: z
+    .object({
+      castle: z.string(),
+      versions: z.array(
+        z.object({
+          id: z.string(),
+          at: z.string().meta({ description: "ISO 8601, UTC" }),
+          state: z.enum(["current", "saved", "other origin", "other cluster", "unreadable"]).meta({
+            description: "other origin: written for another hypervisor or kind of store",
+          }),
+          changed: z.array(z.string()),
+          places: z.array(z.string()),
+        }),
+      ),
+    })
+    .meta({ description: "castle secrets history: the versions of the store, newest first" }),
+  SecretsUpdated: z
+    .object({
+      castle: z.string(),
+      store: z.string(),
+      dryRun: z.boolean(),
+      entries: z.array(z.string()),
+      copies: z
+        .array(z.string())
+        .meta({ description: "The values that lost a conflict, for castle secrets get" }),
+    })
+    .meta({ description: "castle secrets recover and rollback: the names of the entries that changed" }),
   SecretValue: z
     .object({
       castle: z.string(),

@@ -15,8 +15,10 @@ export const secretsErrors = {
   },
   "secrets/outdated": {
     exit: 1,
-    meaning: "Flux's SOPS key or Git credential was rotated, and this computer has the old one.",
+    meaning: "A key or value was replaced, and this computer's secret store has the old one.",
   },
+  "secrets/not-durable": { exit: 1, meaning: "A new key would exist only in this checkout or CI job." },
+  "secrets/no-version": { exit: 1, meaning: "The history of the secret store has no such version." },
   "secrets/no-value": { exit: 2, meaning: "A placeholder in castle.yaml has no value." },
   "secrets/invalid-value": {
     exit: 2,
@@ -24,6 +26,7 @@ export const secretsErrors = {
   },
   "secrets/conflict": {
     exit: 1,
-    meaning: "The secret store holds another cluster's secrets under this cluster's name.",
+    meaning:
+      "The secret store holds another cluster's secrets under this cluster's name, or two values for one entry.",
   },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -1,6 +1,5 @@
 import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { type Retention, keepsAll, planRetention } from "../../backup/retention.ts";
-import { deriveRecipient } from "../../secrets/age.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -27,15 +26,16 @@ import { completeBackups } from "../../backup/complete-backups.ts";
 import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
-import { assertCurrentIdentity, listFormerRecipients, readSavedProtection } from "./protection.ts";
 
 /** What a backup needs. */
 export interface BackupRun
   extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal"> {
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
-  /** The age identity that decrypts the backup. */
+  /** For earlier backups. */
   readonly identity: Secret;
+  /** One or more, separated by spaces. */
+  readonly recipient: string;
   readonly storage: BackupStorage;
   readonly retention: Retention;
 }
@@ -109,7 +109,8 @@ export async function assertBackupPossible(run: CheckRun): Promise<void> {
   await assertEtcdReadable(run.castle, clients, run.signal).finally(() => clients.close());
 }
 
-async function openSecrets(run: CheckRun) {
+/** @throws CastleError lifecycle/not-raised, lifecycle/unfinished */
+export async function openSecrets(run: CheckRun) {
   const { castle } = run;
   await assertVolumesRestored(run);
   const secrets = await readSecrets(run.store);
@@ -139,7 +140,7 @@ async function writeWithVolumes(
   draft: BackupDraft,
 ): Promise<WrittenBackup> {
   const { castle, storage, identity, retention } = run;
-  const target = { ...run, recipient: await listRecipients(run), hypervisor: nameHypervisor(castle) };
+  const target = { ...run, hypervisor: nameHypervisor(castle) };
   if (!keepsAll(retention))
     await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
   const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
@@ -155,17 +156,6 @@ async function writeWithVolumes(
     nodes.length === 0 || key === undefined ? undefined : await openVolumeRepository(run, run.storage, key);
   const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
   return writeBackup({ ...target, cluster: { api, nodes, repository } }, draft).finally(() => api.close());
-}
-
-/** Whoever can read the scheduled backups can read this one too. */
-export async function listRecipients({
-  identity,
-  store,
-}: Pick<BackupRun, "identity" | "store">): Promise<string> {
-  const saved = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
-  const own = await deriveRecipient(identity);
-  assertCurrentIdentity(own, await listFormerRecipients(store));
-  return [...new Set([...saved, own])].join(" ");
 }
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */

@@ -5,13 +5,14 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Secrets } from "../../kubernetes/model/core.ts";
 import { find } from "../../kubernetes/model/read.ts";
 import { deriveRecipient } from "../../secrets/age.ts";
-import { readFormerKeys } from "../../secrets/former-keys.ts";
+import { joinKeys, readFormerKeys } from "../../secrets/former-keys.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import { FILES, type S3Access, settingsShape } from "../../volumes/schedule/settings.ts";
 import { SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
+import { formatRecipients, RECIPIENTS } from "../../secrets/recipients.ts";
 
 export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 
@@ -64,12 +65,30 @@ export async function listFormerRecipients(store: SecretStore): Promise<string[]
   return Promise.all((await readFormerKeys(store, "former-age-identities")).map(deriveRecipient));
 }
 
+/** The recipients of the cluster's backups, including those of its schedule. */
+export async function listRecorded(store: SecretStore): Promise<readonly string[]> {
+  const recorded = (await store.get(RECIPIENTS))?.reveal().split("\n") ?? [];
+  const scheduled = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
+  const former = await listFormerRecipients(store);
+  return [...new Set([...recorded, ...scheduled])].filter((one) => !former.includes(one));
+}
+
+/** One write, after which the store's file is encrypted for the new key. */
+export async function replaceRecipients(
+  store: SecretStore,
+  old: readonly Secret[],
+  next: readonly string[],
+): Promise<void> {
+  const former = [...(await readFormerKeys(store, "former-age-identities")), ...old];
+  await store.put({ "former-age-identities": joinKeys(former), [RECIPIENTS]: formatRecipients(next) });
+}
+
 /** Keeps a machine that has missed a rotation from encrypting backups for the old key. @throws CastleError secrets/identity */
 export function assertCurrentIdentity(own: string, former: readonly string[] = []): void {
   if (!former.includes(own)) return;
   throw new CastleError("secrets/identity", {
     message: `This machine uses the age identity ${own}, which castle rotate age-identity has replaced`,
-    hint: 'get the new identity file and update this checkout; see "Update other machines" in docs/rotation.md',
+    hint: 'get the new identity file, update this checkout, and run castle up; see "Update other machines" in docs/rotation.md',
   });
 }
 

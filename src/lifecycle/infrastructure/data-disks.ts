@@ -37,7 +37,7 @@ export async function assertDiskKeyExists(run: MachineSources & Pick<CastleRun, 
   if (disk === undefined) return;
   throw new CastleError("lifecycle/secrets-lost", {
     message: `${describeDisk(disk)} is encrypted, but ${store.description} does not contain its key`,
-    hint: "restore the secrets from your repository, or run castle restore; to discard the data: castle down --delete-volumes",
+    hint: "run castle secrets recover, restore the secrets from your repository, or run castle restore; to discard the data: castle down --delete-volumes",
   });
 }
 

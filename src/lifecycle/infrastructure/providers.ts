@@ -19,7 +19,8 @@ export async function listShares<Run extends MachineSources>(run: Run): Promise<
   return Promise.all([...new Set(providers)].map((provider) => createShare(run, provider)));
 }
 
-export async function getShare<Run extends MachineSources>(run: Run, node: CastleNode): Promise<Share<Run>> {
+/** @param node undefined: the share of the hypervisor */
+export async function getShare<Run extends MachineSources>(run: Run, node?: CastleNode): Promise<Share<Run>> {
   return createShare(run, await run.infrastructure.provider(node));
 }
 

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { readCredentials as readKubeconfig } from "../../kubernetes/credentials.ts";
-import type { SecretStore } from "../../secrets/store.ts";
+import { extendStore, type SecretStore } from "../../secrets/store.ts";
 import { Secret } from "../../support/secret.ts";
 import { readAuthority } from "../../talos/authorities.ts";
 import { extendCertificate } from "../../talos/extended-certificate.ts";
@@ -72,17 +72,14 @@ const LIFE_MS = 365 * DAY_MS;
 /** Credentials are renewed this early, so that they last until the end of the run. */
 const MARGIN_MS = DAY_MS;
 
-const AUTHORITIES = { talosconfig: "talos", kubeconfig: "kubernetes" } as const;
+export const AUTHORITIES = { talosconfig: "talos", kubeconfig: "kubernetes" } as const;
 
 /**
  * Wraps the store so that an expired talosconfig or kubeconfig is signed again with the cluster's own secrets when it
  * is read. Nothing is written: the next `castle up` saves new ones.
  */
 export function withRenewedCredentials(store: SecretStore, now: () => Date): SecretStore {
-  return {
-    get description() {
-      return store.description;
-    },
+  return extendStore(store, {
     get: async (name) => {
       const saved = await store.get(name);
       if (saved === undefined || (name !== "talosconfig" && name !== "kubeconfig")) return saved;
@@ -90,10 +87,7 @@ export function withRenewedCredentials(store: SecretStore, now: () => Date): Sec
       const bundle = await store.get("talos-secrets");
       return (bundle && renewCredential(name, saved, { bundle, now: now() })) ?? saved;
     },
-    put: (values) => store.put(values),
-    list: () => store.list(),
-    sync: () => store.sync(),
-  };
+  });
 }
 
 function isExpiring(name: CredentialName, saved: Secret, now: Date): boolean {

@@ -105,15 +105,12 @@ const STATUSES: Partial<Record<CastleError["code"], TestResult["status"]>> = {
   "kubernetes/refused": "refused",
   "kubernetes/kubeconfig": "unavailable",
 };
-/** The API client reports a server certificate from another CA as a connection failure. */
-const OTHER_AUTHORITY =
-  /self-signed certificate|unable to verify|unable to get.* issuer|certificate signature/i;
 
 function classifyFailure({ code, message, hint, details }: CastleError, castle: string): TestResult {
   const update = `pull the current ${castle}.secrets.age, or run castle secrets recover`;
   if (code === "lifecycle/not-raised")
     return { status: "unavailable", reason: "castle found no readable copy" };
-  if (code === "kubernetes/unreachable" && OTHER_AUTHORITY.test(message))
+  if (details["hasOtherAuthority"] === true)
     return {
       status: "refused",
       reason: "the Kubernetes API has a certificate from another CA",

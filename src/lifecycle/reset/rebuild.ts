@@ -14,17 +14,17 @@ import { reset } from "./reset.ts";
  * Resets the cluster and recreates it on empty disks, with its former secrets or with new ones. An interrupted run
  * resumes when it is repeated: it wipes the nodes that are not empty yet. A cluster without credentials has nothing to
  * wipe. An interrupted restore is abandoned.
+ * @param identityStore if given, the cluster gets new secrets, which are written through it
  */
-export async function rebuild(
-  run: CastleRun,
-  { newIdentity }: { readonly newIdentity: boolean } = { newIdentity: false },
-): Promise<UpResult> {
+export async function rebuild(run: CastleRun, identityStore?: CastleRun["store"]): Promise<UpResult> {
+  // A store that is offline would refuse them after the wipe.
+  await identityStore?.sync();
   if ((await run.store.get("talosconfig")) !== undefined) {
     await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
     await reset(run);
   }
   await markRestoreFinished(run);
-  if (newIdentity) await changeIdentity(run);
+  if (identityStore !== undefined) await changeIdentity({ ...run, store: identityStore });
   // The user has agreed to an empty cluster.
   return up({ ...run, confirm: () => Promise.resolve(true) });
 }

@@ -82,8 +82,9 @@ export async function assertSecretsExist(
 }
 
 function recoveryHint({ secrets }: Pick<CastleRun["castle"], "secrets">): string {
-  if (secrets?.kind !== "infisical") return "restore that file from your repository or backup";
-  return "if they are stored elsewhere, correct secrets.infisical in castle.yaml; otherwise run castle secrets sync from the machine that created the cluster, or castle restore from a backup";
+  if (secrets?.kind !== "infisical")
+    return "run castle secrets recover, or restore that file from your repository or backup";
+  return "if they are stored elsewhere, correct secrets.infisical in castle.yaml; otherwise run castle secrets sync from the machine that created the cluster, castle secrets recover, or castle restore from a backup";
 }
 
 /** Milliseconds for a control plane to report its version; one that does not exist yet must not delay `up`. */

@@ -23,7 +23,7 @@ import {
   tagAdopted,
 } from "./handover.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
-import { assertDeletable, assertTaggable, assertWipeable } from "./machine-guards.ts";
+import { assertDeletable, assertPowerPrivileges, assertTaggable, assertWipeable } from "./machine-guards.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, assertStartable, resetMachine, restartMachine } from "./machine-restart.ts";
@@ -40,6 +40,7 @@ import { detachCsiDisks } from "./storage/csi.ts";
 import { assertDataDisksReady, assertDisksOutliveMachines, ensureDataDisks } from "./storage/data-disks.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
 import { listMaintenance, setMaintenance } from "./maintenance-tags.ts";
+import { createPoolNote } from "./pool-note.ts";
 
 const DISCOVERY_TIMEOUT_MS = 5_000;
 
@@ -66,7 +67,9 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       return { power, load: { processors, memory, totalMemory } };
     },
     createLock: (query) => createPoolLock(query.castle.name, connect(query)),
+    createNote: (query) => createPoolNote(connect(query)),
     power: {
+      assertAccess: (query) => assertPowerPrivileges(connect(query)),
       on: (node, signal) => powerOn(client, node, signal),
       off: (node, options) => shutDown(client, node, options),
       listMaintenance: (query) => listMaintenance(connect(query)),

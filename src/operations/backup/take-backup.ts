@@ -4,16 +4,19 @@ import type { Retention } from "../../backup/retention.ts";
 import { type BackupLocation, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
-import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
+import { loadUserIdentity, openSecretStore, openStoreFile } from "../../context/secret-store.ts";
 import {
   assertBackupPossible,
   createBackup,
   type CreatedBackup,
+  openSecrets,
   previewRetention,
 } from "../../lifecycle/backup/create-backup.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
+import { recordRecipient, resolveRecipients } from "./recipients.ts";
 
 /** Each overrides the section `backup` of castle.yaml. */
 export interface BackupOptions {
@@ -34,10 +37,15 @@ export async function takeBackup(
 ): Promise<BackupLocation & CreatedBackup> {
   const { castle, text: spec, report, now, signal } = run === undefined ? context : { ...context, ...run };
   const { storage, retention, isUsual } = openTarget(context, options);
+  const infrastructure = run?.infrastructure ?? (await requireInfrastructure(context));
+  if (run === undefined) await checkSecrets(context);
+  const store = run?.store ?? openSecretStore(context, report);
+  await openSecrets({ castle, infrastructure, store, signal });
   const created = await createBackup({
     castle,
-    infrastructure: run?.infrastructure ?? (await requireInfrastructure(context)),
-    store: run?.store ?? openSecretStore(context, report),
+    infrastructure,
+    store,
+    recipient: await resolveRecipients(context, store, storage),
     spec,
     identity: await loadUserIdentity(context),
     storage,
@@ -47,6 +55,8 @@ export async function takeBackup(
     signal,
   });
   if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
+  // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
+  await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
   return { ...created, storage };
 }
 
@@ -58,8 +68,10 @@ export async function planBackup(
   const { castle, now } = context;
   const { storage, retention } = openTarget(context, options);
   const name = backupFileName({ castle: castle.name, taken: now() });
-  const store = openSecretStore(context);
+  await checkSecrets(context);
+  const store = openSecretStore(context, context.report);
   await assertBackupPossible({ ...context, store, infrastructure: await requireInfrastructure(context) });
+  await resolveRecipients(context, store, storage);
   const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
     loadUserIdentity(context, name),
   );

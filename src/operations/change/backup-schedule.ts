@@ -16,6 +16,8 @@ import {
   type Protection,
   readProtection,
   readSavedProtection,
+  listRecorded,
+  replaceRecipients,
 } from "../../lifecycle/backup/protection.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { hasEffect } from "../../lifecycle/effects.ts";
@@ -32,6 +34,7 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import type { Secret } from "../../support/secret.ts";
 import { ensureVolumesKey } from "../../volumes/repository.ts";
 import { readStoredAccess, type S3Access } from "../../volumes/schedule/settings.ts";
+import { isIdentityLasting, resolveRecipients } from "../backup/recipients.ts";
 
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
 const S3_TIMEOUT_MS = 10_000;
@@ -102,7 +105,9 @@ async function updateSchedule(
         listStorageNodes(castle).length === 0
           ? undefined
           : await ensureVolumesKey(store, { storage, castle: name }, identity);
-      const recipient = await agreeOnRecipients(run, before, identity);
+      const recipient = await (before === undefined
+        ? resolveRecipients(context, store, storage)
+        : agreeOnRecipients(context, run, before, identity));
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
       if (checked !== undefined) await describeBackups(context, access, identity).catch(ignoreFailure);
@@ -146,16 +151,24 @@ async function agreeOnAccess(
 
 /** Only a rotation removes a recipient: this machine may have generated its identity a moment ago. */
 async function agreeOnRecipients(
+  context: CastleContext,
   { confirm, report, store }: CastleRun,
-  before: Protection | undefined,
+  { recipient, formerRecipients = [] }: Protection,
   identity: Secret,
 ): Promise<string> {
   const own = await deriveRecipient(identity);
-  const { recipient = own, formerRecipients = [] } = before ?? {};
-  assertCurrentIdentity(own, [...formerRecipients, ...(await listFormerRecipients(store))]);
-  if ((await findKeysFor(identity, recipient.split(" "))).length > 0) return recipient;
-  if ((await confirm?.(`let this machine's age identity (${own}) read scheduled backups too`)) === true)
-    return `${recipient} ${own}`;
+  const former = [...formerRecipients, ...(await listFormerRecipients(store))];
+  const current = recipient.split(" ").filter((one) => !former.includes(one));
+  // The rotation was interrupted before it reached the schedule.
+  if (current.length === 0) return (await listRecorded(store)).join(" ") || recipient;
+  if ((await findKeysFor(identity, current)).length > 0) {
+    // The store is from before the rotation, but this machine has the new key.
+    if (former.includes(own)) await replaceRecipients(store, await findKeysFor(identity, former), current);
+    return recipient;
+  }
+  assertCurrentIdentity(own, former);
+  const question = `let this machine's age identity (${own}) read scheduled backups too`;
+  if (isIdentityLasting(context) && (await confirm?.(question)) === true) return `${recipient} ${own}`;
   report({
     type: "warning",
     message: `This machine's age identity cannot read the scheduled backups, which are encrypted for ${recipient}`,

@@ -13,13 +13,14 @@ import { appsFolder, appsFolderEntry, hasAppsFolder } from "../../platform/app-n
 import { createAgreement } from "./agreement.ts";
 import { recordRun } from "./record-run.ts";
 import type { ChangeFlags } from "./run-change.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
 
 /**
  * Opens the cluster and the repository for a change to one application. It changes no node, and Git orders concurrent
  * commits, so it needs neither the lock nor the hypervisor.
  * @throws CastleError app/not-enabled, …
  */
-export function changeApp<T>(
+export async function changeApp<T>(
   context: CastleContext,
   {
     verb,
@@ -51,6 +52,7 @@ export function changeApp<T>(
     if (!dryRun) await createAgreement(context, yes)(review, question);
   };
   const options = { name, timeout, dryRun, approve };
+  await checkSecrets(context);
   const store = openSecretStore(context);
   return withKubernetesApi(context, store, async (api) => {
     const infrastructure = await requireInfrastructure(context);

@@ -8,6 +8,7 @@ import type { VolumeAccess } from "../../lifecycle/volumes/stop-workloads.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Overview, readOverview } from "../../volumes/overview.ts";
 import { type ChangeFlags, type Reviewed, runChange } from "./run-change.ts";
+import { fetchSecrets } from "../../context/current-secrets.ts";
 
 interface VolumeChange<P> {
   readonly verb: string;
@@ -16,12 +17,13 @@ interface VolumeChange<P> {
 }
 
 /** `runChange` for the volumes on the data disks. @throws CastleError volume/no-storage, lifecycle/not-raised */
-export function changeVolumes<P extends ChangePlan>(
+export async function changeVolumes<P extends ChangePlan>(
   context: CastleContext,
   flags: ChangeFlags,
   { verb, plan, apply }: VolumeChange<P>,
 ): Promise<Reviewed<P>> {
   assertHasStorage(context.castle);
+  await fetchSecrets(context);
   // A plan refers to the movers through this client, so it stays open until the plan has been applied.
   return withKubernetesApi(context, openSecretStore(context), (api) =>
     runChange(context, flags, {

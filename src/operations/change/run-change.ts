@@ -16,6 +16,8 @@ import { assertPlannable } from "./guards.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { recordVolumes } from "./volume-record.ts";
+import { assertSecretsCurrent, fetchSecrets } from "../../context/current-secrets.ts";
+import { withSavedSecrets } from "./secrets.ts";
 
 export interface ChangeFlags {
   readonly dryRun: boolean;
@@ -33,6 +35,10 @@ export interface Planner<P extends ChangePlan> {
   readonly overwrite?: boolean | undefined;
   /** What the command does whatever it finds. They are added to those of the plan. */
   readonly effects?: readonly Effect[];
+  /** For a change that must also work without the lock, and with outdated secrets. */
+  readonly urgency?: Urgency;
+  /** It also works on nodes that refuse the credentials. */
+  readonly needsNoNodes?: boolean;
   /** Only reads. It may be called twice: for the question, and under the lock. */
   readonly plan: (run: CastleRun) => Promise<P>;
   /** For a command that starts a lab. Without it, a lab that is not running is an error. */
@@ -50,8 +56,6 @@ export interface GuardedChange<P extends ChangePlan, T> extends Planner<P> {
   readonly confirm?: CastleRun["confirm"];
   /** It fails if the backup schedule cannot be updated. Otherwise that is a warning: a repair must not depend on S3. */
   readonly needsSchedule?: boolean;
-  /** For a change that must also work without the lock. */
-  readonly urgency?: Urgency;
   readonly apply: (run: CastleRun, plan: P) => Promise<T>;
 }
 
@@ -76,6 +80,7 @@ export async function runChange<P extends ChangePlan, T>(
   change: GuardedChange<P, T>,
 ): Promise<ChangeOutcome<P, T>> {
   const { verb, overwrite, confirm, urgency } = change;
+  if (urgency === undefined) await fetchSecrets(context);
   if (flags.dryRun) {
     if (overwrite !== undefined) await validateConfigsIfPossible(context);
     const previewed = await previewChange(context, flags, change);
@@ -115,7 +120,8 @@ export async function runChange<P extends ChangePlan, T>(
     await saveOwnKeys(run, keys);
     await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
-    const result = await change.apply(run, plan);
+    const apply = () => change.apply(run, plan);
+    const result = await (urgency === undefined ? withSavedSecrets(context, run, apply) : apply());
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
       hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
@@ -145,8 +151,9 @@ function addFlags(run: CastleRun, flags: Omit<ChangeFlags, "dryRun">, verb: stri
 async function planAndReview<P extends ChangePlan>(
   context: CastleContext,
   run: CastleRun | undefined,
-  { effects = [], ...planner }: Planner<P>,
+  { effects = [], urgency, needsNoNodes, ...planner }: Planner<P>,
 ): Promise<Reviewed<P>> {
+  if (urgency === undefined) await assertSecretsCurrent(context, { ...run, needsNoNodes });
   if (run !== undefined) await assertPlannable(run, effects);
   const plan = await (run === undefined ? planner.planWithoutLab?.() : planner.plan(run));
   if (plan === undefined) throw await labNotRunningError(context);

@@ -10,9 +10,13 @@ import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import { parseClientCertificate } from "../../lifecycle/infrastructure/saved-credentials.ts";
 import { isSecretName } from "../../secrets/store.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
+import { readGeneration } from "../../lifecycle/infrastructure/generation.ts";
 
 /** The secrets that change with a CA. */
 const ROTATED_NAMES = ["ca-rotation", "talosconfig", "kubeconfig"] as const;
+/** Those that any rotation may change. */
+const ROTATED_KEYS =
+  /^(generation|volumes-key|ca-rotation|talosconfig|kubeconfig)$|^(former|sops|gitops|backup)-/;
 
 /**
  * Writes the secrets that the store lacks. Those that it has are at least as new as the backup's, such as a renewed
@@ -27,10 +31,14 @@ export async function restoreSecrets(
   // Before the bundle, which is what tells the next run that these are outdated.
   if (rotated === "backup")
     await store.put(Object.fromEntries(ROTATED_NAMES.map((name) => [name, secrets.get(name)])));
+  const backup = { get: (name: string) => Promise.resolve(secrets.get(name)) };
+  const isBehind = (await readGeneration(backup)) > (await readGeneration(store));
   const lost = await Promise.all(
     [...secrets].map(async ([name, secret]) => {
       if (!isSecretName(name)) return [];
-      const isDue = name === "talos-secrets" ? rotated !== "store" : (await store.get(name)) === undefined;
+      const isReplaced = isBehind && ROTATED_KEYS.test(name);
+      const isDue =
+        name === "talos-secrets" ? rotated !== "store" : isReplaced || (await store.get(name)) === undefined;
       return isDue ? [[name, secret] as const] : [];
     }),
   );

@@ -17,6 +17,8 @@ import {
   type RestoreSource,
   type WipeFlags,
 } from "./plan.ts";
+import { readOrigin } from "../../backup/rotated-secrets.ts";
+import { fetchSecrets } from "../../context/current-secrets.ts";
 
 export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">, VolumeFlags, WipeFlags {
   readonly file: string;
@@ -34,9 +36,11 @@ export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">,
  */
 export async function restore(host: HostContext, name: string, options: RestoreOptions) {
   const { spec, location, contents, missing } = await openRestore(host, name, options);
-  const context = { ...host, ...spec };
+  const restored = { secrets: contents.secrets, hypervisor: readOrigin(contents).hypervisor };
+  const context = { ...host, ...spec, restored };
   const { castle, report, signal } = context;
   assertWipesControlPlanes(castle, options);
+  await fetchSecrets(context, location.storage.description);
   const { loss, keys } = await checkBackup(context, location, contents, options);
   const volumes = await checkVolumes(context, location, contents, options);
   const files = [...missing.keys()];

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { runStep } from "../../journal/step.ts";
-import { readSavedProtection } from "../../lifecycle/backup/protection.ts";
+import { listRecorded, replaceRecipients } from "../../lifecycle/backup/protection.ts";
 import { readProgress, runPhase, saveProgress } from "./progress.ts";
 import { deriveRecipient, findKeysFor } from "../../secrets/age.ts";
 import { reencryptFile } from "../../secrets/encrypted-file.ts";
-import { addFormerKeys, splitKeys } from "../../secrets/former-keys.ts";
+import { splitKeys } from "../../secrets/former-keys.ts";
 import { addIdentityKey, findIdentityFile } from "../../secrets/identity.ts";
 import { type CastleContext, resolvePaths } from "../../context/context.ts";
 import { listStoreFiles, loadUserIdentity } from "../../context/secret-store.ts";
@@ -38,7 +38,8 @@ export const ageIdentityRotation: Rotation = {
     const file = await findFile(context);
     const progress = await readProgress(run.store, NAME, progressShape);
     const own = await Promise.all(splitKeys(await loadUserIdentity(context)).map(deriveRecipient));
-    const others = schedule?.recipient.split(" ").filter((one) => !own.includes(one)) ?? [];
+    const readers = new Set([...(schedule?.recipient.split(" ") ?? []), ...(await listRecorded(run.store))]);
+    const others = [...readers].filter((one) => !own.includes(one));
     return {
       resumes: progress !== undefined,
       steps: [
@@ -61,7 +62,7 @@ export const ageIdentityRotation: Rotation = {
     const identity = await loadUserIdentity(context, store.description);
     const begun = await readProgress(store, NAME, progressShape);
     const [saved] = await findKeysFor(identity, begun === undefined ? [] : [begun.next]);
-    const readers = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
+    const readers = await listRecorded(store);
     // A machine that resumes without the new key starts again.
     const old = saved && begun ? begun.old : [await deriveRecipient(identity), ...readers];
     const { key, detail: next } = await runStep(
@@ -77,12 +78,18 @@ export const ageIdentityRotation: Rotation = {
       },
     );
     await runPhase(report, "secrets", "Secrets encrypted for the new key", async () => {
-      for (const path of listStoreFiles(context))
+      // The store's own file follows its recipients. Infisical's local files may not have them.
+      for (const path of listStoreFiles(context).filter((one) => one !== store.description))
         await reencryptFile(path, await loadUserIdentity(context), key);
-      await addFormerKeys(store, "former-age-identities", await findKeysFor(identity, old));
+      await replaceRecipients(store, await findKeysFor(identity, old), [next]);
     });
     await updateSchedule(context, run, { recipient: next });
-    await recordSecrets(context, run, ["former-age-identities", "backup-settings", "backup-credentials"]);
+    await recordSecrets(context, run, [
+      "former-age-identities",
+      "backup-recipients",
+      "backup-settings",
+      "backup-credentials",
+    ]);
     await saveProgress(store, NAME, {});
     return listNotes(context, file);
   },

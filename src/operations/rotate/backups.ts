@@ -6,7 +6,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { list } from "../../kubernetes/model/read.ts";
 import { Jobs } from "../../kubernetes/model/workload.ts";
-import { listRecipients, readSecrets } from "../../lifecycle/backup/create-backup.ts";
+import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
 import { installSchedule, planProtection } from "../../lifecycle/backup/install-schedule.ts";
 import {
   assertCurrentIdentity,
@@ -30,6 +30,7 @@ import { SCHEDULED } from "../../volumes/schedule/status.ts";
 import { addStoredAccess, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
+import { resolveRecipients } from "../backup/recipients.ts";
 
 /** These change who reads the backups and how they are written, so other rotations wait for them. */
 const BLOCKING = ["age-identity", "s3"];
@@ -163,7 +164,7 @@ export async function recordSecrets(
     origin: { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) },
     secrets: Object.fromEntries(entries.map(([name, value]) => [name, value.reveal()])),
   };
-  const recipient = await listRecipients({ store, identity: await loadUserIdentity(context) });
+  const recipient = await resolveRecipients(context, store, place.storage);
   await runPhase(report, "backup-keys", `Keys for earlier backups in ${place.storage.description}`, () =>
     writeRotationRecord(place, record, recipient),
   );

@@ -10,6 +10,7 @@ import type { CastleContext } from "../../context/context.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { affectNodes, type Effect } from "../../lifecycle/effects.ts";
 import { type ChangeFlags, runChange } from "../change/run-change.ts";
+import { assertDurable, createRotationStore, type KeyLossFlags } from "./durable.ts";
 
 const ROTATIONS = new Map(
   Object.entries({
@@ -33,10 +34,11 @@ export function findRotation(credential: string): Rotation {
 }
 
 /** `castle rotate`. @throws CastleError command/usage, lifecycle/needs-yes */
-export function runRotation(context: CastleContext, flags: ChangeFlags, credential: string) {
+export function runRotation(context: CastleContext, flags: ChangeFlags & KeyLossFlags, credential: string) {
   const rotation = findRotation(credential);
   const planRotation = async (run?: CastleRun) => {
     const { steps, resumes, notes: advice, warnings: notes = [] } = await rotation.plan(context, run);
+    if (steps.length > 0) await assertDurable(context, flags, credential);
     const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;
     const effects: readonly Effect[] = steps.length === 0 ? [] : [{ kind: "rotate" }];
     const question = steps.length === 0 ? undefined : `${what} (${steps.join("; ")})`;
@@ -48,6 +50,10 @@ export function runRotation(context: CastleContext, flags: ChangeFlags, credenti
     effects: affectNodes("configure", rotation.needsAllNodes ? context.castle.nodes : []),
     plan: planRotation,
     planWithoutLab: planRotation,
-    apply: (run) => rotation.apply({ ...context, report: run.report, signal: run.signal }, run),
+    apply: (run) =>
+      rotation.apply(
+        { ...context, report: run.report, signal: run.signal },
+        { ...run, store: createRotationStore(context, run, flags, `rotate ${credential}`) },
+      ),
   });
 }

@@ -75,7 +75,7 @@ async function renderVersions(run: CastleRun, versions: Partial<Versions>): Prom
   if (bundle === undefined) {
     throw new CastleError("lifecycle/secrets-lost", {
       message: `${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
-      hint: "restore them from your repository or a backup",
+      hint: "run castle secrets recover, or restore them from your repository or a backup",
     });
   }
   const tool = { path: programs.talosctl, folder: home.talos, signal };

@@ -45,7 +45,14 @@ export async function withThrowawayCastle<T>(
   assertBootable(castle.talos.version, () => `run the command without --${verb}`);
   const home = await castleHome(context.folder, context.castle.name);
   const folder = join(home.folder, name);
-  const throwaway = { ...context, castle, folder, path: join(folder, "castle.yaml"), text: "" };
+  const throwaway = {
+    ...context,
+    castle,
+    folder,
+    path: join(folder, "castle.yaml"),
+    text: "",
+    isTemporary: true,
+  };
   await ensureCastleParts(throwaway, installTools);
   return withLocalLock(join(home.folder, `${name}.lock`), command, async () => {
     // Left behind by a killed run.

@@ -127,12 +127,16 @@ async function saveAdmin(
   credentials: Credentials,
 ): Promise<void> {
   const saved = await requireSecret(run, CREDENTIAL_NAMES[name]);
-  const credential =
-    name === "talos"
-      ? replaceCredentials(saved, credentials)
-      : withClientCertificate(saved, "admin", credentials);
+  const credential = replaceAdmin(saved, name, credentials);
   await saveDurably(run.store, { [CREDENTIAL_NAMES[name]]: credential });
   await cluster?.saveLocally(credential);
+}
+
+/** @param saved a talosconfig or kubeconfig */
+export function replaceAdmin(saved: Secret, name: AuthorityName, credentials: Credentials): Secret {
+  return name === "talos"
+    ? replaceCredentials(saved, credentials)
+    : withClientCertificate(saved, "admin", credentials);
 }
 
 /** @throws CastleError lifecycle/not-raised */

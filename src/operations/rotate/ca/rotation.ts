@@ -88,9 +88,7 @@ async function listNotes(run: CastleRun, name: AuthorityName): Promise<readonly 
   const isFile = (castle.secrets?.kind ?? "file") === "file";
   return [
     ...(name === "kubernetes" ? await listRestarts(run) : []),
-    ...(isFile
-      ? [`Commit ${castle.name}.secrets.age, and pull it on other computers: only it has the new CA`]
-      : []),
+    ...(isFile ? [`Commit ${castle.name}.secrets.age, and pull it on other computers`] : []),
     `Replace every copy of the ${credential}, and issue new ones for other people: castle ${credential}`,
     "Take a backup, because earlier ones have only the old CA: castle backup",
     NOT_REVOKED,

@@ -1,0 +1,172 @@
+import { basename } from "node:path";
+import { CastleError } from "../errors/castle-error.ts";
+import { homeOf } from "../lifecycle/home.ts";
+import type { Infrastructure } from "../lifecycle/infrastructure.ts";
+import { readGeneration } from "../lifecycle/infrastructure/generation.ts";
+import {
+  assertFileNotNewer,
+  assertGenerationCurrent,
+  assertNodesAccept,
+} from "../lifecycle/infrastructure/outdated-secrets.ts";
+import { findRotated } from "../backup/restorable.ts";
+import { findUnknownVersions } from "../secrets/history.ts";
+import { assertNoConflicts } from "../secrets/merge.ts";
+import type { SecretName, SecretStore } from "../secrets/store.ts";
+import { listChanged, type Version } from "../secrets/version.ts";
+import type { Castle } from "../spec/castle.ts";
+import { parsePlaceholder } from "../spec/values.ts";
+import { abortAfter } from "../support/abort-after.ts";
+import type { CastleContext } from "./context.ts";
+import { findInfrastructure } from "./infrastructure.ts";
+import { createSearch, openBackupHistory, openLocalHistory, warnOfHistory } from "./secret-history.ts";
+import { loadUserIdentity, openSecretStore, openStoreFile } from "./secret-store.ts";
+import { ignoreFailure, isFailure } from "../errors/failure.ts";
+
+/** Milliseconds, for the commands that also work without the hypervisor. */
+const HYPERVISOR_TIMEOUT_MS = 3_000;
+
+const fetched = new WeakSet<Castle>();
+
+/**
+ * The guard for a command that does not use `runChange`. Call it before the store is opened.
+ * @throws CastleError secrets/conflict, secrets/outdated, talos/secrets-outdated
+ */
+export async function checkSecrets(context: CastleContext): Promise<void> {
+  await fetchSecrets(context);
+  await assertSecretsCurrent(context, { infrastructure: await findInfrastructure(context), isBrief: true });
+}
+
+/** For a command that only reads, and has found the cluster unhealthy: an outdated store looks the same. */
+export async function warnIfOutdated(context: CastleContext): Promise<void> {
+  try {
+    await assertSecretsCurrent(context, { infrastructure: await findInfrastructure(context), isBrief: true });
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    context.report({ type: "warning", message: error.message, hint: error.hint ?? "castle secrets" });
+  }
+}
+
+/**
+ * Gets the versions that other computers have saved in the backup location, once for each command. Like `git fetch`, it
+ * changes nothing in the checkout.
+ * @throws CastleError secrets/conflict, secrets/identity, secrets/outdated
+ */
+export async function fetchSecrets(context: CastleContext, place?: string): Promise<void> {
+  const { castle, report } = context;
+  const file = openStoreFile(context);
+  if (file === undefined || fetched.has(castle)) return;
+  fetched.add(castle);
+  const before = await file.inspect();
+  const found = await findRemoteVersions(context, before.version, place);
+  const local = openLocalHistory(context);
+  for (const { name, armored } of found) {
+    await local.write(name, armored).catch((cause: Error) => {
+      const message = `${file.description} is outdated, and the newer version cannot be saved: ${cause.message}`;
+      throw new CastleError("secrets/outdated", { message, hint: "castle secrets recover" });
+    });
+  }
+  const after = (found.length === 0 ? undefined : await openStoreFile(context)?.inspect()) ?? before;
+  assertNoConflicts(file.description, after.conflicts);
+  assertValuesCurrent(castle, file.description, listChanged(before.version, after.version));
+  const { stored, outdated } = after;
+  if (stored.length === 0 || outdated.length === 0) return;
+  const [name, entries] = [
+    basename(file.description),
+    outdated.filter((one) => !/^(former|begun)-/.test(one)),
+  ];
+  report({
+    type: "warning",
+    message: `${name} ${stored.length > 1 ? "had a merge conflict" : "was outdated"}, so castle uses the newest known ${entries.join(", ") || "version"}`,
+    hint: `run castle secrets recover, and commit ${name}. castle secrets history lists all versions`,
+  });
+}
+
+/** The versions in the backup location that this one does not include. @throws CastleError secrets/identity */
+export async function findRemoteVersions(context: CastleContext, version: Version, place?: string) {
+  const history = await openBackupHistory(context, version, place);
+  if (history === undefined) return [];
+  const search = createSearch(context, [version], () => loadUserIdentity(context, history.description));
+  // age does not show who wrote a file. Only one with the current Talos secrets comes from an operator.
+  const bundle = version.entries["talos-secrets"]?.value;
+  const bundles = bundle === undefined ? search.bundles : [bundle];
+  const result = await findUnknownVersions(history, { ...search, bundles }).catch((error: unknown) =>
+    warnOfHistory(context, history, error),
+  );
+  const [locked] = result?.locked ?? [];
+  if (locked === undefined) return result?.found ?? [];
+  throw new CastleError("secrets/identity", {
+    message: `This computer's secrets are outdated, and its age identity does not open the version of ${locked.at} in ${history.description}`,
+    hint: 'copy the identity file from the computer that ran castle rotate age-identity; if it is lost, see "If the newer secrets are lost" in docs/secrets.md',
+  });
+}
+
+/** castle.yaml was read before the fetch. */
+function assertValuesCurrent({ files }: Castle, path: string, changed: readonly string[]): void {
+  const used = [...(files ?? [])].flatMap(([placeholder, { isFromEnvironment, locked }]) =>
+    isFromEnvironment || locked !== undefined ? [] : `value-${parsePlaceholder(placeholder)?.name}`,
+  );
+  const stale = changed.filter((name) => used.includes(name));
+  if (stale.length === 0) return;
+  throw new CastleError("secrets/outdated", {
+    message: `${path} is outdated: another computer has changed ${stale.join(", ")}`,
+    hint: "run castle secrets recover, and commit the file",
+  });
+}
+
+interface GuardOptions {
+  /** Undefined: the lab is not running. */
+  readonly infrastructure?: Infrastructure | undefined;
+  readonly store?: SecretStore | undefined;
+  /** The command works without the hypervisor, so it does not wait long for it. */
+  readonly isBrief?: boolean;
+  /** The command works on nodes that refuse the credentials, so only a known rotation stops it. */
+  readonly needsNoNodes?: boolean | undefined;
+}
+
+/**
+ * Compares the secret store with the hypervisor's record of the last rotation, the nodes, and the cluster's home.
+ * Changes nothing.
+ * @throws CastleError secrets/outdated, talos/secrets-outdated
+ */
+export async function assertSecretsCurrent(
+  context: CastleContext,
+  { infrastructure, store = openSecretStore(context, () => {}), isBrief, needsNoNodes }: GuardOptions,
+): Promise<void> {
+  const { castle, folder, signal } = context;
+  const effective = await addRestored(context, store);
+  if (effective === undefined) return;
+  if (infrastructure !== undefined) {
+    const run = { castle, infrastructure, signal, store: effective };
+    const [recorded, accepted] = await Promise.allSettled([
+      assertGenerationCurrent(isBrief ? { ...run, signal: abortAfter(signal, HYPERVISOR_TIMEOUT_MS) } : run),
+      needsNoNodes !== true && assertNodesAccept(run),
+    ]);
+    if (recorded.status === "rejected") throw recorded.reason;
+    if (accepted.status === "rejected") throw accepted.reason;
+    if (accepted.value) return;
+  }
+  if (effective !== store) return;
+  for (const kind of ["talosconfig", "kubeconfig"] as const)
+    await assertFileNotNewer(store, kind, homeOf(folder, castle.name)[kind]);
+}
+
+/**
+ * The secrets that the command will use: a restore takes those of its backup if they are newer.
+ * @returns undefined if no node has had them yet, or if the command itself will report the store's error
+ */
+async function addRestored({ restored }: CastleContext, store: SecretStore) {
+  const isInUse = await Promise.all([store.get("talos-secrets"), store.get("talosconfig")]).then(
+    (both) => !both.includes(undefined),
+    ignoreFailure,
+  );
+  if (restored === undefined) return isInUse ? store : undefined;
+  const backup = {
+    description: "The backup",
+    get: (name: SecretName) => Promise.resolve(restored.secrets.get(name)),
+  };
+  const isNewer =
+    !isInUse ||
+    (await findRotated(store, restored.secrets)) === "backup" ||
+    (await readGeneration(backup)) > (await readGeneration(store));
+  return isNewer ? backup : store;
+}

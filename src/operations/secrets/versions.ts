@@ -1,0 +1,72 @@
+import type { CastleContext } from "../../context/context.ts";
+import {
+  nameOrigin,
+  openBackupHistory,
+  openLocalHistory,
+  warnOfHistory,
+} from "../../context/secret-history.ts";
+import { loadUserIdentity } from "../../context/secret-store.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { listVersionFiles, type VersionFile } from "../../secrets/history.ts";
+import {
+  addFormerIdentities,
+  decryptVersion,
+  hashShort,
+  listBundles,
+  type Version,
+} from "../../secrets/version.ts";
+
+export interface SavedVersion extends VersionFile {
+  /** The histories that have it. */
+  readonly places: readonly string[];
+  /** Undefined: the identity does not open it. */
+  readonly version: Version | undefined;
+  /** It was written for the hypervisor and the kind of store in castle.yaml. */
+  readonly isOwnOrigin: boolean;
+}
+
+/** All versions under the cluster's name, on this computer and in the backup location. Newest first. */
+export async function readSavedVersions(
+  context: CastleContext,
+  current: Version,
+  place?: string,
+): Promise<readonly SavedVersion[]> {
+  const saved = new Map<string, SavedVersion>();
+  const origin = hashShort(nameOrigin(context.castle));
+  for (const history of [openLocalHistory(context), await openBackupHistory(context, current, place)]) {
+    if (history === undefined) continue;
+    const files =
+      (await listVersionFiles(history).catch((error: unknown) => warnOfHistory(context, history, error))) ??
+      [];
+    if (files.length === 0) continue;
+    let identity = addFormerIdentities(await loadUserIdentity(context, history.description), [current]);
+    for (const file of files) {
+      const known = saved.get(file.name);
+      const version =
+        known?.version ?? (await decryptVersion((await history.read(file.name)) ?? "", identity));
+      if (version !== undefined) identity = addFormerIdentities(identity, [version]);
+      const places = [...(known?.places ?? []), history.description];
+      saved.set(file.name, { ...file, version, places, isOwnOrigin: file.origin === origin });
+    }
+  }
+  return [...saved.values()].toSorted((one, other) => (one.name < other.name ? 1 : -1));
+}
+
+/** A version from before the cluster was created belongs to any. */
+export function isSameCluster(one: Version, other: Version): boolean {
+  const [own, others] = [listBundles(one), listBundles(other)];
+  return own.length === 0 || others.length === 0 || own.some((bundle) => others.includes(bundle));
+}
+
+/** @throws CastleError secrets/no-version */
+export function selectVersion(saved: readonly SavedVersion[], id: string): Version {
+  const found = saved.find((one) => one.id === id.toLowerCase());
+  if (found?.version !== undefined) return found.version;
+  throw new CastleError("secrets/no-version", {
+    message:
+      found === undefined
+        ? `There is no version ${JSON.stringify(id.slice(0, 200))}`
+        : `This computer's age identity does not open version ${id}`,
+    hint: "castle secrets history lists the versions",
+  });
+}
