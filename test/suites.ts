@@ -13,7 +13,7 @@ export const coreSuite: Suite = {
     "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,maintenance,operators-lock}",
     "test/contract/hypervisor-{adopted,api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
-    "test/contract/sequences",
+    "test/contract/{secret-history,sequences}",
     "test/e2e/castle",
   ],
   covers: ["**"],
@@ -220,7 +220,8 @@ const regularSuites: readonly Suite[] = [
     name: "operate",
     tests: ["test/contract/{access,renovate,stop-credentials,rotate*}", "test/e2e/operate*"],
     covers: [
-      "src/operations/{access,rotate}/**",
+      "src/operations/{access,rotate,secrets}/**",
+      "src/{context/*secret*,lifecycle/infrastructure/{generation,outdated-secrets}}.ts",
       "src/lifecycle/{maintenance,drain}/**",
       "src/cli/commands/{access,maintenance,rotate,stop}.*",
       "src/{secrets/**,backup/rotated-secrets.ts,volumes/passwords.ts}",

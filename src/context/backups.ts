@@ -165,6 +165,7 @@ function requireVariable(env: HostContext["env"], name: string): string {
   throw new CastleError("backup/place", {
     message: `${name} is not set: backups in S3 need an access key`,
     hint: "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=…, and AWS_ENDPOINT_URL_S3=https://… for your own server",
+    details: { lacksKey: true },
   });
 }
 

@@ -12,7 +12,7 @@ import { findRotated } from "../backup/restorable.ts";
 import { findUnknownVersions } from "../secrets/history.ts";
 import { assertNoConflicts } from "../secrets/merge.ts";
 import type { SecretName, SecretStore } from "../secrets/store.ts";
-import { listChanged, type Version } from "../secrets/version.ts";
+import { EMPTY, identifyVersion, listChanged, type Version } from "../secrets/version.ts";
 import type { Castle } from "../spec/castle.ts";
 import { parsePlaceholder } from "../spec/values.ts";
 import { abortAfter } from "../support/abort-after.ts";
@@ -54,10 +54,14 @@ export async function warnIfOutdated(context: CastleContext): Promise<void> {
 export async function fetchSecrets(context: CastleContext, place?: string): Promise<void> {
   const { castle, report } = context;
   const file = openStoreFile(context);
-  if (file === undefined || fetched.has(castle)) return;
+  if (fetched.has(castle)) return;
   fetched.add(castle);
+  if (file === undefined) return assertBackupCurrent(context, place);
   const before = await file.inspect();
-  const found = await findRemoteVersions(context, before.version, place);
+  const lists = [...new Set([place, undefined])].map((one) =>
+    findRemoteVersions(context, before.version, one),
+  );
+  const found = (await Promise.all(lists)).flat();
   const local = openLocalHistory(context);
   for (const { name, armored } of found) {
     await local.write(name, armored).catch((cause: Error) => {
@@ -90,13 +94,32 @@ export async function findRemoteVersions(context: CastleContext, version: Versio
   const bundle = version.entries["talos-secrets"]?.value;
   const bundles = bundle === undefined ? search.bundles : [bundle];
   const result = await findUnknownVersions(history, { ...search, bundles }).catch((error: unknown) =>
-    warnOfHistory(context, history, error),
+    // Many shells have no S3 key. A command that changes the store reports that.
+    isFailure(error) && error.details["lacksKey"] === true
+      ? undefined
+      : warnOfHistory(context, history, error),
   );
   const [locked] = result?.locked ?? [];
   if (locked === undefined) return result?.found ?? [];
   throw new CastleError("secrets/identity", {
     message: `This computer's secrets are outdated, and its age identity does not open the version of ${locked.at} in ${history.description}`,
     hint: 'copy the identity file from the computer that ran castle rotate age-identity; if it is lost, see "If the newer secrets are lost" in docs/secrets.md',
+  });
+}
+
+/** If Infisical has lost the secrets, a restore would give the cluster those of its backup. */
+async function assertBackupCurrent(context: CastleContext, place: string | undefined): Promise<void> {
+  const { restored } = context;
+  if (restored === undefined || (await openSecretStore(context, () => {}).get("talos-secrets")) !== undefined)
+    return;
+  const own = Number(restored.secrets.get("generation")?.reveal() ?? 0);
+  const found = await findRemoteVersions(context, EMPTY, place);
+  const newer = found.find(({ version }) => Number(version.entries["generation"]?.value) > own);
+  if (newer === undefined) return;
+  throw new CastleError("secrets/outdated", {
+    message:
+      "Infisical has no secrets of this cluster, and those in the backup were rotated after it was taken",
+    hint: `castle secrets recover ${identifyVersion(newer.version)}${place === undefined ? "" : ` --from ${place}`}`,
   });
 }
 
@@ -119,6 +142,8 @@ interface GuardOptions {
   readonly store?: SecretStore | undefined;
   /** The command works without the hypervisor, so it does not wait long for it. */
   readonly isBrief?: boolean;
+  /** A store without a talosconfig has just got its secrets from the nodes. */
+  readonly isAdopting?: boolean;
   /** The command works on nodes that refuse the credentials, so only a known rotation stops it. */
   readonly needsNoNodes?: boolean | undefined;
 }
@@ -130,10 +155,16 @@ interface GuardOptions {
  */
 export async function assertSecretsCurrent(
   context: CastleContext,
-  { infrastructure, store = openSecretStore(context, () => {}), isBrief, needsNoNodes }: GuardOptions,
+  {
+    infrastructure,
+    store = openSecretStore(context, () => {}),
+    isBrief,
+    isAdopting,
+    needsNoNodes,
+  }: GuardOptions,
 ): Promise<void> {
   const { castle, folder, signal } = context;
-  const effective = await addRestored(context, store);
+  const effective = await addRestored(context, store, isAdopting);
   if (effective === undefined) return;
   if (infrastructure !== undefined) {
     const run = { castle, infrastructure, signal, store: effective };
@@ -152,13 +183,12 @@ export async function assertSecretsCurrent(
 
 /**
  * The secrets that the command will use: a restore takes those of its backup if they are newer.
- * @returns undefined if no node has had them yet, or if the command itself will report the store's error
+ * @returns undefined if there is nothing to compare, or if the command itself will report the store's error
  */
-async function addRestored({ restored }: CastleContext, store: SecretStore) {
-  const isInUse = await Promise.all([store.get("talos-secrets"), store.get("talosconfig")]).then(
-    (both) => !both.includes(undefined),
-    ignoreFailure,
-  );
+async function addRestored({ restored }: CastleContext, store: SecretStore, isAdopting = false) {
+  const needed: readonly SecretName[] = isAdopting ? ["talos-secrets", "talosconfig"] : ["talos-secrets"];
+  const values = await Promise.all(needed.map((name) => store.get(name).catch(ignoreFailure)));
+  const isInUse = !values.includes(undefined);
   if (restored === undefined) return isInUse ? store : undefined;
   const backup = {
     description: "The backup",

@@ -30,8 +30,8 @@ const unreachable = new WeakMap<Castle, CastleError>();
 const warned = new WeakMap<Castle, Set<string>>();
 
 /** Infisical's versions have no lineage, so a file does not merge with them by itself. */
-export function nameOrigin(castle: Castle): string {
-  return `${nameHypervisor(castle)}${castle.secrets?.kind === "infisical" ? " infisical" : ""}`;
+export function nameOrigin(castle: Castle, hypervisor = nameHypervisor(castle)): string {
+  return `${hypervisor}${castle.secrets?.kind === "infisical" ? " infisical" : ""}`;
 }
 
 /** In the user's state folder. */
@@ -100,7 +100,12 @@ export function createSearch(
   const bundle = restored?.secrets.get("talos-secrets")?.reveal();
   if (bundles.length > 0 || restored === undefined || bundle === undefined)
     return { known, bundles, origins, identity };
-  return { known: [], bundles: [bundle], origins: [...origins, restored.hypervisor], identity };
+  return {
+    known: [],
+    bundles: [bundle],
+    origins: [...origins, nameOrigin(castle, restored.hypervisor)],
+    identity,
+  };
 }
 
 /** Reads only this computer's history, so that `castle kubectl` never waits for the backup location. */

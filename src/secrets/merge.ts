@@ -27,7 +27,7 @@ const BUNDLE = "talos-secrets";
 /** They only work with the Talos secrets that they were made from. */
 const FOLLOWS_BUNDLE = /^(talosconfig|kubeconfig|ca-rotation)$/;
 /** Issued again or read from the cluster, so the later value is right. */
-const LATEST_WINS =
+export const LATEST_WINS =
   /^(talosconfig|kubeconfig|certificate-|external-volumes|literal-placeholders|backup-settings|begun-|handed-over)/;
 /** One key on each line. */
 const LISTS = /^(former-(age-identities|sops-keys|volumes-keys)|sops-own-keys|backup-recipients)$/;
@@ -63,7 +63,8 @@ export function mergeVersions(
     const chosen = candidates.length > 1 ? candidates[choices.get(name) ?? -1] : undefined;
     if (chosen !== undefined) {
       entries[name] = createEntry(chosen.value, found);
-      for (const other of candidates.filter((one) => one !== chosen)) entries[nameCopy(name, other)] = other;
+      for (const [index, other] of candidates.filter((one) => one !== chosen).entries())
+        entries[nameCopy(name, other, index)] = other;
       continue;
     }
     if (candidates.length > 1) conflicts.push({ name, candidates });
@@ -111,8 +112,8 @@ function preferMatching(entries: readonly Entry[], matches: (entry: Entry) => bo
 }
 
 /** The entry for a value that was not chosen. `castle secrets get` reads it, and backups include it. */
-export function nameCopy(name: string, { kept }: Entry): string {
-  return `value-${name.replace(/^value-/, "")}-conflict-${kept.replaceAll(/[-:.]/g, "")}`;
+export function nameCopy(name: string, { kept }: Pick<Entry, "kept">, index = 0): `value-${string}` {
+  return `value-${name.replace(/^value-/, "")}-conflict-${kept.replaceAll(/[-:.]/g, "")}${index === 0 ? "" : `-${index + 1}`}`;
 }
 
 /** @throws CastleError secrets/conflict */

@@ -1,12 +1,15 @@
 import { CastleError } from "../errors/castle-error.ts";
+import type { Secret } from "../support/secret.ts";
 import {
   type KeptSecret,
   type SecretName,
   type SecretStore,
   type SecretValues,
   formerName,
+  isSecretName,
   readAllSecrets,
 } from "./store.ts";
+import { LATEST_WINS, nameCopy } from "./merge.ts";
 
 export interface OfflineStoreOptions {
   /** The store that may be temporarily unavailable. */
@@ -107,7 +110,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
     const restored = await Promise.all(lost.map(async (name) => [name, await copy.get(name)] as const));
     const values: SecretValues = {
       ...Object.fromEntries(restored.filter(([, value]) => value !== undefined)),
-      ...(await readAllSecrets(waiting)),
+      ...(await resolvePending(parts)),
     };
     const caughtUp = Object.keys(values);
     if (caughtUp.length === 0) return { kind: "open", caughtUp };
@@ -228,6 +231,29 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
       return restore();
     },
   };
+}
+
+/**
+ * The pending secrets as they are written. If the remote store has a value that this computer has not seen, the later
+ * of the two is used, and the other is kept as a copy.
+ */
+async function resolvePending({ remote, copy, waiting }: OfflineStoreOptions): Promise<SecretValues> {
+  const values: Partial<Record<SecretName, Secret>> = {};
+  for (const { name, kept } of await waiting.list()) {
+    if (!isSecretName(name)) continue;
+    const [own, theirs, seen] = await Promise.all([waiting, remote, copy].map((store) => store.get(name)));
+    if (own === undefined) continue;
+    if (theirs === undefined || [own, seen].some((known) => known?.reveal() === theirs.reveal())) {
+      values[name] = own;
+      continue;
+    }
+    const written = (await remote.list()).find((entry) => entry.name === name)?.kept ?? kept;
+    const isOutdated = written > kept;
+    if (!LATEST_WINS.test(name))
+      values[nameCopy(name, { kept: isOutdated ? kept : written })] = isOutdated ? own : theirs;
+    values[name] = isOutdated ? theirs : own;
+  }
+  return values;
 }
 
 /** The store does not respond, or an identity is locked for some minutes. */

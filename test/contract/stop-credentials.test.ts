@@ -208,8 +208,9 @@ describe("stop --dry-run", () => {
     expect(await stop("--dry-run")).toMatchObject(toResult(0, "ok", "ok", "ok", "ok"));
     servers.get(worker.name)?.stop();
     kubernetes.close();
+    expect(await stop("--dry-run")).toMatchObject(toResult(3, "ok", "ok", "unknown", "unknown"));
     await lab.close();
-    expect(await stop("--dry-run")).toMatchObject(toResult(3, "ok", "unknown", "unknown", "unknown"));
+    expect(await stop("--dry-run")).toMatchObject({ exit: 4, code: "infra/endpoint-unreachable" });
   });
 
   it("names the refused credentials, and what the real run would do", async () => {
@@ -229,11 +230,13 @@ describe("stop --dry-run", () => {
   });
 
   it("says that nothing can be shut down without the store and the token", async () => {
-    const { env, print, stop } = await prepare();
-    Object.assign(env, { CASTLE_AGE_IDENTITY: await generateIdentity(), PROXMOX_VE_API_TOKEN: WRONG_TOKEN });
+    const { env, print, stop } = await prepare({ privileges: ["VM.Audit"] });
+    env["CASTLE_AGE_IDENTITY"] = await generateIdentity();
     expect(await stop("--dry-run")).toMatchObject(
       toResult(3, "unavailable", "refused", "unavailable", "unavailable"),
     );
     expect((await print("--dry-run")).stdout).toContain("cannot shut down home-cp-1, home-worker-1");
+    env["PROXMOX_VE_API_TOKEN"] = WRONG_TOKEN;
+    expect(await stop("--dry-run")).toMatchObject({ exit: 1, code: "infra/token-rejected" });
   });
 });

@@ -227,8 +227,9 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
     });
 
     it("a computer with the secrets from before the rotation cannot bring the old CA back", async () => {
+      await other.spec("nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\n");
       expect(await readError(other, "up")).toMatchObject({ code: "talos/secrets-outdated" });
-      await copySecrets(castle, other);
+      await other.run("secrets", "recover", "--from", "s3://backups/ca");
       expect(await other.kubectl("get", "configmap", "canary")).toContain("canary");
     });
 

@@ -163,10 +163,8 @@ nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
     const store = join(castle.folder, `${NAME}.secrets.age`);
     const outdated = await readFile(store);
     await rotate("sops-key", "finished files");
-    const current = await readFile(store);
     await writeFile(store, outdated);
-    expect((await castle.try("up")).stderr).toContain("a SOPS key that a rotation has replaced");
-    await writeFile(store, current);
+    expect(await castle.run("up")).toMatch(/was outdated.*sops-age-key/);
     expect(await readSopsSecret()).not.toContain(readOld("sops-age-key"));
     expect(await manifests.read(SECRET_FILE)).not.toContain(
       await deriveRecipient(new Secret(readOld("sops-age-key"))),

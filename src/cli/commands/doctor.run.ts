@@ -24,6 +24,7 @@ import type { Context } from "../context.ts";
 import { type Findings, formatFindings } from "../diagnosis-text.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { warnIfOutdated } from "../../context/current-secrets.ts";
 
 interface DoctorFlags extends FileFlags, OutputFlags {
   readonly kubeconfig?: string;
@@ -53,7 +54,8 @@ async function collectFindings(
     examineCastle(castleContext, { thorough: true, sources }),
     sources.then(scanForGhosts),
   ]);
-  const { checks } = judgeHealth(examination);
+  const { checks, healthy } = judgeHealth(examination);
+  if (!healthy) await warnIfOutdated(castleContext);
   const { objects } = examination;
   const findings = diagnoseInput(createDoctorInput(objects, examination));
   const diagnoses = [...diagnoseGhosts(ghosts), ...findings.diagnoses];

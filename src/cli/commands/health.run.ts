@@ -9,6 +9,7 @@ import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
+import { warnIfOutdated } from "../../context/current-secrets.ts";
 
 /** Milliseconds between two examinations of `--watch`. */
 const WATCH_INTERVAL_MS = 3_000;
@@ -25,6 +26,7 @@ export const checkHealth = createCommand(async (context, { file, output, watch }
   const start = performance.now();
   const { castle, health, warnings } = await runChecks(context, file);
   const milliseconds = Math.round(performance.now() - start);
+  if (!health.healthy) await warnIfOutdated(await loadCastle(context, file));
   return {
     kind: "CastleHealth",
     data: { castle, milliseconds, ...health, warnings },

@@ -13,6 +13,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { formatList, listNames, type OperateFlags } from "./maintenance.run.ts";
+import { listMachines } from "../../lifecycle/infrastructure/machines.ts";
 
 /** For the shutdown, the guards, and the lock. */
 const SECRETS = ["talosconfig", "kubeconfig", "handed-over", "gitops-credentials"] as const;
@@ -56,6 +57,7 @@ export const stopCastle = createCommand(
           if (failure === undefined) await requireTalosconfig(run);
           // Without a deadline, a token that is not set is an error.
           if (!isUrgent) await listShares(run);
+          if (flags.dryRun) await listMachines(run);
           const credentials = flags.dryRun ? await checkStopCredentials(run, failure) : [];
           return { effects: affectNodes("shut-down", all), question: what, credentials };
         },

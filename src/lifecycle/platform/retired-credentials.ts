@@ -8,7 +8,10 @@ import { SOPS_SECRET } from "../../platform/flux-sync.ts";
 import { SOPS_KEY } from "../../secrets/sops.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { GIT_SECRET, type GitAccess } from "./gitops/git-access.ts";
+import { GIT_SECRET, type GitAccess, readGitAccess } from "./gitops/git-access.ts";
+import { abortAfter } from "../../support/abort-after.ts";
+import { repositoryFromSpec } from "../infrastructure.ts";
+import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 
 /** On Flux's Secrets: the fingerprints of the credentials that a rotation has replaced, separated by commas. */
 export const RETIRED_ANNOTATION = "castle.dev/retired";
@@ -37,7 +40,7 @@ export function getGitCredential(login: Readonly<Record<string, string>> | undef
 export async function assertNotRetired(
   { castle, store, signal }: Pick<CastleRun, "castle" | "store" | "signal">,
   api: KubernetesApi,
-  { secret: login }: GitAccess,
+  { secret: login }: Pick<GitAccess, "secret">,
 ): Promise<void> {
   const pull = `pull ${castle.name}.secrets.age from the computer that ran castle rotate`;
   const credentials = [
@@ -62,4 +65,21 @@ export async function assertNotRetired(
       hint,
     });
   }
+}
+
+/** Milliseconds for an API that may be down. `up` checks again before it applies Flux's Secrets. */
+const ANSWER_TIMEOUT_MS = 2_000;
+
+/** `assertNotRetired` before a change. */
+export async function assertFluxCredentialsCurrent(run: CastleRun): Promise<void> {
+  const { gitops } = run.castle;
+  if (gitops === undefined || run.platform === undefined) return;
+  const provided = { token: run.platform.gitToken, readToken: run.platform.gitReadToken };
+  const access =
+    gitops.repository === undefined
+      ? { secret: undefined }
+      : await readGitAccess(run, { repository: repositoryFromSpec(gitops) }, provided);
+  await queryRunningCluster(run, (api, signal) =>
+    assertNotRetired({ ...run, signal: abortAfter(signal, ANSWER_TIMEOUT_MS) }, api, access),
+  );
 }

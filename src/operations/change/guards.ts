@@ -41,6 +41,7 @@ import {
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { assertEtcdJoinable } from "../upgrade/etcd-versions.ts";
+import { assertFluxCredentialsCurrent } from "../../lifecycle/platform/retired-credentials.ts";
 
 /** A read-only check. It sees what a command does, and never which command it is. */
 interface Guard {
@@ -90,6 +91,7 @@ const STATE_GUARDS: Guards = {
 
 const CLUSTER_GUARDS: Guards = {
   secrets: { on: ["reconcile"], unless: ["restore-etcd"], check: (run) => assertSecretsExist(run) },
+  fluxCredentials: { on: ["reconcile"], unless: ["restore-etcd"], check: assertFluxCredentialsCurrent },
   // A repair removes stale members first, and assesses each of its steps after the ones before.
   quorumAfterChange: {
     on: ["delete-machine", "wipe", "edit-spec"],

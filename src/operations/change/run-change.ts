@@ -153,7 +153,12 @@ async function planAndReview<P extends ChangePlan>(
   run: CastleRun | undefined,
   { effects = [], urgency, needsNoNodes, ...planner }: Planner<P>,
 ): Promise<Reviewed<P>> {
-  if (urgency === undefined) await assertSecretsCurrent(context, { ...run, needsNoNodes });
+  if (urgency === undefined)
+    await assertSecretsCurrent(context, {
+      ...run,
+      needsNoNodes,
+      isAdopting: hasEffect(effects, "take-over"),
+    });
   if (run !== undefined) await assertPlannable(run, effects);
   const plan = await (run === undefined ? planner.planWithoutLab?.() : planner.plan(run));
   if (plan === undefined) throw await labNotRunningError(context);

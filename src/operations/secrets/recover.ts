@@ -60,8 +60,9 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
     });
   }
   if (file !== undefined) return mergeIntoFile(context, file, sources, options);
-  // Infisical is the only writer of its entries, so what it has is current.
-  const [newest = EMPTY] = sources;
+  // Nothing reverts Infisical, so what it has is current.
+  const found = sources.toReversed().flatMap((version) => Object.entries(version.entries));
+  const newest = { ...EMPTY, entries: Object.fromEntries(found) };
   assertSameCluster(current, newest);
   const entries = Object.keys(newest.entries).filter((name) => current.entries[name] === undefined);
   if (!options.dryRun) {
@@ -117,7 +118,7 @@ async function mergeIntoFile(
     const { name, candidates } = conflict;
     const choice = await choose(context, conflict, stored, options);
     if (choice === undefined) break;
-    copies.push(...candidates.toSpliced(choice, 1).map((other) => nameCopy(name, other)));
+    copies.push(...candidates.toSpliced(choice, 1).map((other, index) => nameCopy(name, other, index)));
     merge = mergeVersions(all, choices.set(name, choice));
   }
   assertNoConflicts(file.description, merge.conflicts);

@@ -1,0 +1,319 @@
+import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { execa } from "execa";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { openBackupStorage } from "../../src/context/backups.ts";
+import { fetchSecrets } from "../../src/context/current-secrets.ts";
+import { CLIENT_ID, CLIENT_SECRET, openSecretStore } from "../../src/context/secret-store.ts";
+import { loadCastle } from "../../src/context/spec-file.ts";
+import { serveInfisical } from "../../src/lab/infisical/server.ts";
+import { replaceRecipients } from "../../src/lifecycle/backup/protection.ts";
+import { recordRecipient, resolveRecipients } from "../../src/operations/backup/recipients.ts";
+import { assertDurable } from "../../src/operations/rotate/durable.ts";
+import { deriveRecipient, generateKey } from "../../src/secrets/age.ts";
+import { readVersions } from "../../src/secrets/encrypted-file.ts";
+import { formerName, readAllSecrets } from "../../src/secrets/store.ts";
+import { Secret } from "../../src/support/secret.ts";
+import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
+import { KEY, S3Server } from "./backup/s3-server.ts";
+
+const FILE = "fort.secrets.age";
+const NAS = "backup: { to: ../nas }";
+const FIRST = { "talos-secrets": "old CA", "value-A": "a" };
+const ROTATED = { "talos-secrets": "new CA", [formerName(new Secret("old CA"))]: "old CA" };
+const key = await generateKey();
+const now = () => new Date();
+const toSecrets = (values: Record<string, string>) =>
+  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, new Secret(value)]));
+
+let root = "";
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), "castle-history-"));
+  return () => rm(root, { recursive: true });
+});
+
+async function createComputer(name: string, spec = "", variables: Record<string, string | undefined> = {}) {
+  const [cwd, home] = [join(root, name), join(root, `${name}-home`)];
+  await mkdir(cwd, { recursive: true });
+  await writeFile(join(cwd, "castle.yaml"), `castle: fort\nhypervisor: lab\n${spec}\n`);
+  const env = { HOME: home, CASTLE_AGE_IDENTITY: key.reveal(), ...variables };
+  const load = () => loadCastle(fakeTerminal({ cwd, env: { ...env }, now }).context, "castle.yaml");
+  return {
+    cwd,
+    home,
+    env,
+    load,
+    file: join(cwd, FILE),
+    put: async (values: Record<string, string>) =>
+      openSecretStore(await load(), () => {}).put(toSecrets(values)),
+    read: async () => {
+      const values = await readAllSecrets(openSecretStore(await load()));
+      return Object.fromEntries(Object.entries(values).map(([entry, value]) => [entry, value?.reveal()]));
+    },
+    run: async (line: string) =>
+      JSON.parse((await castle({ cwd, env, now }, "secrets", ...line.split(" "), "-o", "json")).stdout),
+    git: (line: string) =>
+      execa("git", ["-c", "user.name=test", "-c", "user.email=test@example.org", ...line.split(" ")], {
+        cwd,
+        reject: false,
+      }),
+  };
+}
+
+async function createCheckouts(spec = "", variables = {}) {
+  const one = await createComputer("one", spec, variables);
+  await one.put(FIRST);
+  for (const line of ["init", "add .", "commit -m first", "clone . ../two"]) await one.git(line);
+  return [one, await createComputer("two", spec, variables)] as const;
+}
+
+describe("the history on this computer", () => {
+  it.each(["restore .", "stash", "commit -am rotate,revert --no-edit HEAD", `rm -f ${FILE}`])(
+    "survives git %s",
+    async (lines) => {
+      const [one, two] = await createCheckouts();
+      await one.put(ROTATED);
+      for (const line of [...lines.split(","), "clean -fdx"]) await one.git(line);
+      const entries = expect.arrayContaining(["talos-secrets"]);
+      expect(await one.run("recover --dry-run")).toMatchObject({ entries });
+      expect(await one.run("recover")).toMatchObject({ entries });
+      expect(await one.run("recover")).toMatchObject({ entries: [] });
+      await cp(one.file, two.file);
+      expect(await two.read()).toEqual({ ...FIRST, ...ROTATED });
+    },
+  );
+
+  it("is encrypted and private, and lists no value", async () => {
+    const [one] = await createCheckouts();
+    const history = await one.run("history");
+    expect(history.versions).toMatchObject([{ state: "current", changed: ["talos-secrets", "value-A"] }]);
+    const folder = join(one.home, ".local/state/castle/secrets/fort");
+    const path = join(folder, ...(await readdir(folder)));
+    expect((await stat(path)).mode & 0o777).toBe(0o600);
+    expect(JSON.stringify(history) + (await readFile(path, "utf8"))).not.toContain("old CA");
+  });
+
+  it("reaches neither another cluster with the name, nor a copy on another hypervisor", async () => {
+    const [one] = await createCheckouts();
+    const [other, copy] = [
+      await createComputer("other", "", one.env),
+      await createComputer("copy", "", one.env),
+    ];
+    await other.put({ "talos-secrets": "other CA" });
+    await writeFile(join(copy.cwd, "castle.yaml"), "castle: fort\nhypervisor: { lab: { name: copy } }\n");
+    await cp(one.file, copy.file);
+    await copy.put(ROTATED);
+    await one.put({ "value-A": "b" });
+    expect(await other.read()).toEqual({ "talos-secrets": "other CA" });
+    expect(await one.read()).toEqual({ ...FIRST, "value-A": "b" });
+  });
+
+  it("goes back only on request", async () => {
+    const [one] = await createCheckouts();
+    const [{ id }] = (await one.run("history")).versions;
+    await one.put({ ...ROTATED, "value-A": "b" });
+    expect(await one.run(`rollback ${id}`)).toMatchObject({ code: "lifecycle/needs-yes" });
+    expect(await one.run("rollback 123 --yes")).toMatchObject({ code: "secrets/no-version" });
+    await one.run(`rollback ${id} A --yes`);
+    expect(await one.read()).toEqual({ ...FIRST, ...ROTATED });
+    await one.run(`rollback ${id} --yes`);
+    expect(await one.read()).toMatchObject({ ...FIRST, [formerName(new Secret("new CA"))]: "new CA" });
+  });
+
+  it("replaces a damaged file after the hint is followed", async () => {
+    const [one] = await createCheckouts();
+    await writeFile(one.file, (await readFile(one.file, "utf8")).slice(0, 300));
+    expect(await one.run("recover")).toMatchObject({ hint: expect.stringContaining("rename the file") });
+    await rename(one.file, `${one.file}.damaged`);
+    await one.run("recover");
+    expect(await one.read()).toEqual(FIRST);
+  });
+});
+
+describe.each(["merge", "diff3"])("Git's conflict markers in the style %s", (style) => {
+  async function createConflict(ours: Record<string, string>, theirs: Record<string, string>) {
+    const [one, two] = await createCheckouts();
+    await one.put(theirs);
+    await two.put(ours);
+    for (const computer of [one, two]) await computer.git("commit -am change");
+    expect((await two.git(`-c merge.conflictStyle=${style} pull --no-rebase`)).stdout).toContain("CONFLICT");
+    await rm(two.home, { recursive: true });
+    return [one, two] as const;
+  }
+
+  it("are merged by entry", async () => {
+    const [, two] = await createConflict({ "value-A": "b" }, ROTATED);
+    expect(await two.read()).toEqual({ ...ROTATED, "value-A": "b" });
+    await two.run("recover");
+    expect(await readFile(two.file, "utf8")).not.toContain("<<<");
+    expect(await two.read()).toEqual({ ...ROTATED, "value-A": "b" });
+  });
+
+  it("stay until the user has chosen a value, and the other is kept", async () => {
+    const [one, two] = await createConflict({ "value-A": "ours" }, { "value-A": "theirs" });
+    const before = await readFile(two.file, "utf8");
+    for (const line of ["recover", "sync", "recover --keep A=3"])
+      expect(await two.run(line)).toMatchObject({
+        code: "secrets/conflict",
+        details: { conflicts: ["value-A"] },
+      });
+    await expect(two.put({ "value-B": "b" })).rejects.toMatchObject({ code: "secrets/conflict" });
+    expect(await readFile(two.file, "utf8")).toBe(before);
+    const { copies } = await two.run("recover --keep A=2");
+    await cp(two.file, one.file);
+    await one.run(`get ${copies[0]} copy.txt`);
+    expect([(await one.read())["value-A"], await readFile(join(one.cwd, "copy.txt"), "utf8")]).toEqual([
+      "ours",
+      "theirs",
+    ]);
+  });
+});
+
+describe("the history in the backup location", () => {
+  it("gives another computer what a CI job has not pushed, and makes a rotation there safe", async () => {
+    const s3 = await S3Server.start();
+    const access = {
+      AWS_ENDPOINT_URL_S3: s3.endpoint,
+      AWS_REGION: KEY.region,
+      AWS_ACCESS_KEY_ID: KEY.access,
+      AWS_SECRET_ACCESS_KEY: KEY.secret,
+    };
+    const [one, job] = await createCheckouts("backup: { to: s3://backups/fort }", { ...access, CI: "true" });
+    const check = async (credential: string, acceptKeyLoss = false) =>
+      assertDurable(await job.load(), { acceptKeyLoss }, credential);
+    await check("talos-ca");
+    await expect(check("age-identity")).rejects.toMatchObject({ code: "secrets/not-durable" });
+    await job.put(ROTATED);
+    await fetchSecrets(await one.load());
+    await s3.stop();
+    expect(await one.read()).toMatchObject(ROTATED);
+    await expect(check("talos-ca")).rejects.toMatchObject({ code: "secrets/not-durable" });
+    await check("talos-ca", true);
+  });
+
+  it("does not count as durable if the job itself may have created the folder", async () => {
+    const [job] = await createCheckouts(NAS, { CI: "1" });
+    await expect(assertDurable(await job.load(), { acceptKeyLoss: false })).rejects.toThrow("../nas is not");
+  });
+
+  it("is not trusted with a version from someone who has only replaced secrets", async () => {
+    const [one, two] = await createCheckouts(NAS);
+    await one.put(ROTATED);
+    await two.put({ "value-A": "b" });
+    await one.run("sync");
+    expect(await one.read()).toEqual({ ...FIRST, ...ROTATED });
+  });
+
+  it("stops a command that has already read a replaced value", async () => {
+    const [one, two] = await createCheckouts(
+      `${NAS}\ntalos: { patches: [{ machine: { env: { A: "\${secret:A}" } } }] }`,
+    );
+    await one.put({ "value-A": "b" });
+    await expect(fetchSecrets(await two.load())).rejects.toMatchObject({ code: "secrets/outdated" });
+    await fetchSecrets(await two.load());
+  });
+
+  it("shows a missed rotation of the identity, after which a reverted file is encrypted for the new key", async () => {
+    const [[one, two], next] = [await createCheckouts(NAS), await generateKey()];
+    one.env.CASTLE_AGE_IDENTITY = `${next.reveal()}\n${key.reveal()}`;
+    await replaceRecipients(openSecretStore(await one.load()), [key], [await deriveRecipient(next)]);
+    expect(await two.run("sync")).toMatchObject({ code: "secrets/identity" });
+    await one.git("restore .");
+    await one.put(ROTATED);
+    expect(await readVersions(one.file, next)).toHaveLength(1);
+    await expect(readVersions(one.file, key)).rejects.toMatchObject({ code: "secrets/unreadable" });
+  });
+});
+
+describe("with Infisical", () => {
+  async function startInfisical(name = "server", port = 0) {
+    const server = await serveInfisical({ folder: join(root, name), port });
+    onTestFinished(() => server.close().catch(() => {}));
+    const spec = `${NAS}\nsecrets: { infisical: { project: ${server.project}, environment: prod, url: "${server.url}" } }`;
+    const env = { [CLIENT_ID]: server.clientId, [CLIENT_SECRET]: server.clientSecret };
+    return {
+      close: () => server.close(),
+      restart: () => startInfisical(name, Number(new URL(server.url).port)),
+      add: (computer: string, variables = {}) => createComputer(computer, spec, { ...env, ...variables }),
+    };
+  }
+
+  it.each([{ CI: "true" }, {}])(
+    "a fresh machine with %j never encrypts a backup for its own key",
+    async (variables) => {
+      const { add } = await startInfisical();
+      const resolve = async (name: string) => {
+        const context = await (await add(name, { ...variables, CASTLE_AGE_IDENTITY: undefined })).load();
+        const store = openSecretStore(context);
+        await readAllSecrets(store);
+        return resolveRecipients(context, store, openBackupStorage(context));
+      };
+      const laptop = await add("laptop");
+      await laptop.put(FIRST);
+      await expect(resolve("first")).rejects.toMatchObject({ code: "secrets/identity" });
+      await recordRecipient(await laptop.load(), openSecretStore(await laptop.load()), true);
+      expect(await resolve("second")).toBe(await deriveRecipient(key));
+    },
+  );
+
+  it("a secret from an outage survives the loss of the checkout", async () => {
+    const { add, close, restart } = await startInfisical();
+    const laptop = await add("laptop");
+    await laptop.put(FIRST);
+    await close();
+    await laptop.put({ "disk-key": "only here" });
+    await rm(join(laptop.cwd, ".castle"), { recursive: true });
+    await restart();
+    await laptop.put({ "value-B": "b" });
+    expect(await laptop.run("recover")).toMatchObject({ entries: ["disk-key"] });
+    expect(await (await add("other")).read()).toMatchObject({ "disk-key": "only here" });
+  });
+
+  it("a value from an outage does not overwrite a later one", async () => {
+    const { add, close, restart } = await startInfisical();
+    const [laptop, other] = [await add("laptop"), await add("other")];
+    await laptop.put(FIRST);
+    await close();
+    await laptop.put({ "value-A": "pending" });
+    await restart();
+    await other.put({ "value-A": "later" });
+    const values = await laptop.read();
+    expect(values["value-A"]).toBe("later");
+    expect(Object.values(values)).toContain("pending");
+  });
+
+  it("a restore into an empty project does not take a backup's replaced secrets", async () => {
+    const laptop = await (await startInfisical()).add("laptop");
+    await laptop.put(FIRST);
+    await laptop.put({ ...ROTATED, generation: "1" });
+    const other = await (await startInfisical("empty")).add("other");
+    const restored = { secrets: new Map(Object.entries(toSecrets(FIRST))), hypervisor: "lab:fort" };
+    const refusal = await fetchSecrets({ ...(await other.load()), restored }).catch((error) => error);
+    await other.run(refusal.hint.replace("castle secrets ", ""));
+    expect(await other.read()).toMatchObject(ROTATED);
+  });
+});
+
+it.each(Object.keys(releases))(
+  "opens, merges and shares a store that the code of %s writes",
+  async (release) => {
+    const { encryptedFileStore } = await import(
+      join(await checkOutCommit(release, root), "src/secrets/encrypted-file.ts")
+    );
+    const one = await createComputer("one");
+    const released = encryptedFileStore({ path: one.file, identity: async () => key, now });
+    await released.put(toSecrets(FIRST));
+    const first = await readFile(one.file, "utf8");
+    expect(await one.read()).toEqual(FIRST);
+    await one.run("sync");
+    expect(await readFile(one.file, "utf8")).toBe(first);
+    await one.put({ ...ROTATED, "value-A": "b" });
+    expect((await released.get("talos-secrets")).reveal()).toBe("new CA");
+    await released.put(toSecrets({ "value-A": "c" }));
+    expect(await one.run("sync")).toMatchObject({ written: [] });
+    await writeFile(one.file, first);
+    expect(await one.read()).toEqual({ ...ROTATED, "value-A": "c" });
+  },
+);
