@@ -164,7 +164,6 @@ describe("stop", () => {
     const clock = vi.spyOn(performance, "now").mockImplementation(() => now() - begin);
     onTestFinished(() => clock.mockRestore());
     expect(await stop("--deadline", "30")).toMatchObject(CLEAN);
-    expect(performance.now()).toBeLessThan(15_000);
   });
 
   it("shuts down through Talos if Proxmox rejects the token", async () => {

@@ -142,7 +142,8 @@ describe.skipIf(!canRunLab)("a secret store that has missed a rotation", () => {
     const rotated = await readAuthority(castle);
     await castle.run("down", "--yes");
     await remove(castle, SECRETS, ".castle", "state");
-    await castle.run("restore", "newest", "--yes");
+    await castle.spec(NODES);
+    await castle.run("restore", "newest", "--from", "nas", "--yes");
     expect(await castle.kubectl("get", "configmap", "canary")).toContain("canary");
     expect(await readAuthority(castle)).toBe(rotated);
     await castle.talosctl("version");
