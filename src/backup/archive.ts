@@ -41,6 +41,7 @@ export interface BackupDraft {
 export function sealBackup(
   { manifest, snapshot, configuration }: BackupDraft,
   recipient: string,
+  onFileKey?: (key: Secret) => void,
 ): Promise<Uint8Array> {
   const contents: Entries = [
     ...(configuration instanceof Uint8Array
@@ -51,7 +52,7 @@ export function sealBackup(
   const files = Object.fromEntries(contents.map(([name, content]) => [name, sha256(content)]));
   const whole: Manifest = { ...manifest, files };
   const first = [FILES.manifest, Buffer.from(`${JSON.stringify(whole, undefined, 2)}\n`)] as const;
-  return seal([first, ...contents], recipient, Math.floor(Date.parse(manifest.taken) / 1000));
+  return seal([first, ...contents], recipient, Math.floor(Date.parse(manifest.taken) / 1000), onFileKey);
 }
 
 /** Encrypts spec and secrets in advance, so that the cluster can put them into backups without reading them. */
@@ -59,13 +60,18 @@ export function sealConfiguration(configuration: Configuration, recipient: strin
   return seal(packConfiguration(configuration), recipient, 0);
 }
 
-async function seal(contents: Entries, recipient: string, modified: number): Promise<Uint8Array> {
+async function seal(
+  contents: Entries,
+  recipient: string,
+  modified: number,
+  onFileKey?: (key: Secret) => void,
+): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   const entries = contents.map(
     ([path, content]) => ({ type: "file", path, mode: 0o600, content, modified }) as const,
   );
   for await (const part of tarStream(entries)) parts.push(part);
-  return encryptAge(await zip(Buffer.concat(parts)), recipient);
+  return encryptAge(await zip(Buffer.concat(parts)), recipient, onFileKey);
 }
 
 function packConfiguration({ spec, secrets, files }: Configuration): Entries {

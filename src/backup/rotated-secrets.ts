@@ -79,13 +79,21 @@ export async function readRotatedVolumesKey(
  * @throws CastleError backup/damaged, backup/key, backup/place
  */
 export async function openStoredBackup(
-  { storage, name }: { readonly storage: BackupStorage; readonly name: string },
+  {
+    storage,
+    name,
+    fileKey,
+  }: { readonly storage: BackupStorage; readonly name: string; readonly fileKey?: Secret | undefined },
   sealed: Uint8Array,
   own: Secret,
 ): Promise<BackupContents> {
   const castle = parseBackupName(name)?.castle;
   const read = castle === undefined ? undefined : await readRecords({ storage, castle }, own);
-  const contents = await openBackup(sealed, read?.identity ?? own, name);
+  const contents = await openBackup(
+    sealed,
+    joinKeys([read?.identity ?? own, fileKey].flatMap(splitKeys)),
+    name,
+  );
   // A renamed file does not show its cluster's name.
   const { records } = read ?? (await readRecords({ storage, castle: contents.manifest.castle }, own));
   const { cluster, taken } = contents.manifest;

@@ -49,6 +49,8 @@ export interface BackupLocation {
   readonly storage: BackupStorage;
   /** The file's name there. */
   readonly name: string;
+  /** Opens this one file without an identity. Only the command that has written the file has it. */
+  readonly fileKey?: Secret | undefined;
 }
 
 interface FoundBackup extends BackupLocation {

@@ -14,17 +14,36 @@ export async function generateKey(): Promise<Secret> {
   return new Secret(await (await import("age-encryption")).generateIdentity());
 }
 
-/** @param recipient one or more, separated by spaces */
-export async function encryptAge(content: string | Uint8Array, recipient: string): Promise<Uint8Array> {
+/** Marks the key that age generates for a single file. As the last key of an identity, it opens that file. */
+const FILE_KEY = "FILE-KEY-";
+
+/**
+ * @param recipient one or more, separated by spaces
+ * @param onFileKey lets a writer that is not a recipient read the file back
+ */
+export async function encryptAge(
+  content: string | Uint8Array,
+  recipient: string,
+  onFileKey?: (key: Secret) => void,
+): Promise<Uint8Array> {
   const encrypter = new (await import("age-encryption")).Encrypter();
   for (const one of recipient.split(" ")) encrypter.addRecipient(one);
+  encrypter.addRecipient({
+    wrapFileKey: (key) => {
+      onFileKey?.(new Secret(`${FILE_KEY}${Buffer.from(key).toString("hex")}`));
+      return [];
+    },
+  });
   return encrypter.encrypt(content);
 }
 
 /** @throws Error if no key fits, or the content is damaged */
 export async function decryptAge(encrypted: Uint8Array, identity: Secret): Promise<Buffer> {
   const decrypter = new (await import("age-encryption")).Decrypter();
-  for (const key of splitKeys(identity)) decrypter.addIdentity(key.reveal());
+  for (const key of splitKeys(identity).map((one) => one.reveal())) {
+    const unwrapFileKey = () => Buffer.from(key.slice(FILE_KEY.length), "hex");
+    decrypter.addIdentity(key.startsWith(FILE_KEY) ? { unwrapFileKey } : key);
+  }
   const { buffer, byteOffset, byteLength } = await decrypter.decrypt(encrypted);
   return Buffer.from(buffer, byteOffset, byteLength);
 }

@@ -19,6 +19,7 @@ import type { Origin } from "../backup/origin.ts";
 import { createSnapshotApi } from "../backup/snapshot/objects.ts";
 import { EtcdHistory } from "../backup/snapshot/history.ts";
 import { extractDatabase } from "../backup/snapshot/integrity.ts";
+import type { Secret } from "../support/secret.ts";
 
 interface BackupTarget {
   readonly storage: BackupStorage;
@@ -43,6 +44,8 @@ interface Cluster {
 
 export interface WrittenBackup {
   readonly name: string;
+  /** As in `BackupLocation`. */
+  readonly fileKey: Secret | undefined;
   readonly bytes: number;
   readonly volumes: BackupVolumes | undefined;
   /** Names of the older backups that were deleted by the retention rules. */
@@ -161,18 +164,29 @@ async function commit(
 ): Promise<WrittenBackup> {
   const { storage, report, recipient, hypervisor } = target;
   const origin = { cluster: draft.manifest.cluster, hypervisor };
+  let fileKey: Secret | undefined;
   const { bytes } = await runStep(
     report,
     { id: "keep", title: `Backup stored in ${storage.description}` },
     async () => {
-      const sealed = await sealBackup({ ...draft, manifest: { ...draft.manifest, volumes } }, recipient);
+      const sealed = await sealBackup(
+        { ...draft, manifest: { ...draft.manifest, volumes } },
+        recipient,
+        (key) => (fileKey = key),
+      );
       for (const [file, content] of formatSidecars(name, origin, volumes))
         await storeVerified(storage, file, content);
       await storeVerified(storage, name, sealed);
       return { bytes: sealed.byteLength, detail: name };
     },
   );
-  return { name, bytes, volumes, removed: await applyRetention(target, draft.manifest.castle, origin, name) };
+  return {
+    name,
+    fileKey,
+    bytes,
+    volumes,
+    removed: await applyRetention(target, draft.manifest.castle, origin, name),
+  };
 }
 
 /** @param written stays, even if another clock has dated a backup later */

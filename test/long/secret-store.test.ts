@@ -2,13 +2,15 @@ import { readFile, readdir, rm, stat } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { join } from "node:path";
 import { z } from "zod";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
 import { exists } from "../../src/support/exists.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand, raisedShape } from "../e2e/castle-command.ts";
 import { findExposedFiles, containsSecret, secretsOf } from "../e2e/secrets.ts";
 import { HostMonitor } from "../e2e/witness.ts";
+import { openBackup } from "../../src/backup/archive.ts";
+import { ageIdentity } from "../../src/secrets/identity.ts";
 
 const listShape = z.object({
   secrets: z.array(z.object({ name: z.string(), pending: z.boolean() })),
@@ -110,6 +112,26 @@ describe.skipIf(!canRunLab)("a cluster with its secrets in Infisical", () => {
       expect(await findExposedFiles(elsewhere.folder, secrets)).toEqual([]);
     } finally {
       await rm(elsewhere.folder, { recursive: true });
+    }
+  });
+
+  it("keeps backups that its owner can open, and no others, after two runs on fresh CI machines", async () => {
+    const backups = join(castle.folder, "backups");
+    const command = ["backup", "--to", backups, "--keep", "2"];
+    await castle.run(...command);
+    for (const flags of [[], ["--prove"]]) {
+      const job = await castle.elsewhere();
+      onTestFinished(() => rm(job.folder, { recursive: true }));
+      Object.assign(job.env, infisical.credentials, { CI: "true" });
+      await job.run(...command, ...flags);
+    }
+    const identity = await ageIdentity(join(castle.folder, "config/castle/identity"), undefined);
+    const names = (await readdir(backups)).filter((name) => name.endsWith(".age"));
+    expect(names).toHaveLength(2);
+    for (const name of names) {
+      const sealed = await readFile(join(backups, name));
+      expect(sealed.toString("latin1").match(/^-> X25519 /gm)).toHaveLength(1);
+      expect((await openBackup(sealed, identity, name)).manifest.castle).toBe(castle.name);
     }
   });
 

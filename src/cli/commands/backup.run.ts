@@ -32,7 +32,10 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
   const { castle } = castleContext;
   if (flags.verify !== undefined) return verifyExisting(castleContext, flags, flags.verify);
   if (flags.dryRun) return previewBackup(castleContext, flags);
-  const { storage, name, taken, bytes, objects, removed, volumes } = await takeBackup(castleContext, flags);
+  const { storage, name, fileKey, taken, bytes, objects, removed, volumes } = await takeBackup(
+    castleContext,
+    flags,
+  );
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const summary = [
     `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
@@ -59,7 +62,7 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
       data,
       text: `${summary}\nNext: castle backup --verify ${flags.to === undefined ? "newest" : `${storage.description}/${name}`}`,
     };
-  const verification = await verifyBackup(castleContext, flags, { storage, name });
+  const verification = await verifyBackup(castleContext, flags, { storage, name, fileKey });
   return {
     kind: "CastleBackup",
     data: { ...data, proof: toVerificationData(verification) },

@@ -47,7 +47,7 @@ export async function resolveRecipients(
   if (recorded.length === 0 || isIdentityLasting(context)) return [...recorded, own].join(" ");
   context.report({
     type: "warning",
-    message: `Backups are encrypted for ${recorded.join(", ")}, so this computer cannot verify or restore them`,
+    message: `Backups are encrypted for ${recorded.join(", ")}, so this computer cannot restore them`,
     hint: "to do that here, set CASTLE_AGE_IDENTITY to that identity",
   });
   return recorded.join(" ");

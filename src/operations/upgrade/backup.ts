@@ -31,8 +31,8 @@ export function createBackupTools(
 
 /** @throws CastleError lifecycle/upgrade-blocked if a volume could not be read */
 export async function takeCompleteBackup(context: CastleContext, run: CastleRun): Promise<BackupLocation> {
-  const { storage, name, volumes } = await takeBackup(context, {}, run);
-  if (volumes === undefined || volumes.missing.length === 0) return { storage, name };
+  const { storage, name, fileKey, volumes } = await takeBackup(context, {}, run);
+  if (volumes === undefined || volumes.missing.length === 0) return { storage, name, fileKey };
   throw new CastleError("lifecycle/upgrade-blocked", {
     message: `Nothing was changed, because the backup ${name} is missing ${volumes.missing.map(describeMissing).join("; ")}`,
     hint: "fix the cause, check it with castle backup, then run the command again",

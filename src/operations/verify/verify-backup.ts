@@ -43,11 +43,15 @@ export function isVerified({ difference, served, volumes }: Verification): boole
 export async function verifyBackup(
   context: CastleContext,
   { installTools, timeout }: { readonly installTools: boolean; readonly timeout?: number | undefined },
-  { storage, name }: BackupLocation,
+  { storage, name, fileKey }: BackupLocation,
 ): Promise<Verification> {
   assertRoot(context);
   const encrypted = await readBackup({ storage, name });
-  const backup = await openStoredBackup({ storage, name }, encrypted, await loadUserIdentity(context, name));
+  const backup = await openStoredBackup(
+    { storage, name, fileKey },
+    encrypted,
+    await loadUserIdentity(context, name),
+  );
   // An earlier backup has earlier versions.
   const { talos, kubernetes } = context.castle;
   const castle = createThrowawaySpec({
