@@ -45,7 +45,7 @@ function assertSameCastle(
   const foreignError = (why: string) =>
     new CastleError("backup/foreign", {
       message: `${name} is not a backup of ${who}: ${why}`,
-      hint: "castle backups lists this cluster's backups; use -f FILE for another cluster",
+      hint: `castle backups lists this cluster's backups; use -f FILE for another cluster${manifest.castle === castle.name ? '. If the cluster has a new identity since, see "Go back to an earlier identity" in docs/secrets.md' : ""}`,
       details: { castle: manifest.castle, cluster: manifest.cluster },
     });
   if (manifest.castle !== castle.name) throw foreignError(`it belongs to cluster ${manifest.castle}`);

@@ -25,7 +25,7 @@ import { ignoreFailure, isFailure } from "../errors/failure.ts";
 /** Milliseconds, for the commands that also work without the hypervisor. */
 const HYPERVISOR_TIMEOUT_MS = 3_000;
 
-const fetched = new WeakSet<Castle>();
+const fetched = new WeakSet<object>();
 
 /**
  * The guard for a command that does not use `runChange`. Call it before the store is opened.
@@ -54,8 +54,8 @@ export async function warnIfOutdated(context: CastleContext): Promise<void> {
 export async function fetchSecrets(context: CastleContext, place?: string): Promise<void> {
   const { castle, report } = context;
   const file = openStoreFile(context);
-  if (fetched.has(castle)) return;
-  fetched.add(castle);
+  if (fetched.has(context.restored ?? castle)) return;
+  fetched.add(context.restored ?? castle);
   if (file === undefined) return assertBackupCurrent(context, place);
   const before = await file.inspect();
   const lists = [...new Set([place, undefined])].map((one) =>
@@ -99,7 +99,11 @@ export async function findRemoteVersions(context: CastleContext, version: Versio
       ? undefined
       : warnOfHistory(context, history, error),
   );
-  const [locked] = result?.locked ?? [];
+  for (const { name } of result?.locked.filter(({ isDamaged }) => isDamaged) ?? []) {
+    const hint = "delete it, and run castle secrets sync on the computer that has written it";
+    context.report({ type: "warning", message: `${history.description}/${name} is damaged`, hint });
+  }
+  const locked = result?.locked.find(({ isDamaged }) => !isDamaged);
   if (locked === undefined) return result?.found ?? [];
   throw new CastleError("secrets/identity", {
     message: `This computer's secrets are outdated, and its age identity does not open the version of ${locked.at} in ${history.description}`,
@@ -128,7 +132,7 @@ function assertValuesCurrent({ files }: Castle, path: string, changed: readonly 
   const used = [...(files ?? [])].flatMap(([placeholder, { isFromEnvironment, locked }]) =>
     isFromEnvironment || locked !== undefined ? [] : `value-${parsePlaceholder(placeholder)?.name}`,
   );
-  const stale = changed.filter((name) => used.includes(name));
+  const stale = used.filter((name) => changed.includes(name));
   if (stale.length === 0) return;
   throw new CastleError("secrets/outdated", {
     message: `${path} is outdated: another computer has changed ${stale.join(", ")}`,

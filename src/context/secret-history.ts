@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { nameHypervisor } from "../backup/origin.ts";
+import { isLab, nameHypervisor } from "../backup/origin.ts";
 import { createFolderStorage } from "../backup/storage/folder.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { CastleError } from "../errors/castle-error.ts";
@@ -96,16 +96,15 @@ export function createSearch(
   known: readonly Version[],
   identity: Search["identity"],
 ): Search {
-  const [bundles, origins] = [known.flatMap(listBundles), [nameOrigin(castle)]];
-  const bundle = restored?.secrets.get("talos-secrets")?.reveal();
-  if (bundles.length > 0 || restored === undefined || bundle === undefined)
-    return { known, bundles, origins, identity };
-  return {
-    known: [],
-    bundles: [bundle],
-    origins: [...origins, nameOrigin(castle, restored.hypervisor)],
-    identity,
-  };
+  const bundles = known.flatMap(listBundles);
+  const hypervisors = [nameHypervisor(castle), restored?.hypervisor ?? []].flat();
+  // A cluster that moves to other hosts takes its history along. A lab only tries a backup out.
+  const isMove = hypervisors.every((hypervisor) => !isLab({ hypervisor }));
+  const origins = hypervisors.slice(0, isMove ? 2 : 1).map((hypervisor) => nameOrigin(castle, hypervisor));
+  const bundle = bundles.length === 0 ? restored?.secrets.get("talos-secrets")?.reveal() : undefined;
+  return bundle === undefined
+    ? { known, bundles, origins, identity }
+    : { known: [], bundles: [bundle], origins, identity };
 }
 
 /** Reads only this computer's history, so that `castle kubectl` never waits for the backup location. */

@@ -131,7 +131,7 @@ export function encryptedFileStore({ path, identity, now, history }: EncryptedFi
 }
 
 function combine(stored: readonly Version[], newer: readonly Version[]): FileContent {
-  const { version, conflicts } = mergeVersions([...stored, ...newer]);
+  const { version, conflicts } = mergeVersions([...stored, ...newer], { isLinear: stored.length === 1 });
   const changed = (stored.length === 0 ? [EMPTY] : stored).flatMap((one) => listChanged(one, version));
   const outdated = [...new Set([...changed, ...conflicts.map(({ name }) => name)])];
   return { stored, newer, version, conflicts, outdated };

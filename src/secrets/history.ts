@@ -4,7 +4,9 @@ import {
   decryptVersion,
   hashShort,
   identifyVersion,
+  isSameStore,
   listBundles,
+  listRoots,
   listTimes,
   type Version,
 } from "./version.ts";
@@ -53,7 +55,7 @@ export async function listVersionFiles(history: History): Promise<readonly Versi
 
 export interface Search {
   readonly known: readonly Version[];
-  /** A version belongs to the cluster if it has one of these Talos secrets, now or as former ones. */
+  /** A version belongs to the cluster if it has one of these Talos secrets, now or as former ones. None: it is new. */
   readonly bundles: readonly string[];
   readonly origins: readonly string[];
   readonly identity: () => Promise<Secret>;
@@ -61,24 +63,29 @@ export interface Search {
 
 /**
  * The cluster's versions that the known ones do not include. If there is none, this usually decrypts nothing.
- * @returns in `locked`, those that the identity does not open
+ * @returns in `locked`, those that the identity does not open, or that are incomplete
  */
 export async function findUnknownVersions(history: History, { known, bundles, origins, identity }: Search) {
   const found: { readonly name: string; readonly armored: string; readonly version: Version }[] = [];
-  const locked: VersionFile[] = [];
+  const locked: (VersionFile & { readonly isDamaged: boolean })[] = [];
   const seen = new Set(known.flatMap((version) => [identifyVersion(version), ...version.ancestors]));
-  // Older files are from an earlier cluster with this name, or from before an adoption.
+  // Older files are from an earlier cluster with this name.
   const [since = ""] = known.flatMap(listTimes).toSorted();
   const [own, hashes] = [origins.map(hashShort), bundles.map(hashShort)];
-  for (const file of bundles.length === 0 ? [] : await listVersionFiles(history)) {
+  const isUnknown = bundles.length === 0 && known.flatMap(listRoots).length === 0;
+  for (const file of isUnknown ? [] : await listVersionFiles(history)) {
     if (seen.has(file.id) || file.at < since || !own.includes(file.origin)) continue;
     const armored = (await history.read(file.name)) ?? "";
-    const keys = addFormerIdentities(await identity(), [...known, ...found.map(({ version }) => version)]);
+    const related = [...known, ...found.map(({ version }) => version)];
+    const keys = addFormerIdentities(await identity(), related);
     const version = await decryptVersion(armored, keys);
-    if (version === undefined && hashes.includes(file.bundle)) locked.push(file);
+    if (version === undefined && hashes.includes(file.bundle))
+      locked.push({ ...file, isDamaged: !armored.includes("-----END AGE") });
     if (version === undefined) continue;
     for (const id of version.ancestors) seen.add(id);
-    if (listBundles(version).some((one) => bundles.includes(one))) found.push({ ...file, armored, version });
+    if (related.length > 0 && !related.some((one) => isSameStore(one, version))) continue;
+    if (bundles.length === 0 || listBundles(version).some((one) => bundles.includes(one)))
+      found.push({ ...file, armored, version });
   }
   return { found, locked: locked.filter(({ id }) => !seen.has(id)) };
 }

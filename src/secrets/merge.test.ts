@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { mergeVersions, splitConflict } from "./merge.ts";
 import { changeVersion, EMPTY, type Version } from "./version.ts";
@@ -26,7 +26,7 @@ describe("a merge of versions", () => {
         }
         const all = isReversed ? versions.toReversed() : versions;
         const choices = new Map(mergeVersions(all).conflicts.map(({ name }) => [name, 0]));
-        const { version } = mergeVersions(all, choices);
+        const { version } = mergeVersions(all, { choices });
         expect(new Set(Object.values(readValues(version)))).toEqual(alive);
         expect(mergeVersions([...all, version])).toEqual({ version, conflicts: [] });
       }),
@@ -75,11 +75,16 @@ describe("a merge of versions", () => {
 
   it("does not mix the credentials of two clusters", () => {
     const versions = ["one", "two"].map((id, index) =>
-      change(EMPTY, { "talos-secrets": id, kubeconfig: id }, 1000 * index),
+      change(
+        EMPTY,
+        { "talos-secrets": id, kubeconfig: id, [`former-talos-secrets-${id}`]: `${id} before` },
+        1000 * index,
+      ),
     );
     expect(mergeVersions(versions).conflicts).toMatchObject([{ name: "talos-secrets" }]);
-    const { version } = mergeVersions(versions, new Map([["talos-secrets", 0]]));
+    const { version } = mergeVersions(versions, { choices: new Map([["talos-secrets", 0]]) });
     expect(readValues(version)).toMatchObject({ "talos-secrets": "one", kubeconfig: "one" });
+    expect(readValues(version)).not.toHaveProperty("former-talos-secrets-two");
   });
 });
 

@@ -6,6 +6,7 @@ import {
   type Entry,
   identifyEntry,
   identifyVersion,
+  isSameCluster,
   sortUnique,
   type Version,
 } from "./version.ts";
@@ -29,6 +30,7 @@ const FOLLOWS_BUNDLE = /^(talosconfig|kubeconfig|ca-rotation)$/;
 /** Issued again or read from the cluster, so the later value is right. */
 export const LATEST_WINS =
   /^(talosconfig|kubeconfig|certificate-|external-volumes|literal-placeholders|backup-settings|begun-|handed-over)/;
+const IRREPLACEABLE = /^(talos-secrets|disk-key|sops-age-key|volumes-key)$/;
 /** One key on each line. */
 const LISTS = /^(former-(age-identities|sops-keys|volumes-keys)|sops-own-keys|backup-recipients)$/;
 /** Where a rotation puts the value that it replaces. This also orders the values of a file without a lineage. */
@@ -39,15 +41,18 @@ const RETIRED_IN: Readonly<Record<string, string>> = {
   "volumes-key": "former-volumes-keys",
 };
 
+interface MergeOptions {
+  /** Resolves conflicts: the position of the candidate to use, by entry. The others are kept as copies. */
+  readonly choices?: ReadonlyMap<string, number>;
+  /** Git has reported no conflict, so the time orders a value without a lineage. */
+  readonly isLinear?: boolean;
+}
+
 /**
  * Merges versions of a store by entry. A value wins over those that it has replaced, so neither the order of the
  * versions nor a clock can bring an old one back.
- * @param choices resolves conflicts: the position of the candidate to use, by entry. The others are kept as copies.
  */
-export function mergeVersions(
-  all: readonly Version[],
-  choices: ReadonlyMap<string, number> = new Map(),
-): Merge {
+export function mergeVersions(all: readonly Version[], { choices, isLinear }: MergeOptions = {}): Merge {
   const included = new Set(all.flatMap(({ ancestors }) => ancestors));
   const byId = new Map(all.map((version) => [identifyVersion(version), version]));
   const versions = [...byId].flatMap(([id, version]) => (included.has(id) ? [] : version));
@@ -55,12 +60,12 @@ export function mergeVersions(
   const entries: Record<string, Entry> = {};
   const conflicts: Conflict[] = [];
   for (const name of new Set([BUNDLE, ...versions.flatMap((version) => Object.keys(version.entries))])) {
-    const select = (from: readonly Version[]) => from.flatMap((version) => version.entries[name] ?? []);
-    const matching = select(versions.filter((one) => one.entries[BUNDLE]?.value === entries[BUNDLE]?.value));
-    const found = select(versions);
-    const eligible = FOLLOWS_BUNDLE.test(name) && matching.length > 0 ? matching : found;
-    const candidates = narrowCandidates(name, dropReplaced(eligible), versions);
-    const chosen = candidates.length > 1 ? candidates[choices.get(name) ?? -1] : undefined;
+    const { found, eligible } = selectEntries(name, versions, entries[BUNDLE]);
+    const narrowed = narrowCandidates(name, dropReplaced(eligible), versions);
+    const isOrdered =
+      isLinear && !IRREPLACEABLE.test(name) && narrowed.some(({ isUntracked }) => isUntracked);
+    const candidates = isOrdered ? narrowed.slice(-1) : narrowed;
+    const chosen = candidates.length > 1 ? candidates[choices?.get(name) ?? -1] : undefined;
     if (chosen !== undefined) {
       entries[name] = createEntry(chosen.value, found);
       for (const [index, other] of candidates.filter((one) => one !== chosen).entries())
@@ -75,16 +80,30 @@ export function mergeVersions(
   return { version: { entries, ancestors: sortUnique([...included, ...byId.keys()]) }, conflicts };
 }
 
+/** Once the Talos secrets are chosen, another cluster's version contributes only the user's values. */
+function selectEntries(name: string, versions: readonly Version[], bundle: Entry | undefined) {
+  const select = (from: readonly Version[]) => from.flatMap((version) => version.entries[name] ?? []);
+  const matching = versions.filter((one) => one.entries[BUNDLE]?.value === bundle?.value);
+  const isShared = bundle === undefined || name.startsWith("value-");
+  const found = select(versions.filter((one) => isShared || matching.some((own) => isSameCluster(one, own))));
+  return {
+    found,
+    eligible: FOLLOWS_BUNDLE.test(name) && select(matching).length > 0 ? select(matching) : found,
+  };
+}
+
 /** Each remaining value once, oldest first. */
 function dropReplaced(found: readonly Entry[]): readonly Entry[] {
   const current = preferMatching(found, (entry) => {
     const id = identifyEntry(entry);
     return found.every((other) => other.value === entry.value || !other.lineage.includes(id));
   });
-  const sorted = current.toSorted((one, other) =>
-    `${one.kept}${one.value}` < `${other.kept}${other.value}` ? -1 : 1,
+  const newestFirst = current.toSorted((one, other) =>
+    `${other.kept}${other.value}`.localeCompare(`${one.kept}${one.value}`, "en"),
   );
-  return sorted.filter((entry) => sorted.findLast(({ value }) => value === entry.value) === entry);
+  return newestFirst
+    .filter((entry, index) => newestFirst.findIndex(({ value }) => value === entry.value) === index)
+    .toReversed();
 }
 
 function narrowCandidates(

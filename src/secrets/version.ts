@@ -13,6 +13,8 @@ export interface Entry {
   readonly kept: string;
   /** The IDs of this value and of all that it has replaced. */
   readonly lineage: readonly string[];
+  /** A release that records no lineage has written it, so it may have replaced more. */
+  readonly isUntracked?: boolean;
 }
 
 /** The content of a secret store at one time. Like a commit, it knows what it was made from. */
@@ -26,6 +28,9 @@ export const EMPTY: Version = { entries: {}, ancestors: [] };
 
 /** An entry like the others in the file, because every release reads and keeps unknown entries, but no other field. */
 const LINEAGE = "lineage";
+
+/** Starts the first ancestor of a store, which all its copies have. */
+const ROOT = "root-";
 
 const fileShape = z.record(z.string(), z.strictObject({ value: z.string(), kept: z.iso.datetime() }));
 const lineageShape = z.object({
@@ -62,7 +67,7 @@ export function changeVersion(version: Version, values: ReadonlyMap<string, stri
   const entries = { ...version.entries };
   for (const [name, value] of values) entries[name] = createEntry(value, [entries[name] ?? []].flat(), time);
   // IDs are public. The random start keeps them from confirming a guessed password.
-  const parent = version === EMPTY ? randomBytes(16).toString("hex") : identifyVersion(version);
+  const parent = version === EMPTY ? `${ROOT}${randomBytes(16).toString("hex")}` : identifyVersion(version);
   return { entries, ancestors: [...version.ancestors, parent] };
 }
 
@@ -87,6 +92,23 @@ export function listBundles({ entries }: Version): readonly string[] {
   return Object.entries(entries).flatMap(([name, { value }]) =>
     name === "talos-secrets" || name.startsWith(FORMER_PREFIX) ? value : [],
   );
+}
+
+/** A version from before the cluster was created belongs to any. */
+export function isSameCluster(one: Version, other: Version): boolean {
+  const [own, others] = [listBundles(one), listBundles(other)];
+  return own.length === 0 || others.length === 0 || own.some((bundle) => others.includes(bundle));
+}
+
+/** None if an earlier release has created the store, and several after a merge of separate stores. */
+export function listRoots({ ancestors }: Version): readonly string[] {
+  return ancestors.filter((id) => id.startsWith(ROOT));
+}
+
+/** One cluster can have several stores, such as the one that `castle leave` has left, and that of a later adoption. */
+export function isSameStore(one: Version, other: Version): boolean {
+  const [own, others] = [listRoots(one), listRoots(other)];
+  return own.length + others.length === 0 || own.some((root) => others.includes(root));
 }
 
 /** Adds the keys that a rotation has replaced, which open the versions from before it. */
@@ -125,7 +147,10 @@ export async function decryptVersion(armored: string, identity: Secret): Promise
   const known = lineageShape.safeParse(parseJson(saved?.value ?? "")).data;
   const entries = Object.entries(content).map(([name, entry]) => {
     const lineage = sortUnique([...(known?.entries[name] ?? []), identifyEntry(entry)]);
-    return [name, { ...entry, lineage }] as const;
+    return [
+      name,
+      { ...entry, lineage, isUntracked: lineage.length !== known?.entries[name]?.length },
+    ] as const;
   });
   return { entries: Object.fromEntries(entries), ancestors: known?.ancestors ?? [] };
 }

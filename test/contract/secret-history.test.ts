@@ -18,6 +18,8 @@ import { Secret } from "../../src/support/secret.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
+import { sealBackup } from "../../src/backup/archive.ts";
+import { openRestore } from "../../src/operations/restore/open-backup.ts";
 
 const FILE = "fort.secrets.age";
 const NAS = "backup: { to: ../nas }";
@@ -110,6 +112,27 @@ describe("the history on this computer", () => {
     expect(await one.read()).toEqual({ ...FIRST, "value-A": "b" });
   });
 
+  it("follows a file from before the cluster was created, but not one of a second adoption", async () => {
+    const one = await createComputer("one");
+    await one.put({ "value-A": "a" });
+    const early = await readFile(one.file);
+    await one.put({ ...FIRST, "handed-over": "true" });
+    await writeFile(one.file, early);
+    expect(await one.read()).toMatchObject(FIRST);
+    const adopted = await createComputer("adopted", "", one.env);
+    await adopted.put(FIRST);
+    await one.put({ "value-A": "b" });
+    expect(await adopted.read()).toEqual(FIRST);
+  });
+
+  it("is not merged with the file of another cluster", async () => {
+    const [[one], other] = [await createCheckouts(), await createComputer("other")];
+    await other.put({ "talos-secrets": "other CA", "disk-key": "other" });
+    expect(await one.run(`recover ${other.file} --keep talos-secrets=1`)).toMatchObject({
+      code: "secrets/conflict",
+    });
+  });
+
   it("goes back only on request", async () => {
     const [one] = await createCheckouts();
     const [{ id }] = (await one.run("history")).versions;
@@ -198,6 +221,56 @@ describe("the history in the backup location", () => {
     await expect(assertDurable(await job.load(), { acceptKeyLoss: false })).rejects.toThrow("../nas is not");
   });
 
+  it("does not stop a command with a damaged file", async () => {
+    const [one, two] = await createCheckouts(NAS);
+    const folder = join(root, "nas/fort.keys/secrets");
+    await one.put({ "value-B": "b" });
+    for (const name of await readdir(folder)) await writeFile(join(folder, name), "");
+    expect(await two.run("sync")).toMatchObject({ written: [] });
+  });
+
+  it.each([true, false])(
+    "gives a restore on other hosts the current secrets and values (old file: %s)",
+    async (hasFile) => {
+      const [one, two] = [await createComputer("one"), await createComputer("two")];
+      const patch = `talos: { patches: [{ machine: { env: { A: "\${secret:A}" } } }] }`;
+      const formatSpec = (host: string) => `castle: fort
+hypervisor: { proxmox: { endpoint: "https://${host}.invalid:8006", nodes: [pve1], datastore: local-lvm, imageDatastore: local, bridge: vmbr0 } }
+network: { cidr: 192.0.2.0/24, gateway: 192.0.2.1, vip: 192.0.2.10 }
+nodes: { controlPlanes: { count: 1, from: 192.0.2.11 }, workers: { count: 0, from: 192.0.2.21 } }
+${NAS}\n${patch}\n`;
+      await writeFile(join(one.cwd, "castle.yaml"), formatSpec("old"));
+      await writeFile(join(two.cwd, "castle.yaml"), formatSpec("new"));
+      await one.put(FIRST);
+      if (hasFile) await cp(one.file, two.file);
+      await one.put({ ...ROTATED, "value-A": "b" });
+      const about = {
+        castle: "fort",
+        cluster: "id",
+        authority: "",
+        taken: now().toISOString(),
+        ...releases.de5d05f8,
+      };
+      const configuration = {
+        spec: formatSpec("old"),
+        files: new Map(),
+        secrets: new Map(Object.entries(toSecrets(FIRST))),
+      };
+      const manifest = { format: 1, ...about, etcd: { revision: "1", objects: 0 } } as const;
+      const backup = join(root, "nas/backup.age");
+      await writeFile(
+        backup,
+        await sealBackup({ manifest, configuration, snapshot: Buffer.of() }, await deriveRecipient(key)),
+      );
+      const host = await two.load();
+      const { spec, restored } = await openRestore(host, backup, { file: "castle.yaml" });
+      expect([...(spec.castle.files?.values() ?? [])].map(({ text }) => text.reveal())).toEqual(["b"]);
+      expect((await openSecretStore({ ...host, ...spec, restored }).get("talos-secrets"))?.reveal()).toBe(
+        "new CA",
+      );
+    },
+  );
+
   it("is not trusted with a version from someone who has only replaced secrets", async () => {
     const [one, two] = await createCheckouts(NAS);
     await one.put(ROTATED);
@@ -227,19 +300,19 @@ describe("the history in the backup location", () => {
   });
 });
 
-describe("with Infisical", () => {
-  async function startInfisical(name = "server", port = 0) {
-    const server = await serveInfisical({ folder: join(root, name), port });
-    onTestFinished(() => server.close().catch(() => {}));
-    const spec = `${NAS}\nsecrets: { infisical: { project: ${server.project}, environment: prod, url: "${server.url}" } }`;
-    const env = { [CLIENT_ID]: server.clientId, [CLIENT_SECRET]: server.clientSecret };
-    return {
-      close: () => server.close(),
-      restart: () => startInfisical(name, Number(new URL(server.url).port)),
-      add: (computer: string, variables = {}) => createComputer(computer, spec, { ...env, ...variables }),
-    };
-  }
+async function startInfisical(name = "server", port = 0) {
+  const server = await serveInfisical({ folder: join(root, name), port });
+  onTestFinished(() => server.close().catch(() => {}));
+  const spec = `${NAS}\nsecrets: { infisical: { project: ${server.project}, environment: prod, url: "${server.url}" } }`;
+  const env = { [CLIENT_ID]: server.clientId, [CLIENT_SECRET]: server.clientSecret };
+  return {
+    close: () => server.close(),
+    restart: () => startInfisical(name, Number(new URL(server.url).port)),
+    add: (computer: string, variables = {}) => createComputer(computer, spec, { ...env, ...variables }),
+  };
+}
 
+describe("with Infisical", () => {
   it.each([{ CI: "true" }, {}])(
     "a fresh machine with %j never encrypts a backup for its own key",
     async (variables) => {
@@ -309,6 +382,8 @@ it.each(Object.keys(releases))(
     expect(await one.read()).toEqual(FIRST);
     await one.run("sync");
     expect(await readFile(one.file, "utf8")).toBe(first);
+    await released.put(toSecrets({ "value-A": "pulled" }));
+    expect(await one.run("sync")).toMatchObject({ written: [] });
     await one.put({ ...ROTATED, "value-A": "b" });
     expect((await released.get("talos-secrets")).reveal()).toBe("new CA");
     await released.put(toSecrets({ "value-A": "c" }));

@@ -13,6 +13,8 @@ const NODES = "nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\n";
 
 const readError = async (computer: CastleCommand, line: string): Promise<unknown> =>
   JSON.parse((await computer.try(...line.split(" "), "-o", "json")).stdout);
+const readAuthority = async (computer: CastleCommand) =>
+  /\bca: (\S+)/.exec(await computer.run("talosconfig"))?.[1];
 const remove = ({ folder }: CastleCommand, ...names: string[]) =>
   Promise.all(names.map((name) => rm(join(folder, name), { recursive: true, force: true })));
 
@@ -26,8 +28,6 @@ describe.skipIf(!canRunLab)("a secret store that has missed a rotation", () => {
     execa("git", ["-c", "user.name=test", "-c", "user.email=test@example.org", ...args], {
       cwd: castle.folder,
     });
-  const readAuthority = async (computer: CastleCommand) =>
-    /\bca: (\S+)/.exec(await computer.run("talosconfig"))?.[1];
 
   async function expectUntouched(): Promise<void> {
     expect(await bootsOf(castle, await nodesOf(castle))).toEqual(boots);

@@ -99,6 +99,7 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
     plan: { host, nodes: found },
   } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
     verb: "maintenance end",
+    needsOnlyAccess: true,
     plan: async (run) => {
       const plan = await findHost(run, name);
       const marked = await selectMarkChanges(run, plan.nodes, false);
@@ -176,6 +177,7 @@ export const startCastle = createCommand(async (context, flags: OperateFlags) =>
   await assertCreated(castleContext);
   const { plan } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
     verb: "start",
+    needsOnlyAccess: true,
     plan: async (run) => {
       const found = planStart(run.castle, await findMaintenance(run));
       return { ...found, notes: await checkStartable(run, found.nodes) };

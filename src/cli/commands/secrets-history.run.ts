@@ -13,8 +13,8 @@ import {
   type RecoverOptions,
   recoverSecrets,
 } from "../../operations/secrets/recover.ts";
-import { isSameCluster, readSavedVersions, type SavedVersion } from "../../operations/secrets/versions.ts";
-import { EMPTY, listChanged, type Version } from "../../secrets/version.ts";
+import { readSavedVersions, type SavedVersion } from "../../operations/secrets/versions.ts";
+import { EMPTY, isSameCluster, listChanged, type Version } from "../../secrets/version.ts";
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
@@ -76,7 +76,7 @@ export const recoverStore = createCommand(
     const recover = () => recoverSecrets(context, { ...flags, source });
     const recovered = await (flags.dryRun ? recover() : withStoreLock(context, "secrets recover", recover));
     // Having found nothing newer does not show that the store is current.
-    if (recovered.entries.length === 0)
+    if (!recovered.changed)
       await assertSecretsCurrent(context, {
         infrastructure: await findInfrastructure(context),
         isBrief: true,
@@ -103,7 +103,7 @@ export const rollBackStore = createCommand(
       );
       await withStoreLock(context, "secrets rollback", () => openSecretStore(context).put(values));
     }
-    return formatUpdate(context, { entries, copies: [], dryRun });
+    return formatUpdate(context, { changed: entries.length > 0, entries, copies: [], dryRun });
   },
 );
 
@@ -122,7 +122,7 @@ function formatUpdate(context: CastleContext, result: Omit<Update["data"], "cast
   const { castle } = context;
   const store = openSecretStore(context).description;
   const lines = [
-    `${dryRun ? "This would update" : "Updated"} ${entries.join(", ")} in ${store}`,
+    `${dryRun ? "This would update" : "Updated"} ${store}: ${entries.join(", ") || "no conflict remains"}`,
     ...copies.map((name) => `To read the value that is not used: castle secrets get ${name} FILE`),
     ...(dryRun || castle.secrets?.kind === "infisical"
       ? []
@@ -131,6 +131,6 @@ function formatUpdate(context: CastleContext, result: Omit<Update["data"], "cast
   return {
     kind: "SecretsUpdated",
     data: { castle: castle.name, store, ...result },
-    text: entries.length === 0 ? `${store} needs no change` : lines.join("\n"),
+    text: result.changed ? lines.join("\n") : `${store} needs no change`,
   };
 }

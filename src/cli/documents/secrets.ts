@@ -48,6 +48,7 @@ export const secretDocuments = {
       castle: z.string(),
       store: z.string(),
       dryRun: z.boolean(),
+      changed: z.boolean(),
       entries: z.array(z.string()),
       copies: z
         .array(z.string())

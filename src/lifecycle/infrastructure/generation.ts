@@ -14,6 +14,8 @@ import { getShare, type MachineSources } from "./providers.ts";
 
 const recordShape = z.object({
   generation: z.int(),
+  /** The last generation that may have changed a CA. */
+  authority: z.int(),
   /** Without "castle". */
   command: z.string(),
   at: z.string(),
@@ -54,9 +56,12 @@ export async function readBundles(store: Pick<SecretStore, "get" | "list">): Pro
 /** Updates the hypervisor if it is behind the store. */
 export async function publishGeneration(run: GenerationRun, command = "rotate"): Promise<void> {
   const generation = await readGeneration(run.store);
-  if (generation === 0 || generation <= ((await readLastRotation(run))?.generation ?? 0)) return;
+  if (generation === 0) return;
+  const last = await readLastRotation(run);
+  if (generation <= (last?.generation ?? 0)) return;
+  const authority = /-ca$|^rebuild|^rotate$/.test(command) ? generation : (last?.authority ?? 0);
   const clusters = [...new Set((await readBundles(run.store)).map(hashCluster))];
-  const record = { generation, command, at: run.now().toISOString(), clusters };
+  const record = { generation, authority, command, at: run.now().toISOString(), clusters };
   await (await openNote(run))?.write(JSON.stringify(record));
 }
 

@@ -29,7 +29,7 @@ export async function assertGenerationCurrent(run: Sources): Promise<void> {
     readGeneration(run.store),
   ]);
   if (last === undefined || last.generation <= own) return;
-  throw new CastleError(/-ca$|^rebuild/.test(last.command) ? "talos/secrets-outdated" : "secrets/outdated", {
+  throw new CastleError(last.authority > own ? "talos/secrets-outdated" : "secrets/outdated", {
     message: `${run.store.description} is outdated: it has missed castle ${last.command} of ${last.at}`,
     hint: UPDATE_HINT,
   });

@@ -17,8 +17,8 @@ import { reset } from "./reset.ts";
  * @param identityStore if given, the cluster gets new secrets, which are written through it
  */
 export async function rebuild(run: CastleRun, identityStore?: CastleRun["store"]): Promise<UpResult> {
-  // A store that is offline would refuse them after the wipe.
-  await identityStore?.sync();
+  // A store that cannot keep them must refuse before the wipe.
+  await identityStore?.put({});
   if ((await run.store.get("talosconfig")) !== undefined) {
     await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
     await reset(run);

@@ -17,7 +17,7 @@ import { type ChangeReview, reviewPlan } from "./review.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { recordVolumes } from "./volume-record.ts";
 import { assertSecretsCurrent, fetchSecrets } from "../../context/current-secrets.ts";
-import { withSavedSecrets } from "./secrets.ts";
+import { checkStore, withSavedSecrets } from "./secrets.ts";
 
 export interface ChangeFlags {
   readonly dryRun: boolean;
@@ -39,6 +39,8 @@ export interface Planner<P extends ChangePlan> {
   readonly urgency?: Urgency;
   /** It also works on nodes that refuse the credentials. */
   readonly needsNoNodes?: boolean;
+  /** It only needs the talosconfig and the kubeconfig to be current, and stores no secret. */
+  readonly needsOnlyAccess?: boolean;
   /** Only reads. It may be called twice: for the question, and under the lock. */
   readonly plan: (run: CastleRun) => Promise<P>;
   /** For a command that starts a lab. Without it, a lab that is not running is an error. */
@@ -80,7 +82,7 @@ export async function runChange<P extends ChangePlan, T>(
   change: GuardedChange<P, T>,
 ): Promise<ChangeOutcome<P, T>> {
   const { verb, overwrite, confirm, urgency } = change;
-  if (urgency === undefined) await fetchSecrets(context);
+  if (urgency === undefined) await checkStore(context, change, fetchSecrets(context));
   if (flags.dryRun) {
     if (overwrite !== undefined) await validateConfigsIfPossible(context);
     const previewed = await previewChange(context, flags, change);
@@ -121,7 +123,9 @@ export async function runChange<P extends ChangePlan, T>(
     await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
     const apply = () => change.apply(run, plan);
-    const result = await (urgency === undefined ? withSavedSecrets(context, run, apply) : apply());
+    const result = await (urgency === undefined && !change.needsOnlyAccess
+      ? withSavedSecrets(context, run, apply)
+      : apply());
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
       hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
@@ -153,12 +157,8 @@ async function planAndReview<P extends ChangePlan>(
   run: CastleRun | undefined,
   { effects = [], urgency, needsNoNodes, ...planner }: Planner<P>,
 ): Promise<Reviewed<P>> {
-  if (urgency === undefined)
-    await assertSecretsCurrent(context, {
-      ...run,
-      needsNoNodes,
-      isAdopting: hasEffect(effects, "take-over"),
-    });
+  const options = { ...run, needsNoNodes, isAdopting: hasEffect(effects, "take-over") };
+  if (urgency === undefined) await checkStore(context, planner, assertSecretsCurrent(context, options));
   if (run !== undefined) await assertPlannable(run, effects);
   const plan = await (run === undefined ? planner.planWithoutLab?.() : planner.plan(run));
   if (plan === undefined) throw await labNotRunningError(context);

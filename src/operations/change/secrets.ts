@@ -46,3 +46,15 @@ export async function withSavedSecrets<T>(
   if (isManaging) await recordRecipient(context, store, isNew && !isCi(context.env));
   return result;
 }
+
+/** The current store may be on a Git server that runs in the cluster, so starting that needs only its credentials. */
+export async function checkStore(
+  { report }: CastleContext,
+  { needsOnlyAccess }: { readonly needsOnlyAccess?: boolean },
+  check: Promise<void>,
+): Promise<void> {
+  await check.catch((error: unknown) => {
+    if (!needsOnlyAccess || !isFailure(error) || !error.code.startsWith("secrets/")) throw error;
+    report({ type: "warning", message: error.message, hint: error.hint ?? "castle secrets recover" });
+  });
+}

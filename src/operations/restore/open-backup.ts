@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
 import type { BackupContents } from "../../backup/contents.ts";
-import { openStoredBackup } from "../../backup/rotated-secrets.ts";
+import { openStoredBackup, readOrigin } from "../../backup/rotated-secrets.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { readSopsKeys } from "../../secrets/own-keys.ts";
 import { editVersions } from "../../spec/edit/versions-edit.ts";
@@ -12,6 +12,7 @@ import { findBackup, findBackupFile, readBackup } from "../../context/backups.ts
 import type { HostContext, SpecFile } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { parseSpecFile, readBareSpec, readSpecText } from "../../context/spec-file.ts";
+import { fetchSecrets } from "../../context/current-secrets.ts";
 
 const NO_SPEC_HINT = "without a castle.yaml, specify the backup file: castle restore FILE";
 
@@ -38,7 +39,12 @@ export async function openRestore(
   const text = hasSpec ? await readSpecText(context, file) : contents.spec;
   const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
   const saved = { ...contents, read: (one: string) => contents.files.get(one), keys };
-  const read = await parseSpecFile(context, { file, text }, saved, hasSpec ? contents.manifest : undefined);
+  const restored = { secrets: contents.secrets, hypervisor: readOrigin(contents).hypervisor };
+  const [restoring, versions] = [{ ...context, restored }, hasSpec ? contents.manifest : undefined];
+  // Before the spec's values are read, because the history may have newer ones.
+  const bare = await parseSpecFile(context, { file, text }, "skip", versions);
+  await fetchSecrets({ ...restoring, ...bare }, location.storage.description);
+  const read = await parseSpecFile(restoring, { file, text }, saved, versions);
   assertUnlocked(read.castle);
   const spec = hasSpec ? read : pinVersions(read, contents);
   const missing = await findMissing(context, spec, contents);
@@ -46,7 +52,7 @@ export async function openRestore(
     assertInside(context, spec, [...missing.keys()]);
     missing.set(spec.path, Buffer.from(spec.text));
   }
-  return { spec, location, contents, missing };
+  return { spec, location, contents, missing, restored };
 }
 
 /** The saved spec may leave its versions to defaults that have changed since. */

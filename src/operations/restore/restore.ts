@@ -17,8 +17,6 @@ import {
   type RestoreSource,
   type WipeFlags,
 } from "./plan.ts";
-import { readOrigin } from "../../backup/rotated-secrets.ts";
-import { fetchSecrets } from "../../context/current-secrets.ts";
 
 export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">, VolumeFlags, WipeFlags {
   readonly file: string;
@@ -35,12 +33,10 @@ export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">,
  * @throws CastleError backup/… before anything is touched; lifecycle/…, talos/…
  */
 export async function restore(host: HostContext, name: string, options: RestoreOptions) {
-  const { spec, location, contents, missing } = await openRestore(host, name, options);
-  const restored = { secrets: contents.secrets, hypervisor: readOrigin(contents).hypervisor };
+  const { spec, location, contents, missing, restored } = await openRestore(host, name, options);
   const context = { ...host, ...spec, restored };
   const { castle, report, signal } = context;
   assertWipesControlPlanes(castle, options);
-  await fetchSecrets(context, location.storage.description);
   const { loss, keys } = await checkBackup(context, location, contents, options);
   const volumes = await checkVolumes(context, location, contents, options);
   const files = [...missing.keys()];

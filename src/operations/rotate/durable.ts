@@ -52,6 +52,7 @@ export function createRotationStore(
   const { store } = run;
   return extendStore(store, {
     put: async (values) => {
+      await store.sync();
       await store.put({ ...values, generation: new Secret(String((await readGeneration(store)) + 1)) });
       await store.sync();
       if (!flags.acceptKeyLoss) await assertCopied(context);

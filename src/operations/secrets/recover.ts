@@ -12,6 +12,8 @@ import {
   addFormerIdentities,
   EMPTY,
   getSecret,
+  isSameCluster,
+  isSameStore,
   listBundles,
   listChanged,
   sortUnique,
@@ -20,7 +22,7 @@ import {
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { addHomeAuthorities } from "./home-authorities.ts";
-import { isSameCluster, readSavedVersions, selectVersion } from "./versions.ts";
+import { readSavedVersions, selectVersion } from "./versions.ts";
 
 export interface RecoverOptions {
   /** The path of another copy of the store, or the ID of a version. */
@@ -33,6 +35,8 @@ export interface RecoverOptions {
 }
 
 interface Recovered {
+  /** Also without `entries`, if the file has conflict markers around equal values. */
+  readonly changed: boolean;
   readonly entries: readonly string[];
   /** The names under which `castle secrets get` reads the values that were not chosen. */
   readonly copies: readonly string[];
@@ -50,6 +54,7 @@ export async function readCurrentVersion(context: CastleContext): Promise<Versio
 export async function recoverSecrets(context: CastleContext, options: RecoverOptions): Promise<Recovered> {
   const [file, current] = [openStoreFile(context), await readCurrentVersion(context)];
   const given = await readSource(context, current, options);
+  for (const version of given) assertSameCluster(current, version);
   const isLost = [current, ...given].flatMap(listBundles).length === 0;
   const isWanted = isLost || (file === undefined && given.length === 0);
   const sources = [...given, ...(isWanted ? await findNewest(context, current, options) : [])];
@@ -63,14 +68,13 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
   // Nothing reverts Infisical, so what it has is current.
   const found = sources.toReversed().flatMap((version) => Object.entries(version.entries));
   const newest = { ...EMPTY, entries: Object.fromEntries(found) };
-  assertSameCluster(current, newest);
   const entries = Object.keys(newest.entries).filter((name) => current.entries[name] === undefined);
   if (!options.dryRun) {
     const store = openSecretStore(context);
     await store.put(selectValues(newest, entries));
     await store.sync();
   }
-  return { entries, copies: [] };
+  return { changed: entries.length > 0, entries, copies: [] };
 }
 
 async function readSource(context: CastleContext, current: Version, { source, from }: RecoverOptions) {
@@ -89,12 +93,14 @@ async function findNewest(context: CastleContext, current: Version, { from }: Re
   const created = own.filter((version) => listBundles(version).length > 0);
   const [newest] = created;
   if (newest === undefined) return own.slice(0, 1);
-  const versions = created.filter((version) => isSameCluster(version, newest));
+  const versions = created.filter(
+    (version) => isSameCluster(version, newest) && isSameStore(version, newest),
+  );
   if (versions.length < created.length) {
     context.report({
       type: "warning",
-      message: `The history has several clusters named ${context.castle.name}; castle uses the one that was changed last`,
-      hint: "castle secrets history lists them, and castle secrets recover VERSION selects one",
+      message: `The history has several stores of clusters named ${context.castle.name}; castle uses the one that was changed last`,
+      hint: "castle secrets history lists them. To use another, rename the recovered file, and run castle secrets recover VERSION",
     });
   }
   return versions;
@@ -112,21 +118,23 @@ async function mergeIntoFile(
   const all = [...known, ...remote.map(({ version }) => version)];
   const choices = new Map<string, number>();
   const copies: string[] = [];
-  let merge = mergeVersions(all);
+  const isLinear = stored.length === 1 && options.source === undefined;
+  let merge = mergeVersions(all, { isLinear });
   // One at a time, because the choice of the Talos secrets decides other entries.
   for (let [conflict] = merge.conflicts; conflict !== undefined; [conflict] = merge.conflicts) {
     const { name, candidates } = conflict;
     const choice = await choose(context, conflict, stored, options);
     if (choice === undefined) break;
     copies.push(...candidates.toSpliced(choice, 1).map((other, index) => nameCopy(name, other, index)));
-    merge = mergeVersions(all, choices.set(name, choice));
+    merge = mergeVersions(all, { isLinear, choices: choices.set(name, choice) });
   }
   assertNoConflicts(file.description, merge.conflicts);
   const version = await addHomeAuthorities(context, merge.version);
   const changed = (stored.length === 0 ? [EMPTY] : stored).flatMap((one) => listChanged(one, version));
-  if (!options.dryRun)
-    await (changed.length > 0 || stored.length > 1 ? file.replace(version, all) : file.archive());
+  const isDue = changed.length > 0 || stored.length > 1;
+  if (!options.dryRun) await (isDue ? file.replace(version, all) : file.archive());
   return {
+    changed: isDue,
     entries: sortUnique([...changed, ...choices.keys()]).filter((name) => !copies.includes(name)),
     copies: copies.map((name) => name.replace(/^value-/, "")),
   };

@@ -8,13 +8,7 @@ import {
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { listVersionFiles, type VersionFile } from "../../secrets/history.ts";
-import {
-  addFormerIdentities,
-  decryptVersion,
-  hashShort,
-  listBundles,
-  type Version,
-} from "../../secrets/version.ts";
+import { addFormerIdentities, decryptVersion, hashShort, type Version } from "../../secrets/version.ts";
 
 export interface SavedVersion extends VersionFile {
   /** The histories that have it. */
@@ -50,12 +44,6 @@ export async function readSavedVersions(
     }
   }
   return [...saved.values()].toSorted((one, other) => (one.name < other.name ? 1 : -1));
-}
-
-/** A version from before the cluster was created belongs to any. */
-export function isSameCluster(one: Version, other: Version): boolean {
-  const [own, others] = [listBundles(one), listBundles(other)];
-  return own.length === 0 || others.length === 0 || own.some((bundle) => others.includes(bundle));
 }
 
 /** @throws CastleError secrets/no-version */
