@@ -9,7 +9,7 @@ import {
   assertNodesAccept,
 } from "../lifecycle/infrastructure/outdated-secrets.ts";
 import { findRotated } from "../backup/restorable.ts";
-import { findUnknownVersions } from "../secrets/history.ts";
+import { findUnknownVersions, type History } from "../secrets/history.ts";
 import { assertNoConflicts } from "../secrets/merge.ts";
 import type { SecretName, SecretStore } from "../secrets/store.ts";
 import { EMPTY, identifyVersion, listChanged, type Version } from "../secrets/version.ts";
@@ -63,6 +63,8 @@ export async function fetchSecrets(context: CastleContext, place?: string): Prom
   );
   const found = (await Promise.all(lists)).flat();
   const local = openLocalHistory(context);
+  // The store has merged the others, and skipped those that the identity does not open.
+  await readUnknownVersions(context, before.version, local);
   for (const { name, armored } of found) {
     await local.write(name, armored).catch((cause: Error) => {
       const message = `${file.description} is outdated, and the newer version cannot be saved: ${cause.message}`;
@@ -88,7 +90,10 @@ export async function fetchSecrets(context: CastleContext, place?: string): Prom
 /** The versions in the backup location that this one does not include. @throws CastleError secrets/identity */
 export async function findRemoteVersions(context: CastleContext, version: Version, place?: string) {
   const history = await openBackupHistory(context, version, place);
-  if (history === undefined) return [];
+  return history === undefined ? [] : readUnknownVersions(context, version, history);
+}
+
+async function readUnknownVersions(context: CastleContext, version: Version, history: History) {
   const search = createSearch(context, [version], () => loadUserIdentity(context, history.description));
   // age does not show who wrote a file. Only one with the current Talos secrets comes from an operator.
   const bundle = version.entries["talos-secrets"]?.value;

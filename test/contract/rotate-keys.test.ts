@@ -118,7 +118,8 @@ describe("the rotation of the age identity", { timeout: 120_000 }, () => {
     await cluster.rotate("age-identity");
     expect(cluster.readSettings().recipient).not.toContain(second);
     await copyFile(`${file}.before`, file);
-    cluster.env["CASTLE_AGE_IDENTITY"] = old.reveal();
+    const next = await cluster.readKey();
+    Object.assign(cluster.env, { CASTLE_AGE_IDENTITY: old.reveal(), XDG_STATE_HOME: `${file}.state` });
     await expect(cluster.plan("volume-backup-key")).rejects.toThrow("has replaced");
     const run = {
       ...cluster.openRun(),
@@ -128,6 +129,10 @@ describe("the rotation of the age identity", { timeout: 120_000 }, () => {
     await expect(updateScheduleAfter(cluster.context, run, { access: undefined })).rejects.toThrow(
       "has replaced",
     );
+    delete cluster.env["CASTLE_AGE_IDENTITY"];
+    await updateScheduleAfter(cluster.context, run, { access: undefined });
+    expect(await readStoreWith(cluster, next)).not.toEqual([]);
+    await expect(readStoreWith(cluster, old)).rejects.toMatchObject({ code: "secrets/unreadable" });
   });
 
   it("keeps other rotations waiting until it has finished", async () => {

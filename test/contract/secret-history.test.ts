@@ -294,6 +294,8 @@ ${NAS}\n${patch}\n`;
     await replaceRecipients(openSecretStore(await one.load()), [key], [await deriveRecipient(next)]);
     expect(await two.run("sync")).toMatchObject({ code: "secrets/identity" });
     await one.git("restore .");
+    const stale = await createComputer("two", "", { HOME: one.home });
+    expect(await stale.run("sync")).toMatchObject({ code: "secrets/identity" });
     await one.put(ROTATED);
     expect(await readVersions(one.file, next)).toHaveLength(1);
     await expect(readVersions(one.file, key)).rejects.toMatchObject({ code: "secrets/unreadable" });
