@@ -6,6 +6,7 @@ import { canRunLab, part } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { bootsOf, nodesOf } from "./cluster.ts";
 import { stopAfterFailure } from "./one-castle.ts";
+import { writeFileAtomic } from "../../src/support/write-file.ts";
 
 const NAME = "t-revert";
 const [SECRETS, WORKER] = [`${NAME}.secrets.age`, `${NAME}-worker-1`];
@@ -104,7 +105,11 @@ describe.skipIf(!canRunLab)("a secret store that has missed a rotation", () => {
       expect(await readError(castle, line)).toMatchObject({
         hint: expect.stringContaining("secrets recover"),
       });
-    await execa(await part("talosctl"), ["--talosconfig", talosconfig, "version"]);
+    const query = "-n 192.168.1.211 get machineconfig v1alpha1 -o jsonpath={.spec}".split(" ");
+    const { stdout } = await execa(await part("talosctl"), ["--talosconfig", talosconfig, ...query]);
+    await writeFileAtomic(join(other.home, "talos", `${NAME}-cp-1.yaml`), stdout);
+    await other.run("secrets", "recover");
+    await other.run("login");
     await castle.run("secrets", "recover");
     await castle.run("plan");
     await expectUntouched();
