@@ -21,6 +21,7 @@ import { findInfrastructure } from "./infrastructure.ts";
 import { createSearch, openBackupHistory, openLocalHistory, warnOfHistory } from "./secret-history.ts";
 import { loadUserIdentity, openSecretStore, openStoreFile } from "./secret-store.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
+import { interruptible } from "../support/interruptible.ts";
 
 /** Milliseconds, for the commands that also work without the hypervisor. */
 const HYPERVISOR_TIMEOUT_MS = 3_000;
@@ -31,9 +32,9 @@ const fetched = new WeakSet<object>();
  * The guard for a command that does not use `runChange`. Call it before the store is opened.
  * @throws CastleError secrets/conflict, secrets/outdated, talos/secrets-outdated
  */
-export async function checkSecrets(context: CastleContext): Promise<void> {
+export async function checkSecrets(context: CastleContext, { isBrief = true } = {}): Promise<void> {
   await fetchSecrets(context);
-  await assertSecretsCurrent(context, { infrastructure: await findInfrastructure(context), isBrief: true });
+  await assertSecretsCurrent(context, { infrastructure: await findInfrastructure(context), isBrief });
 }
 
 /** For a command that only reads, and has found the cluster unhealthy: an outdated store looks the same. */
@@ -177,11 +178,17 @@ export async function assertSecretsCurrent(
   if (effective === undefined) return;
   if (infrastructure !== undefined) {
     const run = { castle, infrastructure, signal, store: effective };
+    const until = isBrief ? abortAfter(signal, HYPERVISOR_TIMEOUT_MS) : signal;
     const [recorded, accepted] = await Promise.allSettled([
-      assertGenerationCurrent(isBrief ? { ...run, signal: abortAfter(signal, HYPERVISOR_TIMEOUT_MS) } : run),
+      interruptible(until, assertGenerationCurrent({ ...run, signal: until })),
       needsNoNodes !== true && assertNodesAccept(run),
     ]);
-    if (recorded.status === "rejected") throw recorded.reason;
+    if (recorded.status === "rejected") {
+      // A change takes its lock on the hypervisor first, so it reports the hypervisor's failure before any other.
+      const isFirst = !isBrief && accepted.status === "rejected";
+      const isUnknown = recorded.reason instanceof CastleError && !recorded.reason.code.endsWith("outdated");
+      if (isFirst || !isUnknown || signal.aborted) throw recorded.reason;
+    }
     if (accepted.status === "rejected") throw accepted.reason;
     if (accepted.value) return;
   }

@@ -53,7 +53,7 @@ export async function describePlan(
   const { castle, report } = castleContext;
   assertValuesSet(castle);
   assertNoMistakes(castleContext);
-  await checkSecrets(castleContext);
+  await checkSecrets(castleContext, { isBrief: false });
   const lab = getLab(castle)?.lab;
   // A lab that is not up is planned without Terraform.
   if (needsTerraform(castle) && (installTools || lab === undefined))

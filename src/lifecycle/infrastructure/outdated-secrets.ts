@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
@@ -21,13 +20,9 @@ type Sources = MachineSources & { readonly store: Store };
 /** Milliseconds for a node that may be off. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
-/** @throws CastleError talos/secrets-outdated, secrets/outdated */
+/** @throws CastleError talos/secrets-outdated, secrets/outdated, infra/… */
 export async function assertGenerationCurrent(run: Sources): Promise<void> {
-  // A command that changes machines takes its lock on the hypervisor, and so reports that it is unreachable.
-  const [last, own] = await Promise.all([
-    readLastRotation(run).catch((error: unknown) => (run.signal.aborted ? undefined : ignoreFailure(error))),
-    readGeneration(run.store),
-  ]);
+  const [last, own] = await Promise.all([readLastRotation(run), readGeneration(run.store)]);
   if (last === undefined || last.generation <= own) return;
   throw new CastleError(last.authority > own ? "talos/secrets-outdated" : "secrets/outdated", {
     message: `${run.store.description} is outdated: it has missed castle ${last.command} of ${last.at}`,

@@ -37,6 +37,8 @@ export function findRotation(credential: string): Rotation {
 export function runRotation(context: CastleContext, flags: ChangeFlags & KeyLossFlags, credential: string) {
   const rotation = findRotation(credential);
   const planRotation = async (run?: CastleRun) => {
+    // Its plan would first ask for a file to save the key in, which does not help a CI job.
+    if (rotation === ageIdentityRotation) await assertDurable(context, flags, credential);
     const { steps, resumes, notes: advice, warnings: notes = [] } = await rotation.plan(context, run);
     if (steps.length > 0) await assertDurable(context, flags, credential);
     const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;

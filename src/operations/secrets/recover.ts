@@ -132,7 +132,7 @@ async function mergeIntoFile(
   const version = await addHomeAuthorities(context, merge.version);
   const changed = (stored.length === 0 ? [EMPTY] : stored).flatMap((one) => listChanged(one, version));
   const isDue = changed.length > 0 || stored.length > 1;
-  if (!options.dryRun) await (isDue ? file.replace(version, all) : file.archive());
+  if (isDue && !options.dryRun) await file.replace(version, all);
   return {
     changed: isDue,
     entries: sortUnique([...changed, ...choices.keys()]).filter((name) => !copies.includes(name)),
