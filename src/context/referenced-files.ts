@@ -115,7 +115,7 @@ async function openValue(
   return { ...unknown, locked: { problem, hint, isMissing: true } };
 }
 
-function parseWithoutFiles(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
+export function parseWithoutFiles(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
   const parsed = parseSpec(text, file, files);
   if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
   const skipped = { bytes: new Uint8Array(), text: new Secret(""), encrypted: false, locked: NOT_READ };

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { runcRoot } from "../../src/lab/machine/names.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
-import { parseSpec } from "../../src/spec/parse.ts";
+import { parseWithoutFiles } from "../../src/context/referenced-files.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
@@ -13,7 +13,7 @@ import { type CastleCommand, EVENTUALLY, type Status, statusShape } from "./cast
 export type Node = Pick<CastleNode, "name" | "role" | "address" | "vmid" | "mac">;
 
 export async function nodesOf(castle: CastleCommand): Promise<readonly Node[]> {
-  const parsed = parseSpec(await readFile(join(castle.folder, "castle.yaml"), "utf8"), "castle.yaml");
+  const parsed = parseWithoutFiles(await readFile(join(castle.folder, "castle.yaml"), "utf8"), "castle.yaml");
   if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
   return parsed.castle.nodes;
 }
