@@ -1,75 +1,33 @@
-import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { execa } from "execa";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { openBackupStorage } from "../../src/context/backups.ts";
+import { beforeEach, describe, expect, it } from "vitest";
 import { fetchSecrets } from "../../src/context/current-secrets.ts";
-import { CLIENT_ID, CLIENT_SECRET, openSecretStore } from "../../src/context/secret-store.ts";
-import { loadCastle } from "../../src/context/spec-file.ts";
-import { serveInfisical } from "../../src/lab/infisical/server.ts";
+import { openSecretStore } from "../../src/context/secret-store.ts";
 import { replaceRecipients } from "../../src/lifecycle/backup/protection.ts";
-import { recordRecipient, resolveRecipients } from "../../src/operations/backup/recipients.ts";
 import { assertDurable } from "../../src/operations/rotate/durable.ts";
 import { deriveRecipient, generateKey } from "../../src/secrets/age.ts";
 import { readVersions } from "../../src/secrets/encrypted-file.ts";
-import { formerName, readAllSecrets } from "../../src/secrets/store.ts";
+import { formerName } from "../../src/secrets/store.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 import { sealBackup } from "../../src/backup/archive.ts";
 import { openRestore } from "../../src/operations/restore/open-backup.ts";
+import {
+  createCheckouts,
+  createComputer,
+  createRoot,
+  FILE,
+  FIRST,
+  key,
+  locate,
+  NAS,
+  now,
+  ROTATED,
+  toSecrets,
+} from "../fixtures/checkouts.ts";
 
-const FILE = "fort.secrets.age";
-const NAS = "backup: { to: ../nas }";
-const FIRST = { "talos-secrets": "old CA", "value-A": "a" };
-const ROTATED = { "talos-secrets": "new CA", [formerName(new Secret("old CA"))]: "old CA" };
-const key = await generateKey();
-const now = () => new Date();
-const toSecrets = (values: Record<string, string>) =>
-  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, new Secret(value)]));
-
-let root = "";
-beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "castle-history-"));
-  return () => rm(root, { recursive: true });
-});
-
-async function createComputer(name: string, spec = "", variables: Record<string, string | undefined> = {}) {
-  const [cwd, home] = [join(root, name), join(root, `${name}-home`)];
-  await mkdir(cwd, { recursive: true });
-  await writeFile(join(cwd, "castle.yaml"), `castle: fort\nhypervisor: lab\n${spec}\n`);
-  const env = { HOME: home, CASTLE_AGE_IDENTITY: key.reveal(), ...variables };
-  const load = () => loadCastle(fakeTerminal({ cwd, env: { ...env }, now }).context, "castle.yaml");
-  return {
-    cwd,
-    home,
-    env,
-    load,
-    file: join(cwd, FILE),
-    put: async (values: Record<string, string>) =>
-      openSecretStore(await load(), () => {}).put(toSecrets(values)),
-    read: async () => {
-      const values = await readAllSecrets(openSecretStore(await load()));
-      return Object.fromEntries(Object.entries(values).map(([entry, value]) => [entry, value?.reveal()]));
-    },
-    run: async (line: string) =>
-      JSON.parse((await castle({ cwd, env, now }, "secrets", ...line.split(" "), "-o", "json")).stdout),
-    git: (line: string) =>
-      execa("git", ["-c", "user.name=test", "-c", "user.email=test@example.org", ...line.split(" ")], {
-        cwd,
-        reject: false,
-      }),
-  };
-}
-
-async function createCheckouts(spec = "", variables = {}) {
-  const one = await createComputer("one", spec, variables);
-  await one.put(FIRST);
-  for (const line of ["init", "add .", "commit -m first", "clone . ../two"]) await one.git(line);
-  return [one, await createComputer("two", spec, variables)] as const;
-}
+beforeEach(createRoot);
 
 describe("the history on this computer", () => {
   it.each(["restore .", "stash", "commit -am rotate,revert --no-edit HEAD", `rm -f ${FILE}`])(
@@ -223,7 +181,7 @@ describe("the history in the backup location", () => {
 
   it("does not stop a command with a damaged file", async () => {
     const [one, two] = await createCheckouts(NAS);
-    const folder = join(root, "nas/fort.keys/secrets");
+    const folder = locate("nas/fort.keys/secrets");
     await one.put({ "value-B": "b" });
     for (const name of await readdir(folder)) await writeFile(join(folder, name), "");
     expect(await two.run("sync")).toMatchObject({ written: [] });
@@ -257,7 +215,7 @@ ${NAS}\n${patch}\n`;
         secrets: new Map(Object.entries(toSecrets(FIRST))),
       };
       const manifest = { format: 1, ...about, etcd: { revision: "1", objects: 0 } } as const;
-      const backup = join(root, "nas/backup.age");
+      const backup = locate("nas/backup.age");
       await writeFile(
         backup,
         await sealBackup({ manifest, configuration, snapshot: Buffer.of() }, await deriveRecipient(key)),
@@ -302,80 +260,11 @@ ${NAS}\n${patch}\n`;
   });
 });
 
-async function startInfisical(name = "server", port = 0) {
-  const server = await serveInfisical({ folder: join(root, name), port });
-  onTestFinished(() => server.close().catch(() => {}));
-  const spec = `${NAS}\nsecrets: { infisical: { project: ${server.project}, environment: prod, url: "${server.url}" } }`;
-  const env = { [CLIENT_ID]: server.clientId, [CLIENT_SECRET]: server.clientSecret };
-  return {
-    close: () => server.close(),
-    restart: () => startInfisical(name, Number(new URL(server.url).port)),
-    add: (computer: string, variables = {}) => createComputer(computer, spec, { ...env, ...variables }),
-  };
-}
-
-describe("with Infisical", () => {
-  it.each([{ CI: "true" }, {}])(
-    "a fresh machine with %j never encrypts a backup for its own key",
-    async (variables) => {
-      const { add } = await startInfisical();
-      const resolve = async (name: string) => {
-        const context = await (await add(name, { ...variables, CASTLE_AGE_IDENTITY: undefined })).load();
-        const store = openSecretStore(context);
-        await readAllSecrets(store);
-        return resolveRecipients(context, store, openBackupStorage(context));
-      };
-      const laptop = await add("laptop");
-      await laptop.put(FIRST);
-      await expect(resolve("first")).rejects.toMatchObject({ code: "secrets/identity" });
-      await recordRecipient(await laptop.load(), openSecretStore(await laptop.load()), true);
-      expect(await resolve("second")).toBe(await deriveRecipient(key));
-    },
-  );
-
-  it("a secret from an outage survives the loss of the checkout", async () => {
-    const { add, close, restart } = await startInfisical();
-    const laptop = await add("laptop");
-    await laptop.put(FIRST);
-    await close();
-    await laptop.put({ "disk-key": "only here" });
-    await rm(join(laptop.cwd, ".castle"), { recursive: true });
-    await restart();
-    await laptop.put({ "value-B": "b" });
-    expect(await laptop.run("recover")).toMatchObject({ entries: ["disk-key"] });
-    expect(await (await add("other")).read()).toMatchObject({ "disk-key": "only here" });
-  });
-
-  it("a value from an outage does not overwrite a later one", async () => {
-    const { add, close, restart } = await startInfisical();
-    const [laptop, other] = [await add("laptop"), await add("other")];
-    await laptop.put(FIRST);
-    await close();
-    await laptop.put({ "value-A": "pending" });
-    await restart();
-    await other.put({ "value-A": "later" });
-    const values = await laptop.read();
-    expect(values["value-A"]).toBe("later");
-    expect(Object.values(values)).toContain("pending");
-  });
-
-  it("a restore into an empty project does not take a backup's replaced secrets", async () => {
-    const laptop = await (await startInfisical()).add("laptop");
-    await laptop.put(FIRST);
-    await laptop.put({ ...ROTATED, generation: "1" });
-    const other = await (await startInfisical("empty")).add("other");
-    const restored = { secrets: new Map(Object.entries(toSecrets(FIRST))), hypervisor: "lab:fort" };
-    const refusal = await fetchSecrets({ ...(await other.load()), restored }).catch((error) => error);
-    await other.run(refusal.hint.replace("castle secrets ", ""));
-    expect(await other.read()).toMatchObject(ROTATED);
-  });
-});
-
 it.each(Object.keys(releases))(
   "opens, merges and shares a store that the code of %s writes",
   async (release) => {
     const { encryptedFileStore } = await import(
-      join(await checkOutCommit(release, root), "src/secrets/encrypted-file.ts")
+      join(await checkOutCommit(release, locate()), "src/secrets/encrypted-file.ts")
     );
     const one = await createComputer("one");
     const released = encryptedFileStore({ path: one.file, identity: async () => key, now });

@@ -11,6 +11,8 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { affectNodes, type Effect } from "../../lifecycle/effects.ts";
 import { type ChangeFlags, runChange } from "../change/run-change.ts";
 import { assertDurable, createRotationStore, type KeyLossFlags } from "./durable.ts";
+import { readServerVersion } from "../../kubernetes/model/read.ts";
+import { withApi } from "./progress.ts";
 
 const ROTATIONS = new Map(
   Object.entries({
@@ -41,6 +43,9 @@ export function runRotation(context: CastleContext, flags: ChangeFlags & KeyLoss
     if (rotation === ageIdentityRotation) await assertDurable(context, flags, credential);
     const { steps, resumes, notes: advice, warnings: notes = [] } = await rotation.plan(context, run);
     if (steps.length > 0) await assertDurable(context, flags, credential);
+    // Flux gets its new credential through the API.
+    if (steps.length > 0 && run !== undefined && [gitRotation, sopsKeyRotation].includes(rotation))
+      await withApi(run, (api) => readServerVersion(api, { signal: run.signal }));
     const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;
     const effects: readonly Effect[] = steps.length === 0 ? [] : [{ kind: "rotate" }];
     const question = steps.length === 0 ? undefined : `${what} (${steps.join("; ")})`;

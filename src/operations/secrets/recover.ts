@@ -61,7 +61,7 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
   if (current === EMPTY && sources.length === 0) {
     throw new CastleError("secrets/no-version", {
       message: `Neither ${openLocalHistory(context).description} nor the backup location has secrets of this cluster that this age identity opens`,
-      hint: "castle secrets history lists all versions, also those of other hypervisors; --from PLACE reads another backup location",
+      hint: `get the file from another computer, or find it with git log --all -- ${context.castle.name}.secrets.age. castle secrets history also lists the versions of other hypervisors, and --from PLACE reads another backup location`,
     });
   }
   if (file !== undefined) return mergeIntoFile(context, file, sources, options);
