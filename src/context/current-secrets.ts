@@ -3,11 +3,7 @@ import { CastleError } from "../errors/castle-error.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { readGeneration } from "../lifecycle/infrastructure/generation.ts";
-import {
-  assertFileNotNewer,
-  assertGenerationCurrent,
-  assertNodesAccept,
-} from "../lifecycle/infrastructure/outdated-secrets.ts";
+import { assertFileNotNewer, assertGenerationCurrent } from "../lifecycle/infrastructure/outdated-secrets.ts";
 import { findRotated } from "../backup/restorable.ts";
 import { findUnknownVersions, type History } from "../secrets/history.ts";
 import { assertNoConflicts } from "../secrets/merge.ts";
@@ -32,9 +28,13 @@ const fetched = new WeakSet<object>();
  * The guard for a command that does not use `runChange`. Call it before the store is opened.
  * @throws CastleError secrets/conflict, secrets/outdated, talos/secrets-outdated
  */
-export async function checkSecrets(context: CastleContext, { isBrief = true } = {}): Promise<void> {
+export async function checkSecrets(context: CastleContext, options: GuardOptions = {}): Promise<void> {
   await fetchSecrets(context);
-  await assertSecretsCurrent(context, { infrastructure: await findInfrastructure(context), isBrief });
+  await assertSecretsCurrent(context, {
+    infrastructure: await findInfrastructure(context),
+    isBrief: true,
+    ...options,
+  });
 }
 
 /** For a command that only reads, and has found the cluster unhealthy: an outdated store looks the same. */
@@ -181,7 +181,11 @@ export async function assertSecretsCurrent(
     const until = isBrief ? abortAfter(signal, HYPERVISOR_TIMEOUT_MS) : signal;
     const [recorded, accepted] = await Promise.allSettled([
       interruptible(until, assertGenerationCurrent({ ...run, signal: until })),
-      needsNoNodes !== true && assertNodesAccept(run),
+      // On demand, because the Talos client takes long to load.
+      needsNoNodes !== true &&
+        import("../lifecycle/infrastructure/outdated-on-nodes.ts").then(({ assertNodesAccept }) =>
+          assertNodesAccept(run),
+        ),
     ]);
     if (recorded.status === "rejected") {
       // A change takes its lock on the hypervisor first, so it reports the hypervisor's failure before any other.

@@ -120,7 +120,7 @@ async function openCastleTarget(
       hint: "add gitops to castle.yaml, then: castle up",
     });
   }
-  await checkSecrets(context);
+  await checkSecrets(context, { needsNoNodes: true });
   const store = openSecretStore(context);
   const infrastructure = await requireInfrastructure(context);
   const ingress = castle.ingress === undefined ? undefined : ingressAddress(castle);

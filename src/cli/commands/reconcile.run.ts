@@ -58,7 +58,7 @@ async function applyPushed(
   timeout: number,
 ): Promise<Reconciled> {
   const { castle, report, signal } = context;
-  await checkSecrets(context);
+  await checkSecrets(context, { needsNoNodes: true });
   const store = openSecretStore(context);
   const platform = (await requireInfrastructure(context)).platform();
   // Opened while the cluster is queried. `reconcile` works without the repository, so errors are ignored here.
