@@ -30,9 +30,9 @@ const FOLLOWS_BUNDLE = /^(talosconfig|kubeconfig|ca-rotation)$/;
 /** Issued again or read from the cluster, so the later value is right. */
 export const LATEST_WINS =
   /^(talosconfig|kubeconfig|certificate-|external-volumes|literal-placeholders|backup-settings|begun-|handed-over)/;
-const IRREPLACEABLE = /^(talos-secrets|disk-key|sops-age-key|volumes-key)$/;
+export const IRREPLACEABLE = /^(talos-secrets|disk-key|sops-age-key|volumes-key)$/;
 /** One key on each line. */
-const LISTS = /^(former-(age-identities|sops-keys|volumes-keys)|sops-own-keys|backup-recipients)$/;
+export const LISTS = /^(former-(age-identities|sops-keys|volumes-keys)|sops-own-keys|backup-recipients)$/;
 /** Where a rotation puts the value that it replaces. This also orders the values of a file without a lineage. */
 const RETIRED_IN: Readonly<Record<string, string>> = {
   [BUNDLE]: FORMER_PREFIX,

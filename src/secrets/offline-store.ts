@@ -1,15 +1,13 @@
 import { CastleError } from "../errors/castle-error.ts";
-import type { Secret } from "../support/secret.ts";
 import {
   type KeptSecret,
   type SecretName,
   type SecretStore,
   type SecretValues,
   formerName,
-  isSecretName,
   readAllSecrets,
 } from "./store.ts";
-import { LATEST_WINS, nameCopy } from "./merge.ts";
+import { resolvePending } from "./pending.ts";
 
 export interface OfflineStoreOptions {
   /** The store that may be temporarily unavailable. */
@@ -40,8 +38,8 @@ type UnusableRemote =
   | { readonly kind: "emptied"; readonly why: CastleError };
 
 const IDENTITY = "talos-secrets";
-/** Generated only once: without them, disks and the user's encrypted files in Git cannot be decrypted. */
-const IRREPLACEABLE = ["disk-key", "sops-age-key", "sops-own-keys"] as const;
+/** Generated only once: without them, disks, volume backups and the user's encrypted files in Git cannot be decrypted. */
+const KEYS = ["disk-key", "sops-age-key", "sops-own-keys", "volumes-key"] as const;
 
 /**
  * A store that tolerates an offline server: the cluster is still created, and pending secrets are stored later. If the
@@ -106,12 +104,17 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   };
   const catchUp = async (): Promise<RemoteState> => {
     const held = new Set((await remote.list()).map(({ name }) => name));
-    const lost = IRREPLACEABLE.filter((name) => !held.has(name));
+    const lost = KEYS.filter((name) => !held.has(name));
     const restored = await Promise.all(lost.map(async (name) => [name, await copy.get(name)] as const));
     const values: SecretValues = {
       ...Object.fromEntries(restored.filter(([, value]) => value !== undefined)),
       ...(await resolvePending(parts)),
     };
+    // During an outage, a key that the copy lacks would be generated again.
+    for (const name of KEYS) {
+      if (held.has(name) && values[name] === undefined && (await copy.get(name)) === undefined)
+        await copy.put({ [name]: await remote.get(name) });
+    }
     const caughtUp = Object.keys(values);
     if (caughtUp.length === 0) return { kind: "open", caughtUp };
     try {
@@ -231,29 +234,6 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
       return restore();
     },
   };
-}
-
-/**
- * The pending secrets as they are written. If the remote store has a value that this computer has not seen, the later
- * of the two is used, and the other is kept as a copy.
- */
-async function resolvePending({ remote, copy, waiting }: OfflineStoreOptions): Promise<SecretValues> {
-  const values: Partial<Record<SecretName, Secret>> = {};
-  for (const { name, kept } of await waiting.list()) {
-    if (!isSecretName(name)) continue;
-    const [own, theirs, seen] = await Promise.all([waiting, remote, copy].map((store) => store.get(name)));
-    if (own === undefined) continue;
-    if (theirs === undefined || [own, seen].some((known) => known?.reveal() === theirs.reveal())) {
-      values[name] = own;
-      continue;
-    }
-    const written = (await remote.list()).find((entry) => entry.name === name)?.kept ?? kept;
-    const isOutdated = written > kept;
-    if (!LATEST_WINS.test(name))
-      values[nameCopy(name, { kept: isOutdated ? kept : written })] = isOutdated ? own : theirs;
-    values[name] = isOutdated ? theirs : own;
-  }
-  return values;
 }
 
 /** The store does not respond, or an identity is locked for some minutes. */

@@ -78,6 +78,28 @@ describe("with Infisical", () => {
     expect(Object.values(values)).toContain("pending");
   });
 
+  it("a key from an outage does not replace the one in use, and lists are joined", async () => {
+    const { add, close, restart } = await startInfisical();
+    const [laptop, other] = [await add("laptop"), await add("other")];
+    await laptop.put(FIRST);
+    await other.put({ "disk-key": "in use", "sops-own-keys": "one" });
+    await close();
+    await laptop.put({ "disk-key": "generated", "sops-own-keys": "two" });
+    await restart();
+    const values = await laptop.read();
+    expect(values).toMatchObject({ "disk-key": "in use", "sops-own-keys": "one\ntwo" });
+    expect(Object.values(values)).toContain("generated");
+  });
+
+  it("a computer that has only logged in knows the keys during an outage", async () => {
+    const { add, close } = await startInfisical();
+    await (await add("laptop")).put({ ...FIRST, "disk-key": "in use" });
+    const other = await add("other");
+    await openSecretStore(await other.load()).get("talos-secrets");
+    await close();
+    expect((await openSecretStore(await other.load(), () => {}).get("disk-key"))?.reveal()).toBe("in use");
+  });
+
   it("a restore into an empty project does not take a backup's replaced secrets", async () => {
     const laptop = await (await startInfisical()).add("laptop");
     await laptop.put(FIRST);
