@@ -11,7 +11,7 @@ import { openSecretStore } from "./secret-store.ts";
 
 /**
  * Reads these secrets once, for a command that must also work without the store. Other secrets, and unreadable ones,
- * count as absent. The files of the last login replace an unreadable talosconfig and kubeconfig.
+ * count as absent. The files of the last login replace a missing or unreadable talosconfig and kubeconfig.
  * @param timeout milliseconds
  * @returns with `failure` if the talosconfig or the kubeconfig could not be read
  */
@@ -30,14 +30,20 @@ export async function openUrgentStore(
     try {
       until.throwIfAborted();
       values.set(name, await interruptible(until, source.get(name)));
+      if (name === "talosconfig" && values.get(name) === undefined) {
+        const message = `${source.description} has no talosconfig`;
+        failure ??= new CastleError("secrets/missing", { message, hint: "castle secrets recover" });
+      }
     } catch (cause) {
       if (context.signal.aborted) throw cause;
       if (name !== "talosconfig" && name !== "kubeconfig") continue;
       const message = `${source.description} ${until.aborted ? "did not respond in time" : "cannot be read"}`;
       failure ??= isFailure(cause) ? cause : new CastleError("secrets/unreachable", { message, cause });
-      const text = await readFile(home[name], "utf8").catch(() => undefined);
-      if (text !== undefined) values.set(name, new Secret(text));
     }
+  }
+  for (const name of failure === undefined ? [] : (["talosconfig", "kubeconfig"] as const)) {
+    const text = await readFile(home[name], "utf8").catch(() => undefined);
+    if (text !== undefined) values.set(name, values.get(name) ?? new Secret(text));
   }
   return { store: { ...source, get: (name) => Promise.resolve(values.get(name)) }, failure };
 }

@@ -221,8 +221,10 @@ describe.skipIf(!canRunLab)("a cluster on three hosts in its second year", () =>
   });
 
   it("shuts the database down cleanly from a checkout that cannot decrypt its secrets", async () => {
-    await castle.kubectl("delete", "deployment/stubborn", "pdb/stubborn");
-    await castle.kubectl("delete", "pods", "-l", "app=stubborn", "--grace-period=1");
+    // The first deletion of a pod sets the grace period that the container runtime waits for.
+    await castle.kubectl("delete", "deployment/stubborn", "pdb/stubborn", "--cascade=orphan");
+    await castle.kubectl("delete", "replicasets", "-l", "app=stubborn", "--cascade=orphan");
+    await castle.kubectl("delete", "pods", "-l", "app=stubborn", "--grace-period=1", "--timeout=60s");
     const hook = await castle.elsewhere();
     onTestFinished(() => rm(hook.folder, { recursive: true }));
     const store = `${castle.name}.secrets.age`;

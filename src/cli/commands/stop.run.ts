@@ -54,7 +54,11 @@ export const stopCastle = createCommand(
           limits: isUrgent ? { lock: until(STOP_SHARES.lock), total: until(STOP_SHARES.end) } : undefined,
         },
         plan: async (run) => {
-          if (failure === undefined) await requireTalosconfig(run);
+          // Without any credentials, only its machines show that the cluster exists.
+          const isUnknown =
+            failure?.code === "secrets/missing" && (await run.store.get("talosconfig")) === undefined;
+          if (isUnknown && !(await listMachines(run)).some(({ name }) => order.includes(name)))
+            await requireTalosconfig(run);
           // Without a deadline, a token that is not set is an error.
           if (!isUrgent) await listShares(run);
           if (flags.dryRun) await listMachines(run);
