@@ -30,6 +30,11 @@ const fetched = new WeakSet<object>();
  */
 export async function checkSecrets(context: CastleContext, options: GuardOptions = {}): Promise<void> {
   await fetchSecrets(context);
+  await compareSecrets(context, options);
+}
+
+/** The same without the fetch. */
+export async function compareSecrets(context: CastleContext, options: GuardOptions = {}): Promise<void> {
   await assertSecretsCurrent(context, {
     infrastructure: await findInfrastructure(context),
     isBrief: true,
@@ -37,10 +42,10 @@ export async function checkSecrets(context: CastleContext, options: GuardOptions
   });
 }
 
-/** For a command that only reads, and has found the cluster unhealthy: an outdated store looks the same. */
+/** For a command whose result holds anyway, such as an unhealthy cluster: an outdated store looks the same. */
 export async function warnIfOutdated(context: CastleContext): Promise<void> {
   try {
-    await assertSecretsCurrent(context, { infrastructure: await findInfrastructure(context), isBrief: true });
+    await compareSecrets(context);
   } catch (error) {
     if (!isFailure(error)) throw error;
     context.report({ type: "warning", message: error.message, hint: error.hint ?? "castle secrets" });

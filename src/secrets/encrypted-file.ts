@@ -148,7 +148,8 @@ async function readText(path: string): Promise<string | undefined> {
   });
 }
 
-async function decryptSides(text: string, identity: Secret): Promise<readonly Version[]> {
+/** The versions in the text of a store that the identity opens. */
+export async function decryptSides(text: string, identity: Secret): Promise<readonly Version[]> {
   const sides = await Promise.all(splitConflict(text).map((side) => decryptVersion(side.trim(), identity)));
   return sides.filter((side) => side !== undefined);
 }

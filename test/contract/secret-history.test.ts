@@ -45,6 +45,13 @@ describe("the history on this computer", () => {
     },
   );
 
+  it("is replaced by Git's last version on a computer that has none", async () => {
+    const [, two] = await createCheckouts();
+    for (const line of [`rm ${FILE}`, "commit -m remove"]) await two.git(line);
+    await two.run("recover");
+    expect(await two.read()).toEqual(FIRST);
+  });
+
   it("is encrypted and private, and lists no value", async () => {
     const [one] = await createCheckouts();
     const history = await one.run("history");

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import type { CastleContext } from "../../context/context.ts";
 import { examineCastle, openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { runningVersions } from "../../doctor/examination.ts";
@@ -24,9 +25,10 @@ export const checkHealth = createCommand(async (context, { file, output, watch }
     return watchHealth(context, file);
   }
   const start = performance.now();
-  const { castle, health, warnings } = await runChecks(context, file);
+  const castleContext = await loadCastle(context, file);
+  const { castle, health, warnings } = await runChecks(castleContext);
   const milliseconds = Math.round(performance.now() - start);
-  if (!health.healthy) await warnIfOutdated(await loadCastle(context, file));
+  if (!health.healthy) await warnIfOutdated(castleContext);
   return {
     kind: "CastleHealth",
     data: { castle, milliseconds, ...health, warnings },
@@ -44,7 +46,7 @@ async function watchHealth(context: Context, file: string): Promise<PrintedResul
   const { process, signal, now, addFileFlag } = context;
   const printed = new Map<string, string>();
   while (!signal.aborted) {
-    const { health } = await runChecks(context, file);
+    const { health } = await runChecks(await loadCastle(context, file));
     for (const check of health.checks) {
       const text = formatCheck(check);
       if (printed.get(check.id) !== text)
@@ -62,8 +64,7 @@ interface CheckedCastle {
   readonly warnings: readonly ReturnType<typeof describeEndedSupport>[];
 }
 
-async function runChecks(context: Context, file: string): Promise<CheckedCastle> {
-  const castleContext = await loadCastle(context, file);
+async function runChecks(castleContext: CastleContext): Promise<CheckedCastle> {
   const sources = openStatusSources(castleContext);
   const [examination] = await Promise.all([
     examineCastle(castleContext, { thorough: false, sources }),

@@ -32,7 +32,7 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { exists } from "../../support/exists.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
-import { assertSecretsCurrent } from "../../context/current-secrets.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
 
 interface RenderFlags extends FileFlags, OutputFlags {
   readonly to: string;
@@ -44,7 +44,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const { castle, cwd, signal } = castleContext;
   const infrastructure = await findRenderInfrastructure(castleContext);
   await assertConfigsValid(castleContext);
-  await assertSecretsCurrent(castleContext, {});
+  await checkSecrets(castleContext, { needsNoNodes: true });
   const home = await castleHome(castleContext.folder, castle.name);
   const { configs } = await renderIdentity({
     castle,
@@ -137,7 +137,7 @@ async function renderPlatformFiles(
   ].map(([path, content]) => [join("gitops", path), content]);
 }
 
-/** Rendering sends no request to a rack, so it needs no token. */
+/** Rendering needs no token. */
 async function findRenderInfrastructure(context: CastleContext): Promise<Infrastructure> {
   const { castle } = context;
   const { hypervisor } = castle;

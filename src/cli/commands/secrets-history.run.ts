@@ -1,13 +1,13 @@
 import { basename } from "node:path";
 import type { CastleContext } from "../../context/context.ts";
-import { assertSecretsCurrent, fetchSecrets } from "../../context/current-secrets.ts";
-import { findInfrastructure } from "../../context/infrastructure.ts";
+import { fetchSecrets, warnIfOutdated } from "../../context/current-secrets.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { readBareSpec } from "../../context/spec-file.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
 import {
+  assertRecovered,
   planRollback,
   readCurrentVersion,
   type RecoverOptions,
@@ -75,12 +75,8 @@ export const recoverStore = createCommand(
     const context = { ...host, ...(await readBareSpec(host, flags.file)) };
     const recover = () => recoverSecrets(context, { ...flags, source });
     const recovered = await (flags.dryRun ? recover() : withStoreLock(context, "secrets recover", recover));
-    // Having found nothing newer does not show that the store is current.
-    if (!recovered.changed)
-      await assertSecretsCurrent(context, {
-        infrastructure: await findInfrastructure(context),
-        isBrief: true,
-      });
+    if (!recovered.changed) await assertRecovered(context, flags.from);
+    else if (!flags.dryRun) await warnIfOutdated(context);
     return formatUpdate(context, { ...recovered, dryRun: flags.dryRun });
   },
 );

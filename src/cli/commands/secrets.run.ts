@@ -17,7 +17,7 @@ import type { KeptSecret, SecretStore } from "../../secrets/store.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
-import { fetchSecrets } from "../../context/current-secrets.ts";
+import { compareSecrets, fetchSecrets } from "../../context/current-secrets.ts";
 
 /** Errors of a cluster that is down or not created yet. */
 const UNREACHABLE_CODES = new Set(["lifecycle/not-raised", "kubernetes/unreachable"]);
@@ -96,6 +96,7 @@ export const syncSecrets = createCommand(async (context, { file }: FileFlags & O
   const { lock } = await castleHome(folder, castle.name);
   return withLocalLock(lock, "secrets sync", async () => {
     const store = openSecretStore(castleContext);
+    await compareSecrets(castleContext, { store });
     const written = await store.sync();
     const certificates = await saveClusterCertificates(castleContext, store);
     const names = [...written, ...certificates.map((host) => `certificate-${host}`)];

@@ -73,7 +73,7 @@ export async function assertSecretsExist(
   if (ours.length === 0) return;
   throw new CastleError("lifecycle/secrets-lost", {
     message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
-    hint: `${recoveryHint(castle)}; to discard the cluster and all its data: castle down, then castle up`,
+    hint: `${recoveryHint(castle)}. If no copy is left, see "If the newer secrets are lost" in docs/secrets.md`,
     details: {
       machines: ours.map(({ vmid, name, host }) => ({ vmid, name, host })),
       store: store.description,
@@ -83,7 +83,7 @@ export async function assertSecretsExist(
 
 function recoveryHint({ secrets }: Pick<CastleRun["castle"], "secrets">): string {
   if (secrets?.kind !== "infisical")
-    return "run castle secrets recover, or restore that file from your repository or backup";
+    return "run castle secrets recover, or get that file from another computer";
   return "if they are stored elsewhere, correct secrets.infisical in castle.yaml; otherwise run castle secrets sync from the machine that created the cluster, castle secrets recover, or castle restore from a backup";
 }
 

@@ -1,6 +1,6 @@
 import type { CastleContext } from "../../context/context.ts";
 import { collectProblems } from "../../context/preflight.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { hasEffect, isDestructive, selectAffected, type Effect } from "../../lifecycle/effects.ts";
 import { queryRunningCluster, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
@@ -56,8 +56,7 @@ async function findLostVolumes(
   const emptied = effects.flatMap((effect) => (effect.kind === "delete-data-disk" ? effect.node : []));
   if (erased.length + emptied.length === 0) return { effects: [], notes: [] };
   // If only data disks are left, there is no API to ask.
-  const live =
-    run && erased.length > 0 ? await queryRunningCluster(run, locateVolumes).catch(ignoreFailure) : undefined;
+  const { live, problem } = await queryVolumes(erased.length > 0 ? run : undefined);
   const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
   const volumes = (live ?? mergeVolumeLists(lists))
     .map((volume) => omitUnknownCopies(volume, nodes))
@@ -81,8 +80,28 @@ async function findLostVolumes(
       : `so the persistent volumes are those in ${lists.map(({ source, at }) => `the ${source} of ${at}`).join(" and ")}`;
   return {
     effects: [...lost, { kind: "lose-unknown-volumes" }],
-    notes: [`The Kubernetes API does not respond, ${origin}.`, ...notes],
+    notes: [`${problem}, ${origin}.`, ...notes],
   };
+}
+
+/** A cluster that this checkout cannot ask must not look dead to someone who is about to delete it. */
+async function queryVolumes(run: CastleRun | undefined) {
+  let problem = "The Kubernetes API does not respond";
+  if (run === undefined) return { problem };
+  const advice = "(castle secrets recover may fix that)";
+  if ((await run.store.get("kubeconfig").catch(ignoreFailure)) === undefined)
+    return { problem: `The cluster may be running, but the secret store has no kubeconfig ${advice}` };
+  const live = await queryRunningCluster(run, (api, signal) =>
+    locateVolumes(api, signal).catch((error: unknown) => {
+      if (
+        isFailure(error) &&
+        (error.code === "kubernetes/refused" || error.details["hasOtherAuthority"] === true)
+      )
+        problem = `The Kubernetes API is running, but does not match the kubeconfig ${advice}`;
+      throw error;
+    }),
+  ).catch(ignoreFailure);
+  return { live, problem };
 }
 
 /** A copy does not survive on a node that has left the cluster. */

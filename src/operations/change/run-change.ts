@@ -123,9 +123,7 @@ export async function runChange<P extends ChangePlan, T>(
     await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
     const apply = () => change.apply(run, plan);
-    const result = await (urgency === undefined && !change.needsOnlyAccess
-      ? withSavedSecrets(context, run, apply)
-      : apply());
+    const result = await (urgency === undefined ? withSavedSecrets(context, run, change, apply) : apply());
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
       hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),

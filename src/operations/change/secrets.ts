@@ -16,13 +16,24 @@ const SYMPTOMS = new Set([
   "kubernetes/unreachable",
 ]);
 
+interface Needs {
+  readonly needsOnlyAccess?: boolean;
+}
+
 /** Brings the store's file, its history and the hypervisor's record up to date around a change. */
 export async function withSavedSecrets<T>(
   context: CastleContext,
   run: CastleRun,
+  needs: Needs,
   apply: () => Promise<T>,
 ): Promise<T> {
   const { castle, store, report, effects = [] } = run;
+  const explain = async (error: unknown) => {
+    if (isFailure(error) && SYMPTOMS.has(error.code) && hasEffect(effects, "start"))
+      await checkStore(context, needs, assertSecretsCurrent(context, run));
+    throw error;
+  };
+  if (needs.needsOnlyAccess) return apply().catch(explain);
   const file = openStoreFile(context);
   await file?.sync();
   const isNew = (await store.get("talosconfig").catch(ignoreFailure)) === undefined;
@@ -38,11 +49,7 @@ export async function withSavedSecrets<T>(
       hint,
     });
   }
-  const result = await apply().catch(async (error: unknown) => {
-    if (isFailure(error) && SYMPTOMS.has(error.code) && hasEffect(effects, "start"))
-      await assertSecretsCurrent(context, run);
-    throw error;
-  });
+  const result = await apply().catch(explain);
   if (isManaging) await recordRecipient(context, store, isNew && !isCi(context.env));
   return result;
 }
@@ -50,7 +57,7 @@ export async function withSavedSecrets<T>(
 /** The current store may be on a Git server that runs in the cluster, so starting that needs only its credentials. */
 export async function checkStore(
   { report }: CastleContext,
-  { needsOnlyAccess }: { readonly needsOnlyAccess?: boolean },
+  { needsOnlyAccess }: Needs,
   check: Promise<void>,
 ): Promise<void> {
   await check.catch((error: unknown) => {

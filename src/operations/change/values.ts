@@ -40,6 +40,7 @@ export async function reviewValues(
 /** The nodes show which placeholders are text only until they are wiped. A restore has to fill the store first. */
 export async function saveLiteralsBeforeLoss(run: CastleRun, effects: readonly Effect[]): Promise<void> {
   const isSettled = !hasAssumedTemplates(run.castle) || hasEffect(effects, "assume-placeholders");
-  if (isSettled && effects.some(isDestructive) && !hasEffect(effects, "restore-etcd"))
-    await saveLiterals(run);
+  if (!isSettled || !effects.some(isDestructive) || hasEffect(effects, "restore-etcd")) return;
+  // Without a talosconfig, no node was asked.
+  if ((await run.store.get("talosconfig").catch(ignoreFailure)) !== undefined) await saveLiterals(run);
 }

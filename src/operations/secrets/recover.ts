@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import type { CastleContext } from "../../context/context.ts";
-import { findRemoteVersions } from "../../context/current-secrets.ts";
+import { compareSecrets, findRemoteVersions } from "../../context/current-secrets.ts";
 import { captureVersion, openLocalHistory } from "../../context/secret-history.ts";
 import { loadUserIdentity, openSecretStore, openStoreFile } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -22,7 +22,8 @@ import {
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { addHomeAuthorities } from "./home-authorities.ts";
-import { readSavedVersions, selectVersion } from "./versions.ts";
+import { readCommittedVersions, readSavedVersions, selectVersion } from "./versions.ts";
+import { isFailure } from "../../errors/failure.ts";
 
 export interface RecoverOptions {
   /** The path of another copy of the store, or the ID of a version. */
@@ -58,10 +59,12 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
   const isLost = [current, ...given].flatMap(listBundles).length === 0;
   const isWanted = isLost || (file === undefined && given.length === 0);
   const sources = [...given, ...(isWanted ? await findNewest(context, current, options) : [])];
+  if (file !== undefined && [current, ...sources].flatMap(listBundles).length === 0)
+    sources.push(...(await readCommittedVersions(context, file.description)));
   if (current === EMPTY && sources.length === 0) {
     throw new CastleError("secrets/no-version", {
-      message: `Neither ${openLocalHistory(context).description} nor the backup location has secrets of this cluster that this age identity opens`,
-      hint: `get the file from another computer, or find it with git log --all -- ${context.castle.name}.secrets.age. castle secrets history also lists the versions of other hypervisors, and --from PLACE reads another backup location`,
+      message: `castle found no secrets of this cluster that this age identity opens: not in ${openLocalHistory(context).description}, in Git, or in a backup location that it could read`,
+      hint: `get ${context.castle.name}.secrets.age from another computer. castle secrets history also lists the versions of other hypervisors, and --from PLACE reads another backup location`,
     });
   }
   if (file !== undefined) return mergeIntoFile(context, file, sources, options);
@@ -75,6 +78,30 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
     await store.sync();
   }
   return { changed: entries.length > 0, entries, copies: [] };
+}
+
+/** Having found nothing newer does not show that the store is current. @throws CastleError as the guard does */
+export async function assertRecovered(context: CastleContext, from: string | undefined): Promise<void> {
+  await compareSecrets(context).catch(async (error: unknown) => {
+    if (!isFailure(error) || openStoreFile(context) === undefined) throw error;
+    const current = await readCurrentVersion(context);
+    const later = (await readSavedVersions(context, current, from)).find(
+      ({ version, isOwnOrigin }) =>
+        version &&
+        isOwnOrigin &&
+        !isSameCluster(version, current) &&
+        dateBundle(version) > dateBundle(current),
+    );
+    if (later === undefined) throw error;
+    throw new CastleError(error.code, {
+      message: `${error.message}. The history has the secrets of a later cluster with this name`,
+      hint: `to use them, rename ${context.castle.name}.secrets.age, and run castle secrets recover ${later.id}${from === undefined ? "" : ` --from ${from}`}`,
+    });
+  });
+}
+
+function dateBundle({ entries }: Version): string {
+  return entries["talos-secrets"]?.kept ?? "";
 }
 
 async function readSource(context: CastleContext, current: Version, { source, from }: RecoverOptions) {

@@ -1,3 +1,4 @@
+import { basename, dirname } from "node:path";
 import type { CastleContext } from "../../context/context.ts";
 import {
   nameOrigin,
@@ -9,6 +10,9 @@ import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { listVersionFiles, type VersionFile } from "../../secrets/history.ts";
 import { addFormerIdentities, decryptVersion, hashShort, type Version } from "../../secrets/version.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { decryptSides } from "../../secrets/encrypted-file.ts";
+import { run } from "../../support/run.ts";
 
 export interface SavedVersion extends VersionFile {
   /** The histories that have it. */
@@ -44,6 +48,21 @@ export async function readSavedVersions(
     }
   }
   return [...saved.values()].toSorted((one, other) => (one.name < other.name ? 1 : -1));
+}
+
+/** From the last commit on any branch that wrote the file. */
+export async function readCommittedVersions(
+  context: CastleContext,
+  path: string,
+): Promise<readonly Version[]> {
+  const git = async (...args: string[]) =>
+    (
+      await run("git", ["-C", dirname(path), ...args], { signal: context.signal }).catch(ignoreFailure)
+    )?.stdout.trim();
+  const options = ["--all", "--full-history", "--no-show-signature", "--diff-filter=AM", "--format=%H", "-1"];
+  const commit = await git("log", ...options, "--", basename(path));
+  const text = commit && (await git("show", `${commit}:./${basename(path)}`));
+  return text ? decryptSides(text, await loadUserIdentity(context, path)) : [];
 }
 
 /** @throws CastleError secrets/no-version */
