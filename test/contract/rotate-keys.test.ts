@@ -26,6 +26,8 @@ import { openRestoreSource } from "../../src/volumes/restore-source.ts";
 import { settingsShape } from "../../src/volumes/schedule/settings.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 import { type Cluster, createCluster } from "../fixtures/rotating-cluster.ts";
+import { rebuild } from "../../src/lifecycle/reset/rebuild.ts";
+import { createRotationStore } from "../../src/operations/rotate/durable.ts";
 
 const STORAGE = "storage: { size: 1GiB }";
 
@@ -277,3 +279,10 @@ it.each(["volume-backup-key", "sops-key", "git", "s3"])(
     expect(plan).toMatchObject({ steps: [], notes: [expect.stringContaining("has no")] });
   },
 );
+
+it("a rebuild that cannot keep its new identity stops before it contacts a node", async () => {
+  const { context, openRun } = await createCluster("", { CI: "true" });
+  const run = openRun();
+  const store = createRotationStore(context, run, { acceptKeyLoss: false }, "rebuild --new-identity");
+  await expect(rebuild(run, store)).rejects.toMatchObject({ code: "secrets/not-durable" });
+});

@@ -17,6 +17,8 @@ export interface RotationPlan {
 export interface Rotation {
   /** It changes the GitOps repository or what Flux runs with, and needs `run.platform`. */
   readonly changesPlatform?: true;
+  /** The new credential reaches the cluster through the Kubernetes API. */
+  readonly needsApi?: true;
   /** It changes every node, so none may be in maintenance. */
   readonly needsAllNodes?: true;
   /** Only reads. @param run undefined if the cluster's lab is not running */
@@ -43,6 +45,8 @@ export function requireRun({ castle }: CastleContext, run: CastleRun | undefined
 }
 
 /** Another checkout would go on with the old secrets. */
-export function remindToCommit({ castle: { name, secrets } }: CastleContext): readonly string[] {
+export function remindToCommit({
+  castle: { name, secrets },
+}: Pick<CastleContext, "castle">): readonly string[] {
   return secrets?.kind === "infisical" ? [] : [`Commit ${name}.secrets.age, and update your other checkouts`];
 }

@@ -43,8 +43,7 @@ export function runRotation(context: CastleContext, flags: ChangeFlags & KeyLoss
     if (rotation === ageIdentityRotation) await assertDurable(context, flags, credential);
     const { steps, resumes, notes: advice, warnings: notes = [] } = await rotation.plan(context, run);
     if (steps.length > 0) await assertDurable(context, flags, credential);
-    // Flux gets its new credential through the API.
-    if (steps.length > 0 && run !== undefined && [gitRotation, sopsKeyRotation].includes(rotation))
+    if (steps.length > 0 && run !== undefined && rotation.needsApi)
       await withApi(run, (api) => readServerVersion(api, { signal: run.signal }));
     const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;
     const effects: readonly Effect[] = steps.length === 0 ? [] : [{ kind: "rotate" }];

@@ -83,12 +83,10 @@ const STEPS: Readonly<Record<AuthorityName, Record<Phase, readonly string[]>>> =
 };
 
 async function listNotes(run: CastleRun, name: AuthorityName): Promise<readonly string[]> {
-  const { castle } = run;
   const credential = CREDENTIAL_NAMES[name];
-  const isFile = (castle.secrets?.kind ?? "file") === "file";
   return [
     ...(name === "kubernetes" ? await listRestarts(run) : []),
-    ...(isFile ? [`Commit ${castle.name}.secrets.age, and pull it on other computers`] : []),
+    ...remindToCommit(run),
     `Replace every copy of the ${credential}, and issue new ones for other people: castle ${credential}`,
     "Take a backup, because earlier ones have only the old CA: castle backup",
     NOT_REVOKED,

@@ -220,6 +220,7 @@ async function rotateLabServer(
 }
 
 export const gitRotation: Rotation = {
+  needsApi: true,
   // The lock in the repository needs the new token if the old one is revoked.
   changesPlatform: true,
 

@@ -117,6 +117,7 @@ async function dropUnlessNeeded(
 }
 
 export const sopsKeyRotation: Rotation = {
+  needsApi: true,
   async plan(context, found) {
     const nothing = planNothing(
       `Cluster ${context.castle.name} has no SOPS key: castle up creates one for a cluster with gitops`,
