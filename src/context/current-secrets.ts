@@ -20,7 +20,7 @@ import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import { interruptible } from "../support/interruptible.ts";
 
 /** Milliseconds, for the commands that also work without the hypervisor. */
-const HYPERVISOR_TIMEOUT_MS = 3_000;
+export const HYPERVISOR_TIMEOUT_MS = 3_000;
 
 const fetched = new WeakSet<object>();
 

@@ -13,6 +13,7 @@ import { Secret } from "../../src/support/secret.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
 import { down } from "../../src/lifecycle/reset/down.ts";
+import { castleHome } from "../../src/lifecycle/home.ts";
 
 vi.mock(import("../../src/lifecycle/maintenance/start-nodes.ts"), { spy: true });
 vi.mock(import("../../src/lifecycle/reset/down.ts"), { spy: true });
@@ -84,6 +85,17 @@ it("names the later cluster's version if Git has brought back the store of a del
   expect((await openSecretStore(context).get("talos-secrets"))?.reveal()).toBe(
     later["talos-secrets"].reveal(),
   );
+});
+
+it.each(["the hypervisor", ".castle"])("render creates no secrets if %s shows a cluster", async (source) => {
+  const { cwd, env, file, run } = await prepare();
+  await rm(file);
+  if (source === ".castle") {
+    env["PROXMOX_VE_API_TOKEN"] = undefined;
+    await writeFile((await castleHome(cwd, "home")).talosconfig, "");
+  }
+  expect(await run("render")).toMatchObject({ code: "lifecycle/secrets-lost" });
+  expect(await exists(file)).toBe(false);
 });
 
 describe("down", () => {

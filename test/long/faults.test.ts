@@ -143,7 +143,7 @@ describe.skipIf(!canRunLab)("a cluster with faults", () => {
     expect(await fault(1, "up")).toMatchObject({
       code: "lifecycle/foreign-node",
       message: expect.stringContaining(NAME),
-      hint: expect.stringMatching(/restore the secret store's file.*otherwise castle replace/),
+      hint: expect.stringMatching(/castle secrets recover.*otherwise castle replace/),
     });
     await rename(`${file}.own`, file);
     await rm(tool.folder, { recursive: true, force: true });

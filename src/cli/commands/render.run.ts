@@ -2,7 +2,7 @@ import { chmod, mkdir, readdir, readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { stringify } from "yaml";
 import type { CastleContext } from "../../context/context.ts";
-import { findInfrastructure } from "../../context/infrastructure.ts";
+import { findInfrastructure, requireInfrastructure } from "../../context/infrastructure.ts";
 import { openCastleParts, provideManifests } from "../../context/parts.ts";
 import { resolveManifestFolders } from "../../context/platform-inputs.ts";
 import { findTalosctl } from "../../context/programs.ts";
@@ -20,7 +20,7 @@ import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
 import { renderIdentity } from "../../lifecycle/up/identity.ts";
 import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { listPhysical } from "../../spec/metal.ts";
+import { listPhysical, listVirtual } from "../../spec/metal.ts";
 import { describeValues, hasAssumedTemplates } from "../../spec/values.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { Secret } from "../../support/secret.ts";
@@ -32,7 +32,10 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { exists } from "../../support/exists.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
-import { checkSecrets } from "../../context/current-secrets.ts";
+import { checkSecrets, HYPERVISOR_TIMEOUT_MS } from "../../context/current-secrets.ts";
+import { assertSecretsExist } from "../../lifecycle/up/preconditions.ts";
+import { abortAfter } from "../../support/abort-after.ts";
+import { interruptible } from "../../support/interruptible.ts";
 
 interface RenderFlags extends FileFlags, OutputFlags {
   readonly to: string;
@@ -46,6 +49,7 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   await assertConfigsValid(castleContext);
   await checkSecrets(castleContext, { needsNoNodes: true });
   const home = await castleHome(castleContext.folder, castle.name);
+  await assertNotLost(castleContext, home.talosconfig);
   const { configs } = await renderIdentity({
     castle,
     // Later commands take the files in home.talos for what the nodes run.
@@ -82,6 +86,31 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
     ].join("\n"),
   };
 });
+
+/**
+ * New secrets would hide that the store of an existing cluster is missing, and overwrite the configurations in its home.
+ * @throws CastleError lifecycle/secrets-lost
+ */
+async function assertNotLost(context: CastleContext, talosconfig: string): Promise<void> {
+  const { castle } = context;
+  const store = openSecretStore(context);
+  if ((await store.get("talos-secrets")) !== undefined) return;
+  const infrastructure = await requireInfrastructure(context);
+  const signal = abortAfter(context.signal, HYPERVISOR_TIMEOUT_MS);
+  const virtual = { ...castle, nodes: listVirtual(castle) };
+  try {
+    await interruptible(signal, assertSecretsExist({ castle: virtual, infrastructure, store, signal }));
+    if (listPhysical(castle).length === 0) return;
+  } catch (error) {
+    const isUnknown = error instanceof CastleError && error.code !== "lifecycle/secrets-lost";
+    if (!isUnknown || context.signal.aborted) throw error;
+  }
+  if (!(await exists(talosconfig))) return;
+  throw new CastleError("lifecycle/secrets-lost", {
+    message: `${talosconfig} shows that cluster ${castle.name} was created, but ${store.description} does not contain its secrets`,
+    hint: "run castle secrets recover. If that cluster no longer exists, rename the talosconfig",
+  });
+}
 
 /** Keeps the secrets out of Git. @throws CastleError command/usage if a file that castle did not write is in the way */
 async function prepareFolder(folder: string, names: readonly string[]): Promise<void> {

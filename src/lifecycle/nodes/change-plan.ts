@@ -177,7 +177,7 @@ export async function planReset(run: CastleRun): Promise<NodeChangePlan> {
   if ((await run.store.get("talosconfig")) === undefined) {
     throw new CastleError("lifecycle/not-raised", {
       message: `Cluster ${castle.name} has no credentials in ${run.store.description}, so its nodes cannot be reset`,
-      hint: "restore the secret store's file if it was lost; otherwise castle down deletes the machines with their system disks",
+      hint: "run castle secrets recover if the store's file was lost; otherwise castle down deletes the machines with their system disks",
     });
   }
   return withClusterAccess(run, async (access) => {

@@ -30,7 +30,7 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
   if (talosconfig === undefined) {
     throw new CastleError("lifecycle/not-raised", {
       message: `Cluster ${original.castle.name} has no credentials in ${original.store.description}, so its nodes cannot be reset`,
-      hint: "restore the secret store's file if it was lost; otherwise castle down deletes the machines with their system disks",
+      hint: "run castle secrets recover if the store's file was lost; otherwise castle down deletes the machines with their system disks",
     });
   }
   const { run, all } = failFast(original);

@@ -121,7 +121,7 @@ async function listPartitions(client: TalosClient, signal: AbortSignal): Promise
 export function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets, so castle cannot reset it`,
-    hint: "check that no other machine has this address, and restore the secret store's file if it was lost, or pull it after castle rotate talos-ca; otherwise castle down deletes all machines with their system disks",
+    hint: "check that no other machine has this address, and run castle secrets recover if the store's file was lost, or pull it after castle rotate talos-ca; otherwise castle down deletes all machines with their system disks",
     ...(node.metal && explainForeign(node)),
     details: { node: node.name, address: node.address },
   });

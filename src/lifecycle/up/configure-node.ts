@@ -153,7 +153,7 @@ function ignorePassing(error: unknown): undefined {
 function foreignNodeError(node: CastleNode): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `${node.name} (${node.address}) was configured with different secrets: it belongs to another cluster, or its disk is left over from an earlier one`,
-    hint: `check that no other machine has this address, and restore the secret store's file if it was lost, or pull it after castle rotate talos-ca; otherwise castle replace ${node.name} deletes the machine with its system disk, as castle down does for a single node`,
+    hint: `check that no other machine has this address, and run castle secrets recover if the store's file was lost, or pull it after castle rotate talos-ca; otherwise castle replace ${node.name} deletes the machine with its system disk, as castle down does for a single node`,
     ...(node.metal && explainForeign(node)),
     details: { node: node.name, address: node.address },
   });

@@ -139,7 +139,7 @@ export async function planPhysical(run: CastleRun): Promise<MachinePlan> {
 export function explainForeign({ name, address }: CastleNode): PreflightFault {
   return {
     message: `${name} (${address}) has a configuration, but not with the secrets of this cluster`,
-    hint: "check that no other machine has this address, and restore the secret store's file if it was lost; castle adopt takes over a running cluster; to discard its data, select the reset entry in its boot menu",
+    hint: "check that no other machine has this address, and run castle secrets recover if the store's file was lost; castle adopt takes over a running cluster; to discard its data, select the reset entry in its boot menu",
   };
 }
 
