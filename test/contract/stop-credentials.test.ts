@@ -58,6 +58,25 @@ describe("stop", () => {
     });
   });
 
+  it("without a store, finds VMs that are not named like their nodes", async () => {
+    const { file, stop } = await prepare({ vmPrefix: "talos-" });
+    await rm(file);
+    expect(await stop(...DEADLINE)).toMatchObject(CLEAN);
+  });
+
+  it("without a store, says that physical machines may be running", async () => {
+    const { edit, stop } = await prepare();
+    const workers = { count: 0, from: "192.0.2.21" };
+    await edit({
+      castle: "other",
+      nodes: { controlPlanes: { count: 1, from: "192.0.2.11", metal: {} }, workers },
+    });
+    expect(await stop(...DEADLINE)).toMatchObject({
+      code: "lifecycle/not-raised",
+      message: expect.stringContaining("may be running"),
+    });
+  });
+
   it("reports a cluster without secrets and machines as not created", async () => {
     const { edit, stop } = await prepare();
     await edit({ castle: "other" });

@@ -14,6 +14,7 @@ import { listPhysical } from "../../spec/metal.ts";
 import { createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { formatList, listNames, type OperateFlags } from "./maintenance.run.ts";
 import { listMachines } from "../../lifecycle/infrastructure/machines.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 
 /** For the shutdown, the guards, and the lock. */
 const SECRETS = ["talosconfig", "kubeconfig", "handed-over", "gitops-credentials"] as const;
@@ -54,11 +55,7 @@ export const stopCastle = createCommand(
           limits: isUrgent ? { lock: until(STOP_SHARES.lock), total: until(STOP_SHARES.end) } : undefined,
         },
         plan: async (run) => {
-          // Without any credentials, only its machines show that the cluster exists.
-          const isUnknown =
-            failure?.code === "secrets/missing" && (await run.store.get("talosconfig")) === undefined;
-          if (isUnknown && !(await listMachines(run)).some(({ name }) => order.includes(name)))
-            await requireTalosconfig(run);
+          if (failure?.code === "secrets/missing") await assertStoppable(run);
           // Without a deadline, a token that is not set is an error.
           if (!isUrgent) await listShares(run);
           if (flags.dryRun) await listMachines(run);
@@ -81,6 +78,22 @@ export const stopCastle = createCommand(
     };
   },
 );
+
+/** Without any credentials, only its VMs show that the cluster exists. @throws CastleError lifecycle/not-raised */
+async function assertStoppable(run: CastleRun): Promise<void> {
+  const { castle, store } = run;
+  if ((await store.get("talosconfig")) !== undefined) return;
+  const machines = await listMachines(run);
+  if (
+    machines.some(({ vmid, name }) => castle.nodes.some((node) => node.vmid === vmid || node.name === name))
+  )
+    return;
+  if (listPhysical(castle).length === 0) await requireTalosconfig(run);
+  throw new CastleError("lifecycle/not-raised", {
+    message: `The physical machines of cluster ${castle.name} may be running, but ${store.description} has no credentials to shut them down`,
+    hint: "castle secrets recover",
+  });
+}
 
 /** Skips the patches and their values, which a shutdown does not need, and which would wait for the store. */
 async function openCastle(context: Context, file: string, deadline = Infinity) {
