@@ -3,25 +3,44 @@ import type { Secret } from "../support/secret.ts";
 
 const claim = z.string().meta({ description: "NAMESPACE/CLAIM" });
 
+const sourceShape = z
+  .object({
+    storageClass: z.string(),
+    method: z.enum(["files", "base-backup"]),
+    user: z.string().optional().meta({ description: "UID:GID of its application" }),
+    mountPoint: z.string().optional().meta({ description: "Of the node's file system that had its folder" }),
+  })
+  .meta({ description: "Set if it was read through its claim, and not as a folder of a data disk" });
+
 export const volumesShape = z.object({
   held: z.array(
     z.object({
       claim,
       node: z.string(),
-      disk: z.string().meta({ description: "ID of the data disk that it was read from" }),
+      disk: z.string().meta({ description: "ID of the data disk, volume or database that it was read from" }),
       snapshot: z.string().meta({ description: "ID of its restic snapshot" }),
       bytes: z.int(),
       diskBytes: z.int().optional().meta({ description: "Space that it used on the disk" }),
       files: z.int(),
       hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
+      stopped: z.boolean().optional().meta({ description: "Its pods were stopped while it was read" }),
+      source: sourceShape.optional(),
+      covers: z.array(claim).optional().meta({ description: "The other claims of the same database" }),
     }),
   ),
   missing: z
     .array(z.object({ node: z.string(), claim: claim.optional(), reason: z.string() }))
     .meta({ description: "What could not be backed up; without a claim, all volumes of the node" }),
   foreign: z
-    .array(z.object({ claim, storageClass: z.string() }))
-    .meta({ description: "Volumes of other storage classes, which backups never include" }),
+    .array(
+      z.object({
+        claim,
+        storageClass: z.string(),
+        excluded: z.boolean().optional().meta({ description: "It is left out on purpose" }),
+        reason: z.string().optional(),
+      }),
+    )
+    .meta({ description: "Volumes that were not selected for the backup" }),
   disks: z.array(z.string()).meta({ description: "IDs of the data disks that were backed up completely" }),
   restored: z
     .array(z.string())

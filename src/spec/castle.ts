@@ -134,6 +134,7 @@ interface BackupSettings {
   readonly schedule?: string;
   readonly keep?: number;
   readonly keepDays?: number;
+  readonly volumes?: VolumeSelection;
   /** The age at which a backup is overdue. */
   readonly maxAgeHours: number;
 }
@@ -365,4 +366,10 @@ export interface TalosSettings {
   readonly extensions: readonly string[];
   /** Part of the image's schematic. */
   readonly kernelArgs: readonly string[];
+}
+
+/** Each entry is NAMESPACE/CLAIM or class:NAME, in which * matches any text. */
+export interface VolumeSelection {
+  readonly include?: readonly string[] | undefined;
+  readonly exclude?: readonly string[] | undefined;
 }

@@ -127,12 +127,13 @@ function monitors({ prometheus, grafana, metricsServer, webhook }: NonNullable<S
   };
 }
 
-function backups({ to, schedule, keep, keepDays, maxAgeHours }: NonNullable<Spec["backup"]>) {
+function backups({ to, schedule, keep, keepDays, maxAgeHours, volumes }: NonNullable<Spec["backup"]>) {
   return {
     ...(to === undefined ? {} : { to }),
     ...(schedule === undefined ? {} : { schedule }),
     ...(keep === undefined ? {} : { keep }),
     ...(keepDays === undefined ? {} : { keepDays }),
+    ...(volumes === undefined ? {} : { volumes }),
     maxAgeHours: maxAgeHours ?? MAX_AGE_HOURS,
   };
 }

@@ -1,6 +1,17 @@
+import { z } from "zod";
 import { section, text, wholeNumber } from "./schema-parts.ts";
 
 const placeExpected = "a folder or s3://BUCKET/PREFIX";
+
+const claims = z
+  .array(
+    text(
+      /^(?:\*|(?:class:|[a-z\d*-]{1,63}\/)[a-z\d*.-]{1,253})$/,
+      'NAMESPACE/CLAIM, a pattern such as "media/*", or class:NAME, in lowercase and without spaces',
+    ),
+    { error: 'a list, such as ["*/*"]' },
+  )
+  .max(1_000, { error: "at most 1000 entries" });
 
 export const backupSection = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
@@ -18,4 +29,12 @@ export const backupSection = section({
   maxAgeHours: wholeNumber(1, 8_760, "the number of hours after which a backup is overdue").describe(
     "castle health reports a finding if the newest backup is older. Default: 26.",
   ),
+  volumes: section({
+    include: claims.describe(
+      'Claims to back up: `NAMESPACE/CLAIM`, a pattern, or `class:NAME`. `"*/*"` selects all but file shares. Default: only the class `castle`.',
+    ),
+    exclude: claims.describe("Claims to leave out on purpose, in the same forms. Default: none."),
+  })
+    .partial()
+    .describe("Which persistent volumes a backup contains."),
 }).partial();

@@ -19,6 +19,8 @@ export interface Hold {
   readonly claim: Claim;
   /** The command that placed it, and that continues after an interruption. */
   readonly command: string;
+  /** The volume may lack its data, so the hold stays until that has been checked or restored. */
+  readonly isRecovery?: boolean;
 }
 
 const API_VERSION = "admissionregistration.k8s.io/v1";

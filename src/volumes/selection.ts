@@ -1,0 +1,99 @@
+import { type Api, list } from "../kubernetes/model/read.ts";
+import { type PersistentVolumeClaim, PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
+import type { VolumeSelection } from "../spec/castle.ts";
+import { type ForeignVolume, isOnDataDisk, listAllVolumes, type VolumeObject } from "./foreign.ts";
+import { formatClaim } from "./layout.ts";
+
+/** Selects present and future claims, except for file shares. */
+export const ALL_CLAIMS = "*/*";
+const CLASS_PREFIX = "class:";
+
+/** Whether backups copy a volume. `unprotected`: they do not, and nobody has decided that. */
+export interface Choice {
+  readonly choice: "included" | "excluded" | "unprotected";
+  /** Why not, if that is more than the selection. */
+  readonly reason?: string;
+}
+
+export interface SurveyedClaim extends ForeignVolume, Choice {
+  readonly request: PersistentVolumeClaim;
+  /** NAMESPACE/NAME of its CloudNativePG cluster. */
+  readonly database: string | undefined;
+}
+
+/** Every bound claim of any class. @throws CastleError kubernetes/… */
+export async function surveyClaims(
+  api: Api,
+  selection: VolumeSelection | undefined,
+  signal: AbortSignal,
+): Promise<readonly SurveyedClaim[]> {
+  const volumes = await listAllVolumes(api, signal);
+  const requests = volumes.length === 0 ? [] : await list(api, PersistentVolumeClaims, { signal });
+  const claims = requests.flatMap((request): SurveyedClaim[] => {
+    const { metadata, spec } = request;
+    const volume = volumes.find(
+      ({ name, claim }) => name === spec.volumeName && claim === formatClaim(metadata),
+    );
+    if (volume === undefined) return [];
+    const isEphemeral = metadata.ownerReferences.some(({ kind }) => kind === "Pod");
+    const choice: Choice = isEphemeral
+      ? { choice: "excluded", reason: "it is deleted with its pod" }
+      : chooseVolume(volume, selection);
+    return [{ ...volume, ...choice, request, database: findDatabase(metadata) }];
+  });
+  // Any instance can become the primary, so one claim selects the whole database.
+  const databases = new Set(claims.flatMap((one) => (one.choice === "included" && one.database) || []));
+  return claims.map((one) => (databases.has(one.database ?? "") ? { ...one, choice: "included" } : one));
+}
+
+export function findDatabase(claim: {
+  readonly namespace: string;
+  readonly labels: Readonly<Record<string, string>>;
+}): string | undefined {
+  const { "cnpg.io/cluster": name, "cnpg.io/pvcRole": role } = claim.labels;
+  return name === undefined || role === undefined ? undefined : `${claim.namespace}/${name}`;
+}
+
+export function chooseVolume(volume: ForeignVolume, selection: VolumeSelection | undefined): Choice {
+  const { spec } = volume.object;
+  if (isExcluded(volume, selection)) return { choice: "excluded" };
+  if (isOnDataDisk(volume)) return { choice: "included" };
+  if (spec["volumeMode"] === "Block")
+    return { choice: "unprotected", reason: "it is a raw block device, which castle cannot back up" };
+  const entries = (selection?.include ?? []).filter((entry) => matches(entry, volume));
+  if (isFileShare(spec) && entries.every((entry) => /^(?:class:)?[*/]+$/.test(entry)))
+    return { choice: "unprotected", reason: "it is a file share, which you have to include or exclude" };
+  return { choice: entries.length > 0 ? "included" : "unprotected" };
+}
+
+type Selectable = Pick<ForeignVolume, "claim" | "storageClass">;
+
+/** `exclude` wins, unless only `include` has the claim's full name. */
+export function isExcluded(
+  volume: Selectable,
+  { include = [], exclude = [] }: VolumeSelection = {},
+): boolean {
+  const entries = exclude.filter((entry) => matches(entry, volume));
+  return entries.includes(volume.claim) || (entries.length > 0 && !include.includes(volume.claim));
+}
+
+export function matches(entry: string, { claim, storageClass }: Selectable): boolean {
+  const isClass = entry.startsWith(CLASS_PREFIX);
+  const [text, [first = "", ...parts]] = isClass
+    ? [storageClass, entry.slice(CLASS_PREFIX.length).split("*")]
+    : [claim, entry.split("*")];
+  const last = parts.pop();
+  if (last === undefined) return text === first;
+  let end = first.length;
+  for (const part of parts) end = text.includes(part, end) ? text.indexOf(part, end) + part.length : Infinity;
+  return text.startsWith(first) && text.endsWith(last) && end + last.length <= text.length;
+}
+
+const SHARE_DRIVER = /nfs|smb|cifs|s3|juicefs|seaweedfs|rclone|gluster|^cephfs\./;
+
+/** Its declared size says nothing, and its server may have a backup of its own. */
+export function isFileShare(spec: VolumeObject["spec"]): boolean {
+  if (spec.csi === undefined) return ["nfs", "cephfs", "glusterfs", "azureFile"].some((key) => key in spec);
+  const { protocol = "", node_attach_driver: attachment = "" } = spec.csi.volumeAttributes ?? {};
+  return [spec.csi.driver, protocol, attachment].some((name) => SHARE_DRIVER.test(name));
+}
