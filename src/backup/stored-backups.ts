@@ -11,7 +11,9 @@ const proofShape = z.object({
   /** The hex SHA-256 of the verified file. */
   sha256: z.string(),
   at: z.iso.datetime(),
-  /** The number of objects that were restored unchanged. */
+  /** `data`: everything was read, but no cluster was started from it. Absent means `cluster`. */
+  level: z.enum(["cluster", "data"]).optional(),
+  /** The number of objects that were restored unchanged, or read. */
   objects: z.int(),
 });
 
