@@ -194,6 +194,13 @@ const regularSuites: readonly Suite[] = [
     parts: [...API_SERVER, "restic"],
   },
   {
+    name: "data",
+    tests: ["test/e2e/data*"],
+    covers: ["src/{volumes,agent,lifecycle/{backup,volumes},operations/restore}/**", "test/fixtures/data/**"],
+    sets: STORAGE,
+    parts: ["local-path-provisioner", "restic", "talosctl"],
+  },
+  {
     name: "trust",
     tests: ["test/e2e/trust*"],
     covers: [

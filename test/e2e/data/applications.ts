@@ -47,7 +47,7 @@ export class Applications {
       expect(await this.listFiles(name)).toMatch(/files\/hard f 1234:4321 600.*has holes/s);
     }
     await this.#waitForWrites();
-    await this.#runOnWorkers(`rm -f ${RECORDS}/empty`);
+    await this.runOnWorkers(`rm -f ${RECORDS}/empty`);
   }
 
   async read(): Promise<Data> {
@@ -78,7 +78,7 @@ export class Applications {
 
   /** Since `fill`, or since the node was last wiped. */
   listEmptyStarts(): Promise<string[]> {
-    return this.#runOnWorkers(`touch ${RECORDS}/empty; cat ${RECORDS}/empty`);
+    return this.runOnWorkers(`touch ${RECORDS}/empty; cat ${RECORDS}/empty`);
   }
 
   async listFiles(name: string): Promise<string> {
@@ -139,7 +139,8 @@ export class Applications {
     await vi.waitFor(async () => expect(await count("replica")).toBeGreaterThan(before), EVENTUALLY);
   }
 
-  #runOnWorkers(script: string): Promise<string[]> {
+  /** The script finds the node's /var/local-path in /data. */
+  runOnWorkers(script: string): Promise<string[]> {
     return vi.waitFor(async () => {
       const pods = (await this.#kubectl("-n", "apps", "get", "pods", "-lapp=recorder", "-o=name")).split(
         "\n",
