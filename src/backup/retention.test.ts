@@ -32,6 +32,12 @@ describe("retention", () => {
     expect(gone(backups, { count: 1 })).toEqual(["5", "91"]);
   });
 
+  it("does not let a verification of the data displace one in a cluster", () => {
+    const proof = { sha256: "", at: "", objects: 1, level: "data" } as const;
+    const backups = [backup(0), { ...backup(5), proof }, { ...backup(6), proof }, backup(90, true)];
+    expect(gone(backups, { count: 1 })).toEqual(["6"]);
+  });
+
   it.each([
     [{}, ["shop/db"]],
     [{ claim: "shop/db" }, ["shop/db"]],

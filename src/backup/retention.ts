@@ -18,7 +18,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 
 /**
  * The backups that no rule keeps. The newest backup and the newest verified one never expire, so a cluster always has a
- * backup that is known to be restorable.
+ * backup that is known to be restorable. Nor does the newest one that a cluster was started from.
  * @param backups of one castle
  */
 export function findExpired(
@@ -30,8 +30,9 @@ export function findExpired(
   const { count, days } = retention;
   const newestFirst = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
+  const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
   return newestFirst.filter((backup, index) => {
-    if (index === 0 || backup === newestProved) return false;
+    if (index === 0 || backup === newestProved || backup === newestStarted) return false;
     const counted = count !== undefined && index < count;
     const young = days !== undefined && now.getTime() - backup.taken.getTime() <= days * DAY_MS;
     return !counted && !young;

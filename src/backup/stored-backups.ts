@@ -87,7 +87,15 @@ export async function readBackups(
   }));
 }
 
+export function removeProof(storage: BackupStorage, name: string): Promise<void> {
+  return storage.remove(proofFileName(name));
+}
+
+/** The level `data` does not replace the record that a cluster was started from the same file. */
 export async function writeProof(storage: BackupStorage, name: string, proof: Proof): Promise<void> {
+  const text = proof.level === "data" ? await storage.read(proofFileName(name)) : undefined;
+  const earlier = proofShape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
+  if (earlier?.sha256 === proof.sha256 && earlier.level !== "data") return;
   await storage.write(proofFileName(name), Buffer.from(`${JSON.stringify(proof, undefined, 2)}\n`));
 }
 
@@ -99,7 +107,7 @@ export async function removeBackup(storage: BackupStorage, name: string): Promis
   await storage.remove(name);
   await storage.remove(volumesFileName(name));
   await storage.remove(originFileName(name));
-  await storage.remove(proofFileName(name));
+  await removeProof(storage, name);
 }
 
 /** Reads the file back, so that broken storage is found now and not on the day of the restore. */

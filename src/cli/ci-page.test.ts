@@ -150,7 +150,7 @@ test.each([
   const targets = { talos: "v1.14.2", kubernetes: "v1.37.3" };
   const planned = steps.map((one) => ({ step: one, minutes: 4, breakages: [] }));
   const plan = { running: targets, targets, steps: planned, agentDevices: { add: [], remove: [] } };
-  const { text, data, exit } = formatPlan("home", plan, { obstacles, unverified: undefined });
+  const { text, data, exit } = formatPlan("home", plan, { obstacles });
   const script = `#!/bin/sh\ncase "$*" in *json) printenv DATA ;; *) printenv TEXT ;; esac\nexit ${exit}\n`;
   await writeFile(join(home, "castle"), script, { mode: 0o755 });
   const summary = join(home, "summary");

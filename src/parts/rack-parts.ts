@@ -25,9 +25,10 @@ export function rackParts(
 export function rackPrograms({
   sites = [],
   nodes = [],
-}: Partial<Pick<Castle, "sites" | "nodes">>): readonly string[] {
-  const hasDisks = nodes.some(({ storage }) => storage !== undefined);
-  return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"]), ...(hasDisks ? ["restic"] : [])];
+  backup,
+}: Partial<Pick<Castle, "sites" | "nodes" | "backup">>): readonly string[] {
+  const hasData = backup?.volumes !== undefined || nodes.some(({ storage }) => storage !== undefined);
+  return ["talosctl", "kubectl", ...(sites.length === 0 ? [] : ["hugo"]), ...(hasData ? ["restic"] : [])];
 }
 
 /** Whether castle installs a chart itself. */

@@ -1,13 +1,31 @@
 import { isVerified, type Verification } from "../../operations/verify/verify-backup.ts";
+import { type BackupClaim, describeLack, listClaims, STATE_NAMES } from "../../backup/claims.ts";
 import type { BackupVolumes } from "../../backup/contents.ts";
-import { describeMissing } from "../../volumes/write-backup.ts";
+import type { StoredBackup } from "../../backup/stored-backups.ts";
+import { describeMissing, summarizeVolumes } from "../../volumes/write-backup.ts";
 
 export function toVerificationData(verification: Verification) {
-  const { difference, served, volumes, excluded, versions } = verification;
-  const { same, missing, changed, added } = difference;
-  const { kinds, refused, unseen } = served;
+  const { level, volumes, claims } = verification;
+  const excluded = claims.filter(({ state }) => state !== "backed-up").map(({ claim }) => claim);
+  const common = { proved: isVerified(verification), level, volumes, excluded };
+  if (verification.level === "data") {
+    const { reason } = verification;
+    return {
+      ...common,
+      reason,
+      same: 0,
+      missing: [],
+      changed: [],
+      added: [],
+      kinds: 0,
+      refused: [],
+      unseen: [],
+    };
+  }
+  const { same, missing, changed, added } = verification.difference;
+  const { kinds, refused, unseen } = verification.served;
   return {
-    proved: isVerified(verification),
+    ...common,
     same,
     missing,
     changed,
@@ -15,9 +33,7 @@ export function toVerificationData(verification: Verification) {
     kinds,
     refused,
     unseen,
-    volumes,
-    excluded,
-    versions,
+    versions: verification.versions,
   };
 }
 
@@ -25,49 +41,78 @@ export function toVerificationData(verification: Verification) {
 const MAX_SHOWN_DIFFERENCES = 20;
 
 export function formatVerification(verification: Verification): readonly string[] {
-  const { difference, served, volumes, excluded, versions } = verification;
-  const nearest =
-    versions === undefined
-      ? []
-      : [
-          `The temporary cluster ran Talos ${versions.talos} and Kubernetes ${versions.kubernetes}, the nearest versions that a lab has`,
-        ];
-  if (isVerified(verification)) {
-    const limit = excluded.length === 0 ? "" : `, but the backup lacks the data of ${excluded.join(", ")}`;
-    return [
-      `Verified: ${difference.same} of ${difference.same} objects were restored byte for byte into a temporary cluster, and its API serves all ${served.kinds} kinds${limit}`,
-      ...(volumes?.same ?? []).map(
-        (claim) => `Verified: the files of volume ${claim} were restored byte for byte`,
-      ),
-      ...nearest,
-    ];
-  }
-  const lines = [
-    ...(volumes?.failed ?? []).map(({ claim, reason }) => `  ✗ volume ${claim}: ${reason}`),
-    ...difference.missing.map((key) => `  - ${key} was not restored`),
-    ...difference.changed.map((key) => `  ~ ${key} was restored with different content`),
-    ...difference.added.map((key) => `  + ${key} is not in the backup`),
-    ...served.refused.map((kind) => `  ✗ the API does not list ${kind}`),
-    ...served.unseen.map((key) => `  ✗ the API does not show ${key}`),
-  ];
-  const more =
-    lines.length > MAX_SHOWN_DIFFERENCES
-      ? [`  and ${lines.length - MAX_SHOWN_DIFFERENCES} more: -o json`]
-      : [];
+  const lines = isVerified(verification) ? formatSuccess(verification) : formatFailure(verification);
+  if (verification.level === "data")
+    return [...lines, `No cluster was started from the backup. ${verification.reason}`];
+  const { versions } = verification;
+  if (versions === undefined) return lines;
   return [
-    "Verification failed. The restored cluster differs:",
-    ...lines.slice(0, MAX_SHOWN_DIFFERENCES),
-    ...more,
-    ...nearest,
+    ...lines,
+    `The temporary cluster ran Talos ${versions.talos} and Kubernetes ${versions.kubernetes}, the nearest versions that a lab has`,
   ];
 }
 
-export function listOmitted(volumes: BackupVolumes | undefined): readonly string[] {
-  if (volumes === undefined) return [];
+function formatSuccess(verification: Verification): readonly string[] {
+  const { objects, volumes, claims } = verification;
+  const same = volumes?.same ?? [];
+  if (verification.level === "data") {
+    return [
+      `Verified (data only): the archive and its snapshot of ${objects} objects are intact${describeLack(claims)}`,
+      ...same.map((claim) => `Verified (data only): the files of volume ${claim} match their hashes`),
+    ];
+  }
   return [
-    ...volumes.foreign.map(
-      ({ claim, storageClass }) => `  - does not include ${claim} (storage class ${storageClass || "none"})`,
-    ),
-    ...volumes.missing.map((missing) => `  ✗ missing ${describeMissing(missing)}`),
+    `Verified: ${objects} of ${objects} objects were restored byte for byte into a temporary cluster, and its API serves all ${verification.served.kinds} kinds${describeLack(claims)}`,
+    ...same.map((claim) => `Verified: the files of volume ${claim} were restored byte for byte`),
   ];
+}
+
+function formatFailure(verification: Verification): readonly string[] {
+  const { volumes, missing, changed, added, refused, unseen } = toVerificationData(verification);
+  const lines = [
+    ...(volumes?.failed ?? []).map(({ claim, reason }) => `  ✗ volume ${claim}: ${reason}`),
+    ...missing.map((key) => `  - ${key} was not restored`),
+    ...changed.map((key) => `  ~ ${key} was restored with different content`),
+    ...added.map((key) => `  + ${key} is not in the backup`),
+    ...refused.map((kind) => `  ✗ the API does not list ${kind}`),
+    ...unseen.map((key) => `  ✗ the API does not show ${key}`),
+  ];
+  const hidden = lines.splice(MAX_SHOWN_DIFFERENCES).length;
+  return ["Verification failed:", ...lines, ...(hidden === 0 ? [] : [`  and ${hidden} more: -o json`])];
+}
+
+const MARKS = { "backed-up": "+", excluded: "-", unprotected: "!" };
+
+/** One line for each claim. */
+export function formatClaims(
+  claims: readonly BackupClaim[],
+  {
+    missing = [],
+    dryRun = false,
+  }: { readonly missing?: BackupVolumes["missing"]; readonly dryRun?: boolean } = {},
+): readonly string[] {
+  return [
+    ...claims.map(({ claim, state, detail }) => {
+      const name = dryRun && state === "backed-up" ? "would be backed up" : STATE_NAMES[state];
+      return `  ${MARKS[state]} ${claim}: ${name}${detail === undefined ? "" : ` (${detail})`}`;
+    }),
+    ...missing.map((gap) => `  ✗ missing ${describeMissing(gap)}`),
+    ...(claims.some(({ state }) => state === "unprotected")
+      ? ["  → add each claim that is not protected to backup.volumes.include or exclude in castle.yaml"]
+      : []),
+  ];
+}
+
+export function formatProofCell({ proof }: StoredBackup): string {
+  return proof === undefined ? "not verified" : `${proof.at}${proof.level === "data" ? " (data only)" : ""}`;
+}
+
+export function formatVolumesCell({ volumes, origin }: StoredBackup): string {
+  if (volumes === undefined) return origin?.hasVolumes === false ? "none" : "unknown";
+  const claims = listClaims(volumes);
+  const omitted = (["unprotected", "excluded"] as const).flatMap((state) => {
+    const { length } = claims.filter((one) => one.state === state);
+    return length === 0 ? [] : `${length} ${STATE_NAMES[state]}`;
+  });
+  return [summarizeVolumes(volumes), ...omitted].join(", ");
 }

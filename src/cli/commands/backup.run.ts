@@ -1,6 +1,13 @@
+import { listClaims } from "../../backup/claims.ts";
 import { parseBackupName } from "../../backup/file-name.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
-import { findBackup, findBackupFile, openBackupStorage, openStorageAt } from "../../context/backups.ts";
+import {
+  type BackupLocation,
+  findBackup,
+  findBackupFile,
+  openBackupStorage,
+  openStorageAt,
+} from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -8,7 +15,13 @@ import { formatBytes } from "../../support/format.ts";
 import { summarizeVolumes } from "../../volumes/write-backup.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { formatVerification, listOmitted, toVerificationData } from "./backup-output.ts";
+import {
+  formatClaims,
+  formatProofCell,
+  formatVerification,
+  formatVolumesCell,
+  toVerificationData,
+} from "./backup-output.ts";
 import { formatTable } from "../table.ts";
 import { isVerified, verifyBackup } from "../../operations/verify/verify-backup.ts";
 import { resolve } from "node:path";
@@ -16,10 +29,12 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 import type { Context } from "../context.ts";
 import { type BackupOptions, planBackup, takeBackup } from "../../operations/backup/take-backup.ts";
+import { previewClaims } from "../../operations/backup/preview-claims.ts";
 
 interface BackupFlags extends BackupOptions, FileFlags, OutputFlags {
   readonly prove: boolean;
   readonly verify?: string;
+  readonly noLab: boolean;
   readonly dryRun: boolean;
   readonly installTools: boolean;
   /** Milliseconds. */
@@ -31,16 +46,21 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
   const castleContext = await loadCastle(context, flags.file);
   const { castle } = castleContext;
   if (flags.verify !== undefined) return verifyExisting(castleContext, flags, flags.verify);
+  if (flags.noLab && !flags.prove) {
+    throw new CastleError("command/usage", {
+      message: "--no-lab applies only to --prove and --verify",
+      hint: "castle backup --prove --no-lab",
+    });
+  }
   if (flags.dryRun) return previewBackup(castleContext, flags);
   const { storage, name, fileKey, taken, bytes, objects, removed, volumes } = await takeBackup(
     castleContext,
     flags,
   );
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
-  const summary = [
-    `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`,
-    ...listOmitted(volumes),
-  ].join("\n");
+  const title = `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`;
+  const claims = listClaims(volumes);
+  const summary = [title, ...formatClaims(claims, volumes)].join("\n");
   const data = {
     castle: castle.name,
     place: storage.description,
@@ -50,6 +70,7 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     bytes,
     objects,
     removed,
+    claims,
     ...(volumes === undefined ? {} : { volumes }),
   };
   if (volumes !== undefined && volumes.missing.length > 0) {
@@ -62,14 +83,25 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
       data,
       text: `${summary}\nNext: castle backup --verify ${flags.to === undefined ? "newest" : `${storage.description}/${name}`}`,
     };
-  const verification = await verifyBackup(castleContext, flags, { storage, name, fileKey });
+  return addVerification(castleContext, flags, { storage, name, fileKey }, { data, text: title });
+});
+
+async function addVerification(
+  context: CastleContext,
+  flags: BackupFlags,
+  location: BackupLocation,
+  { data, text }: Pick<ResultOf<"CastleBackup">, "data" | "text">,
+): Promise<ResultOf<"CastleBackup">> {
+  const withoutLab = flags.noLab ? "You passed --no-lab" : undefined;
+  const verification = await verifyBackup(context, { ...flags, withoutLab }, location);
+  const { claims, objects } = verification;
   return {
     kind: "CastleBackup",
-    data: { ...data, proof: toVerificationData(verification) },
-    text: [summary, ...formatVerification(verification)].join("\n"),
+    data: { ...data, objects, claims, proof: toVerificationData(verification) },
+    text: [text, ...formatClaims(claims), ...formatVerification(verification)].join("\n"),
     exit: isVerified(verification) ? 0 : 3,
   };
-});
+}
 
 async function verifyExisting(
   context: Context & CastleContext,
@@ -87,13 +119,10 @@ async function verifyExisting(
   };
   if (flags.dryRun)
     return { kind: "CastleBackup", data, text: `This would verify ${name} in ${storage.description}` };
-  const verification = await verifyBackup(context, flags, location);
-  return {
-    kind: "CastleBackup",
-    data: { ...data, proof: toVerificationData(verification) },
-    text: [`Backup ${name} in ${storage.description}`, ...formatVerification(verification)].join("\n"),
-    exit: isVerified(verification) ? 0 : 3,
-  };
+  return addVerification(context, flags, location, {
+    data,
+    text: `Backup ${name} in ${storage.description}`,
+  });
 }
 
 async function previewBackup(
@@ -102,14 +131,16 @@ async function previewBackup(
 ): Promise<ResultOf<"CastleBackup">> {
   const { castle } = context;
   const { storage, name, removed } = await planBackup(context, options);
+  const claims = await previewClaims(context);
   return {
     kind: "CastleBackup",
-    data: { castle: castle.name, place: storage.description, name, dryRun: true, removed },
+    data: { castle: castle.name, place: storage.description, name, dryRun: true, removed, claims },
     text: [
       `castle backup would write ${name} to ${storage.description}`,
       ...listStorageNodes(castle).map(
         (node) => `  + the volumes on ${node.name} would be written to ${castle.name}.volumes`,
       ),
+      ...formatClaims(claims ?? [], { dryRun: true }),
       ...removed.map((old) => `  - ${old} would be deleted`),
     ].join("\n"),
   };
@@ -123,7 +154,7 @@ interface BackupsFlags extends FileFlags, OutputFlags {
 export const listBackups = createCommand(async (context, { file, from }: BackupsFlags) => {
   const { castle, storage } = await openListing(context, file, from);
   const backups = await readBackups(storage, castle);
-  const hasVolumes = backups.some(({ volumes }) => volumes !== undefined);
+  const hasVolumes = backups.some(({ volumes, origin }) => volumes !== undefined || origin?.hasVolumes);
   const origins = backups.map(({ origin }) =>
     origin === undefined ? "unknown" : `${origin.hypervisor} ${origin.cluster.slice(0, 8)}`,
   );
@@ -136,14 +167,15 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
     ...(hasVolumes ? ["VOLUMES"] : []),
     ...(isMixed ? ["ORIGIN"] : []),
   ];
-  const rows = backups.map(({ name, taken, bytes, proof, volumes }, index) => [
-    name,
-    taken.toISOString(),
-    formatBytes(bytes),
-    proof?.at ?? "not verified",
-    ...(hasVolumes ? [volumes === undefined ? "none" : summarizeVolumes(volumes)] : []),
+  const rows = backups.map((backup, index) => [
+    backup.name,
+    backup.taken.toISOString(),
+    formatBytes(backup.bytes),
+    formatProofCell(backup),
+    ...(hasVolumes ? [formatVolumesCell(backup)] : []),
     ...(isMixed ? origins.slice(index, index + 1) : []),
   ]);
+  const claims = formatClaims(listClaims(backups[0]?.volumes), backups[0]?.volumes);
   return {
     kind: "CastleBackups",
     data: {
@@ -154,14 +186,18 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
         taken: taken.toISOString(),
         bytes,
         ...(origin && { origin: { cluster: origin.cluster, hypervisor: origin.hypervisor } }),
-        ...(proof === undefined ? {} : { proved: proof.at }),
+        ...(proof === undefined ? {} : { proved: proof.at, level: proof.level ?? "cluster" }),
         ...(volumes === undefined ? {} : { volumes }),
       })),
     },
     text:
       rows.length === 0
         ? `${storage.description} has no backup of cluster ${castle}`
-        : [storage.description, formatTable([header, ...rows])].join("\n"),
+        : [
+            storage.description,
+            formatTable([header, ...rows]),
+            ...(claims.length === 0 ? [] : ["Claims of the newest backup:", ...claims]),
+          ].join("\n"),
   };
 });
 

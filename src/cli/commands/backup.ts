@@ -29,7 +29,7 @@ export const backupCommand = buildCommand({
   docs: {
     brief: "Create an encrypted backup of etcd, volumes and secrets",
     fullDescription:
-      "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder or s3://BUCKET/PREFIX. It defaults to backup.to in castle.yaml, or else NAME.backups next to castle.yaml. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one. --prove restores the backup into a temporary cluster in a lab on this machine and compares every object. --verify does that with an existing backup, and takes no new one.\n\nExit code 3 if a volume could not be read or a restored object differs.",
+      "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder or s3://BUCKET/PREFIX. It defaults to backup.to in castle.yaml, or else NAME.backups next to castle.yaml. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one. --prove restores the backup into a temporary cluster in a lab on this machine and compares every object. --verify does that with an existing backup, and takes no new one. Without root or Linux, or with --no-lab, both check only the archive, the snapshot and the volumes' data.\n\nExit code 3 if a volume could not be read or a restored object differs.",
   },
   parameters: {
     flags: {
@@ -40,11 +40,12 @@ export const backupCommand = buildCommand({
       to: placeFlag("Location of the backup: a folder or s3://BUCKET/PREFIX"),
       keep: countFlag("Number of recent backups to keep"),
       keepDays: countFlag("Number of days to keep backups"),
-      prove: switchFlag("Verify the backup by restoring it into a temporary cluster"),
+      prove: switchFlag("Verify the backup, in a temporary cluster if possible"),
       verify: {
         ...placeFlag("Only verify this existing backup: a name, a file, or newest"),
         placeholder: "BACKUP",
       },
+      noLab: switchFlag("Verify only the data, without a temporary cluster or disk space"),
       dryRun: switchFlag("Only show what would be written and deleted"),
     },
     aliases,

@@ -5,6 +5,9 @@ import type { PlannedStep, UpgradePlan } from "../../operations/upgrade/plan.ts"
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import type { UpgradeOutcome } from "../../operations/upgrade/run-upgrade.ts";
+import type { BackupSummary } from "../../operations/upgrade/backup.ts";
+import { describeLack } from "../../backup/claims.ts";
+import { formatClaims } from "./backup-output.ts";
 
 export function formatVersions({ targets }: UpgradePlan): string {
   return `Talos ${targets.talos} and Kubernetes ${targets.kubernetes}`;
@@ -14,14 +17,13 @@ interface Preparation {
   readonly warnings?: readonly Warning[];
   readonly spare?: CastleNode | undefined;
   readonly obstacles: readonly Finding[];
-  /** Why the backup is not verified; undefined if it is. */
-  readonly unverified: string | undefined;
+  readonly backup?: BackupSummary | undefined;
 }
 
 export function formatPlan(
   castle: string,
   plan: UpgradePlan,
-  { obstacles, unverified, spare, warnings = [] }: Preparation,
+  { obstacles, backup, spare, warnings = [] }: Preparation,
 ): ResultOf<"CastleUpgrade"> {
   const { targets, steps, agentDevices } = plan;
   const minutes = steps.reduce((sum, step) => sum + step.minutes, 0);
@@ -42,7 +44,7 @@ export function formatPlan(
       agentDevices,
       obstacles,
       ...(spare === undefined ? {} : { spare: spare.name }),
-      ...(steps.length === 0 ? {} : { backup: describeVerification(unverified) }),
+      backup,
       warnings,
     },
     text:
@@ -60,9 +62,7 @@ export function formatPlan(
                 `The guest agent device is removed from ${node} afterward, which takes an extra restart.`,
             ),
             ...(spare === undefined ? [] : [`A spare worker, ${spare.name}, is added during the upgrade.`]),
-            unverified === undefined
-              ? "The pre-upgrade backup will be verified in a temporary cluster on this machine."
-              : `The pre-upgrade backup will not be verified: ${unverified}.`,
+            ...formatBackup(backup, true),
             ...formatWarnings(warnings),
             ...(obstacles.length === 0 ? [] : ["The upgrade is blocked by:"]),
             ...obstacles.flatMap(obstacleLines),
@@ -74,13 +74,13 @@ export function formatPlan(
 /** A dry run, or a rehearsal that does not begin. @param castle with the requested versions */
 export function formatPreview(
   { name, talos, kubernetes }: Castle,
-  { plan: found, review, unverified }: UpgradeOutcome,
+  { plan: found, review, backup }: UpgradeOutcome,
   { dryRun, warnings }: { readonly dryRun: boolean; readonly warnings: readonly Warning[] },
 ): ResultOf<"CastleUpgrade"> {
   const { preflight, effects, notes = [] } = review;
   const targets = { talos: talos.version, kubernetes: kubernetes.version };
   const plan = found ?? { running: targets, targets, steps: [], agentDevices: { add: [], remove: [] } };
-  const preparation = { obstacles: [], ...preflight, unverified, warnings };
+  const preparation = { obstacles: [], ...preflight, backup, warnings };
   const shown = formatPlan(name, plan, preparation);
   if (preflight === undefined) {
     const lines = [
@@ -96,8 +96,17 @@ export function formatPreview(
   return { ...shown, text: `${shown.text}\nNo twin was created. Fix these problems first.` };
 }
 
-function describeVerification(unverified: string | undefined) {
-  return unverified === undefined ? { proved: true } : { proved: false, reason: unverified };
+export function formatBackup(backup: BackupSummary | undefined, dryRun: boolean): readonly string[] {
+  if (backup === undefined) return [];
+  const { proved, level, reason, claims = [] } = backup;
+  const [is, isNot] = dryRun ? ["will be", "will not be"] : ["was", "was not"];
+  const how = level === "data" ? "(data only)" : "in a temporary cluster on this machine";
+  return [
+    proved
+      ? `The pre-upgrade backup ${is} verified ${how}${describeLack(claims)}.${reason === undefined ? "" : ` ${reason}.`}`
+      : `The pre-upgrade backup ${isNot} verified: ${reason}.`,
+    ...formatClaims(claims, { dryRun }),
+  ];
 }
 
 function stepLines({ step, minutes, breakages }: PlannedStep): readonly string[] {

@@ -12,6 +12,7 @@ import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import {
   describeRehearsal,
+  formatBackup,
   formatPlan,
   formatRehearsal,
   formatPreview,
@@ -56,7 +57,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
     const {
       plan,
       review: { preflight },
-      unverified,
+      backup,
     } = outcome;
     const isReady = plan !== undefined && plan.steps.length > 0 && preflight?.obstacles.length === 0;
     if (dryRun || !isReady) return formatPreview(withVersions(castle, wanted), outcome, { dryRun, warnings });
@@ -68,12 +69,12 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
       ignoredBudgets,
     });
     if (!flags.yes || rehearsal.findings.length > 0)
-      return formatRehearsal(castle.name, { ...preflight, unverified, warnings, plan, rehearsal });
+      return formatRehearsal(castle.name, { ...preflight, backup, warnings, plan, rehearsal });
   }
   const start = performance.now();
-  const { review, unverified, ...outcome } = await runUpgrade(castleContext, request);
+  const { review, backup, ...outcome } = await runUpgrade(castleContext, request);
   const plan = known(outcome.plan);
-  const { data } = formatPlan(castle.name, plan, { obstacles: [], unverified });
+  const { data } = formatPlan(castle.name, plan, { obstacles: [], backup });
   return {
     kind: "CastleUpgrade",
     data: { ...data, done: true, ...describeRehearsal(rehearsal), warnings },
@@ -82,6 +83,7 @@ export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) 
       plan.steps.length === 0 && review.preflight !== undefined
         ? `Cluster ${castle.name} runs ${formatVersions(plan)}: there was nothing to upgrade`
         : `Cluster ${castle.name} was upgraded in ${formatElapsed(Math.round(performance.now() - start))}${until === undefined ? ` to ${formatVersions(plan)}` : `, up to step ${until}`}.`,
+      ...formatBackup(backup, false),
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),

@@ -24,7 +24,7 @@ export const upgradeCommand = buildCommand({
   docs: {
     brief: "Upgrade Talos and Kubernetes, one node at a time",
     fullDescription:
-      "Upgrades to the newest versions, or to those in castle.yaml if they are newer than the running ones. Moves one minor version at a time, and upgrades Talos first if Kubernetes requires it.\n\nBefore it starts, castle runs preflight checks, takes a backup, verifies it if this machine can run a lab, and pulls all images. castle.yaml is updated after each successful step. Run the command again to resume after an interruption.\n\n--rehearse creates a twin (a temporary copy of the cluster) from a fresh backup, upgrades the twin instead, and compares every object and workload. --dry-run shows the steps with their nodes, estimated duration, known breaking changes and blockers.\n\nExit code 3 if the upgrade is blocked, the rehearsal found problems, or --dry-run found something to upgrade.",
+      "Upgrades to the newest versions, or to those in castle.yaml if they are newer than the running ones. Moves one minor version at a time, and upgrades Talos first if Kubernetes requires it.\n\nBefore it starts, castle runs preflight checks, takes a backup, verifies it, and pulls all images. castle.yaml is updated after each successful step. Run the command again to resume after an interruption.\n\n--rehearse creates a twin (a temporary copy of the cluster) from a fresh backup, upgrades the twin instead, and compares every object and workload. --dry-run shows the steps with their nodes, estimated duration, known breaking changes and blockers.\n\nExit code 3 if the upgrade is blocked, the rehearsal found problems, or --dry-run found something to upgrade.",
   },
   parameters: {
     flags: {
@@ -53,7 +53,7 @@ export const upgradeCommand = buildCommand({
       undo: switchFlag("Roll back the last Talos upgrade step; Kubernetes is not rolled back"),
       rehearse: switchFlag("Test the whole upgrade on a twin of the cluster in a local lab"),
       yes: switchFlag("With --rehearse: upgrade the real cluster if the rehearsal succeeds"),
-      noProve: switchFlag("Skip verifying the backup in a temporary cluster, which takes minutes"),
+      noProve: switchFlag("Skip verifying the backup, which takes minutes"),
       ...ignoreBudgetsFlag,
       ...machineTimeoutFlag,
     },

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { claimShape } from "../../backup/claims.ts";
 import { volumesShape } from "../../backup/contents.ts";
 import { originShape } from "../../backup/origin.ts";
 
@@ -8,6 +9,11 @@ const name = z.string().meta({ description: "The file's name in the backup stora
 const place = z.string().meta({ description: "A folder's path, or s3://BUCKET/PREFIX" });
 const taken = z.string().meta({ description: "ISO 8601, UTC" });
 const keys = z.array(z.string());
+
+export const verificationLevel = z.enum(["cluster", "data"]).meta({
+  description:
+    "cluster: restored into a temporary cluster; data: read and checked, but no object was restored",
+});
 
 const loss = z.discriminatedUnion("kind", [
   z.object({
@@ -30,10 +36,16 @@ export const backupDocuments = {
       bytes: z.int().optional(),
       objects: z.int().optional().meta({ description: "Kubernetes objects in it" }),
       volumes: volumesShape.optional(),
+      claims: z
+        .array(claimShape)
+        .optional()
+        .meta({ description: "All claims except volumes.missing; absent if unknown" }),
       removed: keys.meta({ description: "Older backups that the retention rules deleted" }),
       proof: z
         .object({
           proved: z.boolean(),
+          level: verificationLevel,
+          reason: z.string().optional().meta({ description: "Why the level is only data" }),
           same: z.int().meta({ description: "Objects that were restored byte for byte" }),
           missing: keys,
           changed: keys,
@@ -42,7 +54,7 @@ export const backupDocuments = {
           refused: keys.meta({ description: "Kinds that the API does not list" }),
           unseen: keys.meta({ description: "Keys in its etcd that the API does not return" }),
           excluded: keys.meta({
-            description: "Claims of other storage classes, whose data is not in the backup",
+            description: "Claims whose data is not in the backup, on purpose or not",
           }),
           versions: z
             .object({ talos: z.string(), kubernetes: z.string() })
@@ -50,7 +62,7 @@ export const backupDocuments = {
             .meta({ description: "The lab's nearest versions, if it lacks those of the backup" }),
           volumes: z
             .object({
-              same: keys.meta({ description: "Claims whose files were restored byte for byte" }),
+              same: keys.meta({ description: "Claims whose files match their hashes" }),
               failed: z.array(z.object({ claim: z.string(), reason: z.string() })),
             })
             .optional(),
@@ -74,6 +86,7 @@ export const backupDocuments = {
               .string()
               .optional()
               .meta({ description: "When it was verified; absent if it never was" }),
+            level: verificationLevel.optional(),
           }),
         )
         .meta({ description: "Newest first" }),

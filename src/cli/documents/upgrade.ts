@@ -1,4 +1,6 @@
 import { z } from "zod";
+import { claimShape } from "../../backup/claims.ts";
+import { verificationLevel } from "./backup.ts";
 import { finding } from "./doctor.ts";
 
 export const upgradeDocuments = {
@@ -55,10 +57,12 @@ export const upgradeDocuments = {
       backup: z
         .object({
           proved: z.boolean(),
-          reason: z.string().optional().meta({ description: "Why it is not verified" }),
+          reason: z.string().optional().meta({ description: "Why it is not verified, or only its data" }),
+          level: verificationLevel.optional(),
+          claims: z.array(claimShape).optional().meta({ description: "Absent if unknown" }),
         })
         .optional()
-        .meta({ description: "Whether the backup before the first step is restored elsewhere and compared" }),
+        .meta({ description: "The backup before the first step" }),
       rehearsal: z
         .object({
           findings: z.array(finding).meta({ description: "Problems found on the twin" }),

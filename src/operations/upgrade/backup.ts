@@ -1,38 +1,71 @@
+import { type BackupClaim, describeLack, listClaims } from "../../backup/claims.ts";
 import type { BackupLocation } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
+import { findRestic } from "../../context/programs.ts";
+import { collectProblems } from "../../context/preflight.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { previewClaims } from "../backup/preview-claims.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { asSubsteps } from "../../journal/step.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
-import { explainUnverifiable, isVerified, verifyBackup } from "../verify/verify-backup.ts";
+import { explainNoReadyLab, isVerified, type Verification, verifyBackup } from "../verify/verify-backup.ts";
 import { takeBackup } from "../backup/take-backup.ts";
 import type { BackupTools } from "./options.ts";
 
-/** Creates and verifies the pre-upgrade backup. */
+export interface BackupSummary {
+  readonly proved: boolean;
+  readonly level?: Verification["level"];
+  /** Why it is not verified, or only its data. */
+  readonly reason?: string | undefined;
+  /** Undefined if unknown. */
+  readonly claims?: readonly BackupClaim[] | undefined;
+}
+
+/** Creates and verifies the pre-upgrade backup. `summarize` describes it, or in a dry run predicts it. */
 export function createBackupTools(
   context: CastleContext,
   { noProve, timeout }: { readonly noProve: boolean; readonly timeout?: number | undefined },
-): BackupTools {
-  let location: BackupLocation | undefined;
+): BackupTools & { summarize(castle: Castle, dryRun: boolean): Promise<BackupSummary | undefined> } {
+  let taken: Awaited<ReturnType<typeof takeCompleteBackup>> | undefined;
+  let summary: BackupSummary | undefined;
+  const skipped = noProve ? "--no-prove" : undefined;
   return {
     take: async (run) => {
-      location = await takeCompleteBackup(context, run);
-      return { detail: `${location.name} in ${location.storage.description}` };
+      taken = await takeCompleteBackup(context, run);
+      const claims = listClaims(taken.volumes);
+      const needsRestic = !noProve && claims.some(({ state }) => state === "backed-up");
+      const [problem] = await collectProblems(() => needsRestic && findRestic(context));
+      summary = { proved: false, reason: skipped ?? problem?.message, claims };
+      return { detail: `${taken.name} in ${taken.storage.description}` };
     },
-    explainUnverified: async ({ castle }) =>
-      noProve ? "--no-prove" : explainUnverifiable({ ...context, castle }),
+    explainUnverified: async () => summary?.reason,
     verify: async ({ castle, report, signal }) => {
-      if (location === undefined) throw new Error("a backup is taken before it is verified");
+      if (taken === undefined) throw new Error("a backup is taken before it is verified");
       const verifying = { ...context, castle, report: asSubsteps("proof", report), signal };
-      return assertVerified(verifying, location, timeout);
+      const withoutLab = await explainNoReadyLab(verifying);
+      const verification = await verifyBackup(verifying, { installTools: false, timeout, withoutLab }, taken);
+      assertVerified(taken, verification);
+      const { level, objects, claims } = verification;
+      summary = { proved: true, level, reason: level === "data" ? verification.reason : undefined, claims };
+      const checked =
+        level === "data" ? `data only, ${objects} objects read` : `${objects} of ${objects} objects restored`;
+      return { detail: `${checked}${describeLack(claims)}` };
+    },
+    summarize: async (castle, dryRun) => {
+      if (!dryRun) return summary;
+      const claims = await previewClaims(context);
+      if (noProve) return { proved: false, reason: skipped, claims };
+      const reason = await explainNoReadyLab({ ...context, castle });
+      return { proved: true, level: reason === undefined ? "cluster" : "data", reason, claims };
     },
   };
 }
 
 /** @throws CastleError lifecycle/upgrade-blocked if a volume could not be read */
-export async function takeCompleteBackup(context: CastleContext, run: CastleRun): Promise<BackupLocation> {
+export async function takeCompleteBackup(context: CastleContext, run: CastleRun) {
   const { storage, name, fileKey, volumes } = await takeBackup(context, {}, run);
-  if (volumes === undefined || volumes.missing.length === 0) return { storage, name, fileKey };
+  if (volumes === undefined || volumes.missing.length === 0) return { storage, name, fileKey, volumes };
   throw new CastleError("lifecycle/upgrade-blocked", {
     message: `Nothing was changed, because the backup ${name} is missing ${volumes.missing.map(describeMissing).join("; ")}`,
     hint: "fix the cause, check it with castle backup, then run the command again",
@@ -40,21 +73,17 @@ export async function takeCompleteBackup(context: CastleContext, run: CastleRun)
 }
 
 /** @throws CastleError lifecycle/upgrade-blocked */
-async function assertVerified(
-  context: CastleContext,
-  location: BackupLocation,
-  timeout: number | undefined,
-): Promise<{ detail: string }> {
-  const verification = await verifyBackup(context, { installTools: false, timeout }, location);
-  const { same, missing, changed } = verification.difference;
-  const limit =
-    verification.excluded.length === 0 ? "" : `; it lacks the data of ${verification.excluded.join(", ")}`;
-  if (isVerified(verification)) return { detail: `${same} of ${same} objects restored${limit}` };
-  const volumes = (verification.volumes?.failed ?? []).map(
-    ({ claim, reason }) => `; volume ${claim}: ${reason}`,
+function assertVerified({ name }: BackupLocation, verification: Verification): void {
+  if (isVerified(verification)) return;
+  const problems = (verification.volumes?.failed ?? []).map(
+    ({ claim, reason }) => `volume ${claim}: ${reason}`,
   );
+  if (verification.level === "cluster") {
+    const { missing, changed } = verification.difference;
+    problems.unshift(`${missing.length} objects are missing and ${changed.length} differ`);
+  }
   throw new CastleError("lifecycle/upgrade-blocked", {
-    message: `Nothing was changed, because the backup ${location.name} could not be fully restored: ${missing.length} objects are missing and ${changed.length} differ${volumes.join("")}`,
+    message: `Nothing was changed, because the backup ${name} failed verification: ${problems.join("; ")}`,
     hint: "castle backup --prove takes a new backup and lists the objects; --no-prove upgrades without verification",
   });
 }

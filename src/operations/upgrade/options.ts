@@ -24,8 +24,8 @@ export interface BackupTools {
   /** Takes a backup with the versions of `run.castle`. Called before anything is changed. */
   readonly take: (run: CastleRun) => Promise<{ detail: string }>;
   /** Why that backup is not verified; undefined: it is. */
-  readonly explainUnverified: (run: Pick<CastleRun, "castle">) => Promise<string | undefined>;
-  /** Restores that backup elsewhere and compares it. @throws CastleError lifecycle/upgrade-blocked if it differs */
+  readonly explainUnverified: () => Promise<string | undefined>;
+  /** Verifies that backup as far as this machine can. @throws CastleError lifecycle/upgrade-blocked if it differs */
   readonly verify: (run: CastleRun) => Promise<{ detail: string }>;
 }
 

@@ -4,7 +4,7 @@ import { assertConfigsValid } from "../../context/validate-configs.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { getLab } from "../../spec/lab.ts";
 import { type ChangeFlags, runChange } from "../change/run-change.ts";
-import { createBackupTools } from "./backup.ts";
+import { type BackupSummary, createBackupTools } from "./backup.ts";
 import type { UpgradeOptions } from "./options.ts";
 import type { UpgradePlan } from "./plan.ts";
 import { reviewUpgrade, type UpgradeReview } from "./review.ts";
@@ -21,8 +21,8 @@ export interface UpgradeOutcome {
   readonly review: UpgradeReview;
   /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
   readonly plan: UpgradePlan | undefined;
-  /** Why the backup is not verified; undefined if it is. */
-  readonly unverified: string | undefined;
+  /** Undefined if none is taken. */
+  readonly backup: BackupSummary | undefined;
 }
 
 const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
@@ -58,11 +58,9 @@ export async function runUpgrade(
   const plan = result ?? review.upgrade;
   // A dry run lists refusals with the steps. Without steps, it would report that all is well.
   if (refusals[0] !== undefined && plan?.steps.length === 0) throw refusals[0];
-  return {
-    review,
-    plan,
-    unverified: await backups.explainUnverified({ castle: withVersions(castle, plan?.running ?? {}) }),
-  };
+  if (plan === undefined || plan.steps.length === 0) return { review, plan, backup: undefined };
+  const backup = await backups.summarize(withVersions(castle, plan.running), result === undefined);
+  return { review, plan, backup };
 }
 
 /** `castle upgrade --undo`. */

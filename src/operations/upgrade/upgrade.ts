@@ -159,7 +159,7 @@ async function backUp(run: CastleRun, { take, explainUnverified, verify }: Backu
   const { report } = run;
   await runStep(report, { id: "backup", title: "Backup" }, () => take(run));
   const verification = { id: "proof", title: "Backup verified" };
-  const reason = await explainUnverified(run);
+  const reason = await explainUnverified();
   if (reason === undefined) await runStep(report, verification, () => verify(run));
   else report({ type: "skipped", ...verification, reason });
 }

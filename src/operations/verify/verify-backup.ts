@@ -1,67 +1,119 @@
+import { type BackupClaim, describeOmitted, listClaims } from "../../backup/claims.ts";
 import type { BackupContents } from "../../backup/contents.ts";
 import { openStoredBackup } from "../../backup/rotated-secrets.ts";
+import type { EtcdHistory } from "../../backup/snapshot/history.ts";
+import { createSnapshotApi } from "../../backup/snapshot/objects.ts";
 import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { writeProof } from "../../backup/stored-backups.ts";
+import { removeProof, writeProof } from "../../backup/stored-backups.ts";
 import { type BackupLocation, readBackup } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findRestic } from "../../context/programs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
-import { assertRoot } from "../../context/lab.ts";
 import { type ObjectsVerification, verifyObjects } from "./verify-objects.ts";
 import { verifyVolumes, type VolumesVerification } from "./verify-volumes.ts";
+import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { openRestoreSource } from "../../volumes/restore-source.ts";
 import { createThrowawaySpec, withThrowawayCastle } from "./throwaway-castle.ts";
-import type { Versions } from "../../spec/versions.ts";
+import { minorOf, type Versions } from "../../spec/versions.ts";
 import { listRequiredParts, openCastleParts } from "../../context/parts.ts";
-import { isFailure } from "../../errors/failure.ts";
-import { assertBootable } from "../../lab/host-kernel.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { findKernelProblems, hostKernel } from "../../lab/host-kernel.ts";
 import { isOptional } from "../../parts/part.ts";
-import { listForeignInSnapshot } from "../../volumes/write-backup.ts";
+import { findReleases } from "../../parts/releases.ts";
+import { listForeignVolumes } from "../../volumes/foreign.ts";
 
-export interface Verification extends ObjectsVerification {
-  readonly volumes?: VolumesVerification | undefined;
-  /** The claims of other storage classes. The backup has their objects, but not their data. */
-  readonly excluded: readonly string[];
+interface RestoredCluster extends ObjectsVerification {
+  readonly level: "cluster";
   /** What the temporary cluster ran, if the lab lacks the backup's own versions. */
   readonly versions?: Versions | undefined;
 }
 
-/** Whether every object and volume was restored, and the API serves all objects. */
-export function isVerified({ difference, served, volumes }: Verification): boolean {
-  const { missing, changed, added } = difference;
-  return [missing, changed, added, served.refused, served.unseen, volumes?.failed ?? []].every(
-    ({ length }) => length === 0,
-  );
+export type Verification = {
+  /** In the backup's snapshot. */
+  readonly objects: number;
+  readonly volumes?: VolumesVerification | undefined;
+  readonly claims: readonly BackupClaim[];
+} & (RestoredCluster | { readonly level: "data"; readonly reason: string });
+
+interface VerificationOptions {
+  readonly installTools: boolean;
+  readonly timeout?: number | undefined;
+  /** The caller's reason to start no cluster. */
+  readonly withoutLab?: string | undefined;
+}
+
+/** Whether every check of its level has passed. */
+export function isVerified(verification: Verification): boolean {
+  if ((verification.volumes?.failed ?? []).length > 0) return false;
+  if (verification.level === "data") return true;
+  const { missing, changed, added } = verification.difference;
+  const { refused, unseen } = verification.served;
+  return [missing, changed, added, refused, unseen].every(({ length }) => length === 0);
 }
 
 /**
- * Restores a backup into a temporary cluster in a local lab, and marks the backup as verified if everything was
- * restored.
+ * Reads all of a backup's data, restores it into a temporary cluster if this machine can run a lab, and records the
+ * result. A backup that turns out to be damaged loses its earlier record.
  */
 export async function verifyBackup(
   context: CastleContext,
-  { installTools, timeout }: { readonly installTools: boolean; readonly timeout?: number | undefined },
-  { storage, name, fileKey }: BackupLocation,
+  options: VerificationOptions,
+  location: BackupLocation,
 ): Promise<Verification> {
-  assertRoot(context);
-  const encrypted = await readBackup({ storage, name });
-  const backup = await openStoredBackup(
-    { storage, name, fileKey },
-    encrypted,
-    await loadUserIdentity(context, name),
-  );
+  const { storage, name } = location;
+  const encrypted = await readBackup(location);
+  // A read-only location must not hide the damage behind another error.
+  const forget = () => removeProof(storage, name).catch(ignoreFailure);
+  try {
+    const backup = await openStoredBackup(location, encrypted, await loadUserIdentity(context, name));
+    const verification = await verifyContents(context, options, location, backup);
+    const { level, objects, volumes } = verification;
+    if (isVerified(verification))
+      await writeProof(storage, name, {
+        sha256: sha256(encrypted),
+        at: context.now().toISOString(),
+        level,
+        objects,
+      });
+    else if ((volumes?.failed ?? []).length > 0) await forget();
+    return verification;
+  } catch (error) {
+    if (isFailure(error) && error.code === "backup/damaged") await forget();
+    throw error;
+  }
+}
+
+async function verifyContents(
+  context: CastleContext,
+  options: VerificationOptions,
+  { storage, name }: BackupLocation,
+  backup: BackupContents,
+): Promise<Verification> {
+  const history = parseHistory(backup.snapshot, name);
+  const reason = options.withoutLab ?? (await explainNoLab(context, backup.manifest));
+  return {
+    objects: history.objects,
+    claims: await listAllClaims(context, backup, history),
+    volumes: await verifyHeldVolumes(context, storage, backup, reason === undefined),
+    ...(reason === undefined ? await restoreCluster(context, options, backup) : { level: "data", reason }),
+  };
+}
+
+async function restoreCluster(
+  context: CastleContext,
+  { installTools, timeout }: VerificationOptions,
+  backup: BackupContents,
+): Promise<RestoredCluster> {
   // An earlier backup has earlier versions.
-  const { talos, kubernetes } = context.castle;
+  const { talos, kubernetes } = backup.manifest;
   const castle = createThrowawaySpec({
     ...context.castle,
-    talos: { ...talos, version: backup.manifest.talos },
-    kubernetes: { ...kubernetes, version: backup.manifest.kubernetes },
+    talos: { ...context.castle.talos, version: talos },
+    kubernetes: { ...context.castle.kubernetes, version: kubernetes },
   });
   const versions = { talos: castle.talos.version, kubernetes: castle.kubernetes.version };
-  const isExact =
-    versions.talos === backup.manifest.talos && versions.kubernetes === backup.manifest.kubernetes;
   const options = {
     castle,
     folder: "proof",
@@ -70,24 +122,30 @@ export async function verifyBackup(
     installTools,
     timeout,
   };
-  const volumes = await verifyHeldVolumes(context, storage, backup);
-  const verification = {
+  return {
+    level: "cluster",
     ...(await withThrowawayCastle(context, options, (run) => verifyObjects(run, backup))),
-    volumes,
-    excluded: await listExcludedClaims(backup, context.signal),
-    versions: isExact ? undefined : versions,
+    versions: versions.talos === talos && versions.kubernetes === kubernetes ? undefined : versions,
   };
-  if (isVerified(verification)) {
-    const at = context.now().toISOString();
-    await writeProof(storage, name, { sha256: sha256(encrypted), at, objects: verification.difference.same });
-  }
-  return verification;
 }
 
 /** The manifest of a backup that was taken without the Kubernetes API may list none, so the snapshot is read too. */
-async function listExcludedClaims({ manifest, snapshot }: BackupContents, signal: AbortSignal) {
-  const found = (await listForeignInSnapshot(snapshot, signal)) ?? manifest.volumes?.foreign ?? [];
-  return [...new Set(found.map(({ claim }) => claim))];
+async function listAllClaims(
+  { report, signal }: CastleContext,
+  { manifest: { volumes } }: BackupContents,
+  history: EtcdHistory,
+): Promise<readonly BackupClaim[]> {
+  const listed = listClaims(volumes);
+  const known = new Set([...listed, ...(volumes?.missing ?? [])].map(({ claim }) => claim));
+  const found = await listForeignVolumes(createSnapshotApi(history.keysAt()), signal).catch(ignoreFailure);
+  if (found === undefined) {
+    const message =
+      "castle cannot read the snapshot's PersistentVolumes, so the backup may lack claims that it does not list";
+    report({ type: "warning", message, hint: "castle volumes lists the cluster's claims" });
+    return listed;
+  }
+  const others = found.filter(({ claim, object }) => object.status?.phase === "Bound" && !known.has(claim));
+  return [...listed, ...others.map(describeOmitted)];
 }
 
 /** A volume that could not be backed up fails verification too. */
@@ -95,16 +153,17 @@ async function verifyHeldVolumes(
   context: CastleContext,
   storage: BackupStorage,
   backup: BackupContents,
+  restores: boolean,
 ): Promise<VolumesVerification | undefined> {
   if (backup.manifest.volumes === undefined) return undefined;
   const { held, missing } = backup.manifest.volumes;
   const gaps = missing.map(({ claim = "*", node }) => ({
     claim,
-    reason: `it was not backed up from ${node}`,
+    reason: `it was not backed up${node === "" ? "" : ` from ${node}`}`,
   }));
   if (held.length === 0) return { same: [], failed: gaps };
   const repository = await openRestoreSource(storage, backup, held);
-  const { folder } = await castleHome(context.folder, context.castle.name);
+  const folder = restores ? (await castleHome(context.folder, context.castle.name)).folder : undefined;
   const { same, failed } = await verifyVolumes(
     { ...context, repository, folder, restic: await findRestic(context) },
     held,
@@ -112,18 +171,31 @@ async function verifyHeldVolumes(
   return { same, failed: [...failed, ...gaps] };
 }
 
-/** Why this machine cannot restore a backup into a throwaway cluster; undefined if it can. */
-export async function explainUnverifiable(context: CastleContext): Promise<string | undefined> {
-  if (context.uid !== 0) return "verification needs a lab on this machine, which only root can start";
+/** Why this machine cannot start a cluster from a backup of these versions; undefined if it can. */
+export async function explainNoLab(
+  { uid }: Pick<CastleContext, "uid">,
+  versions: Versions,
+  kernel = hostKernel,
+): Promise<string | undefined> {
+  const nearest = findReleases(versions);
+  // Neither etcd nor the API server is sure to read the data of a later minor version.
+  if (
+    minorOf(nearest.talos) < minorOf(versions.talos) ||
+    minorOf(nearest.kubernetes) < minorOf(versions.kubernetes)
+  )
+    return `A lab has no release as new as Talos ${versions.talos} with Kubernetes ${versions.kubernetes}`;
+  const [problem] = await findKernelProblems(nearest.talos, kernel);
+  return problem?.message ?? (uid === 0 ? undefined : "Only root can start a lab");
+}
+
+/** The same for the cluster's own versions, and a command that does not build parts. */
+export async function explainNoReadyLab(context: CastleContext): Promise<string | undefined> {
+  const { talos, kubernetes } = context.castle;
+  const reason = await explainNoLab(context, { talos: talos.version, kubernetes: kubernetes.version });
+  if (reason !== undefined) return reason;
   const castle = createThrowawaySpec(context.castle);
-  try {
-    assertBootable(castle.talos.version, () => "upgrade with --no-prove");
-  } catch (error) {
-    if (isFailure(error)) return `verification needs a lab on this machine: ${error.message}`;
-    throw error;
-  }
   const store = openCastleParts(context, castle);
   const parts = listRequiredParts(context, castle, []).filter((name) => !isOptional(store.part(name)));
   if ((await store.missing(parts)).length === 0) return undefined;
-  return "verification needs a lab on this machine, whose parts are not built; castle backup --prove builds them";
+  return "The lab's parts are not built; castle backup --prove builds them";
 }

@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { lstat, readdir } from "node:fs/promises";
+import { posix } from "node:path";
 import type { HeldVolume } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
@@ -8,13 +9,20 @@ import { runStep } from "../../journal/step.ts";
 import { formatBytes } from "../../support/format.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
-import { resticEnvironment, type VolumeRepository } from "../../volumes/repository.ts";
+import {
+  damagedRepositoryError,
+  resticEnvironment,
+  type VolumeRepository,
+} from "../../volumes/repository.ts";
 import { watchOutput } from "../../volumes/restic.ts";
 import { buildRestoreArguments } from "../../volumes/restore-source.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { volumePath } from "../../volumes/layout.ts";
+import { parseHeldClaim } from "../../volumes/restore-plan.ts";
+import { createTarCounter } from "./count-tar.ts";
 
 export interface VolumesVerification {
-  /** The claims that were restored intact. */
+  /** The claims whose data is intact. */
   readonly same: readonly string[];
   readonly failed: readonly { readonly claim: string; readonly reason: string }[];
 }
@@ -23,15 +31,16 @@ interface VerificationRun extends Pick<CastleRun, "report" | "signal"> {
   readonly repository: VolumeRepository;
   readonly restic: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Needs room for the largest volume. */
-  readonly folder: string;
+  /** Needs room for the largest volume, and root on Linux. Undefined: the files are read, but not written. */
+  readonly folder: string | undefined;
 }
 
-const STEP = { id: "prove-volumes", title: "Volumes restored and compared" };
+const STEP_ID = "prove-volumes";
+const PROGRESS_BYTES = 64 * 1024 ** 2;
 
 /**
- * Restores one volume after the other on this machine. restic reads each file back and compares it with the hashes that
- * were taken from the original.
+ * Restores or reads one volume after the other on this machine. restic compares each file with the hashes that were taken
+ * from the original.
  * @throws CastleError backup/place, command/disk-full and others that say nothing about the backup
  */
 export async function verifyVolumes(
@@ -40,7 +49,8 @@ export async function verifyVolumes(
 ): Promise<VolumesVerification> {
   const same: string[] = [];
   const failed: VolumesVerification["failed"][number][] = [];
-  await runStep(run.report, STEP, async () => {
+  const title = `Volumes ${run.folder === undefined ? "read" : "restored"} and compared`;
+  await runStep(run.report, { id: STEP_ID, title }, async () => {
     for (const volume of held) {
       const reason = await findDifference(run, volume);
       if (reason === undefined) same.push(volume.claim);
@@ -52,35 +62,69 @@ export async function verifyVolumes(
 }
 
 async function findDifference(run: VerificationRun, volume: HeldVolume): Promise<string | undefined> {
+  try {
+    const { files, bytes } = await (run.folder === undefined
+      ? readFiles(run, volume)
+      : restoreFiles(run, volume));
+    if (files === volume.files && bytes === volume.bytes) return undefined;
+    return `it has ${files} readable files with ${bytes} bytes instead of ${volume.files} with ${volume.bytes}`;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    if (error.code === "backup/damaged") return error.message;
+    const lost = /Load\(<data\/(\w+)>.*no such file or directory/.exec(error.message)?.[1];
+    if (lost !== undefined) return damagedRepositoryError(run.repository, `pack ${lost} is missing`).message;
+    throw error;
+  }
+}
+
+/**
+ * Only root on Linux can create every name, mode and kind of file. The files have to be counted, because `restic dump`
+ * succeeds if a damaged folder ends its archive early.
+ */
+async function readFiles(run: VerificationRun, volume: HeldVolume) {
+  const { write, total } = createTarCounter();
+  const parent = `${volume.snapshot}:${posix.dirname(volumePath(parseHeldClaim(volume)))}`;
+  let done = 0;
+  await runLocalRestic(run, volume, ["dump", parent, "/", "--no-lock"], (chunk) => {
+    write(chunk);
+    done += chunk.length;
+    if (done % PROGRESS_BYTES < chunk.length) reportProgress(run, volume, Math.min(done, total.bytes));
+  });
+  return total;
+}
+
+async function restoreFiles(run: VerificationRun, volume: HeldVolume) {
   const scratch = await openScratch("proof", run.folder);
   try {
-    await restoreLocally(run, volume, scratch.path);
-    const { files, bytes } = await countFiles(Buffer.from(scratch.path));
-    if (files === volume.files && bytes === volume.bytes) return undefined;
-    return `${files} files with ${bytes} bytes were restored instead of ${volume.files} with ${volume.bytes}`;
+    await runLocalRestic(run, volume, [...buildRestoreArguments(volume, scratch.path), "--verify"]);
+    return await countFiles(Buffer.from(scratch.path));
   } catch (error) {
-    if (isFailure(error) && error.code === "backup/damaged") return error.message;
     if (!isFailure(error) || error.code !== "command/disk-full") throw error;
     throw new CastleError(error.code, {
       message: `The backup is stored but not verified: ${run.folder} does not have enough space for ${volume.claim} (${formatBytes(volume.bytes)})`,
-      hint: "free some space there, then run the command again; castle upgrade also accepts --no-prove",
+      hint: "free some space there, then run the command again; castle backup --verify newest --no-lab needs none, and castle upgrade also accepts --no-prove",
     });
   } finally {
     await scratch.remove();
   }
 }
 
-async function restoreLocally(
-  { repository, restic, env, report, signal }: VerificationRun,
+function reportProgress({ report }: VerificationRun, { claim, bytes }: HeldVolume, done: number): void {
+  report({
+    type: "progress",
+    id: STEP_ID,
+    message: `${claim}: ${formatBytes(done)} of ${formatBytes(bytes)}`,
+  });
+}
+
+async function runLocalRestic(
+  run: VerificationRun,
   volume: HeldVolume,
-  target: string,
+  args: readonly string[],
+  onStdout?: (chunk: Buffer) => void,
 ): Promise<void> {
-  const onProgress = (done: number, total: number) =>
-    report({
-      type: "progress",
-      id: STEP.id,
-      message: `${volume.claim}: ${formatBytes(done)} of ${formatBytes(total)}`,
-    });
+  const { repository, restic, env, signal } = run;
+  const onProgress = (done: number) => reportProgress(run, volume, done);
   const failure = new AbortController();
   const output = watchOutput({ repository, onProgress }, failure);
   const variables = [
@@ -92,12 +136,13 @@ async function restoreLocally(
     ]),
   ];
   // A cache could hide damage.
-  const flags = ["--verify", "--json", "--no-cache", "--stuck-request-timeout=1m"];
-  const child = spawn(restic, [...buildRestoreArguments(volume, target), ...flags], {
+  const flags = ["--json", "--no-cache", "--stuck-request-timeout=1m"];
+  const child = spawn(restic, [...args, ...flags], {
     env: { ...Object.fromEntries(variables), RESTIC_PROGRESS_FPS: "2" },
     stdio: ["ignore", "pipe", "pipe"],
   });
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", output.write);
+  child.stdout.on("data", onStdout ?? output.write);
+  child.stderr.on("data", output.write);
   const closed = once(child, "close");
   try {
     await interruptible(

@@ -1,0 +1,46 @@
+import { z } from "zod";
+import type { BackupVolumes } from "./contents.ts";
+
+export const claimShape = z.object({
+  claim: z.string().meta({ description: "NAMESPACE/CLAIM" }),
+  state: z.enum(["backed-up", "excluded", "unprotected"]),
+  detail: z.string().optional().meta({ description: "How it is backed up, or why it is not" }),
+});
+
+/** Whether one backup has a claim's data. */
+export type BackupClaim = Readonly<z.infer<typeof claimShape>>;
+
+export const STATE_NAMES = { "backed-up": "backed up", excluded: "excluded", unprotected: "not protected" };
+
+/** The claims that a backup has or leaves out. Those that could not be read are in `volumes.missing`. */
+export function listClaims(volumes: BackupVolumes | undefined): readonly BackupClaim[] {
+  return [
+    ...(volumes?.held ?? []).flatMap(({ claim, source, covers = [] }): BackupClaim[] => [
+      { claim, state: "backed-up", detail: source?.method === "base-backup" ? "base backup" : undefined },
+      ...covers.map((other): BackupClaim => ({ claim: other, state: "backed-up", detail: `with ${claim}` })),
+    ]),
+    ...(volumes?.foreign ?? []).map(describeOmitted),
+  ];
+}
+
+export function describeOmitted({
+  claim,
+  storageClass,
+  excluded,
+  reason,
+}: BackupVolumes["foreign"][number]): BackupClaim {
+  if (excluded === true) return { claim, state: "excluded", detail: reason };
+  return { claim, state: "unprotected", detail: reason ?? `storage class ${storageClass || "none"}` };
+}
+
+const MAX_NAMED_CLAIMS = 5;
+
+/** The end of every sentence that calls a backup verified. Empty if it lacks nothing. */
+export function describeLack(claims: readonly BackupClaim[]): string {
+  const groups = (["unprotected", "excluded"] as const).flatMap((state) => {
+    const names = claims.filter((one) => one.state === state).map(({ claim }) => claim);
+    if (names.length === 0) return [];
+    return `${names.length > MAX_NAMED_CLAIMS ? `${names.length} claims` : names.join(", ")} (${STATE_NAMES[state]})`;
+  });
+  return groups.length === 0 ? "" : `, but the backup lacks the data of ${groups.join(" and ")}`;
+}
