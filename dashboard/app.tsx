@@ -8,6 +8,7 @@ import { LastDay } from "./last-day.tsx";
 import { Card, Mark } from "./marks.tsx";
 import { Nodes } from "./nodes.tsx";
 import { BackupsAndSupport } from "./backups-and-support.tsx";
+import { Claims } from "./claims.tsx";
 import { PresentRun } from "./runs.tsx";
 import { Site } from "./sites.tsx";
 import { formatSeconds, secondsSince, useNow } from "./time.ts";
@@ -86,6 +87,7 @@ function App() {
           )}
           <BackupsAndSupport backups={seen.backups} support={seen.support} now={now} />
         </div>
+        <Claims claims={seen.claims ?? []} isStale={isSilent} now={now} />
         {seen.events.length + seen.charts.length > 0 && (
           <LastDay events={seen.events} charts={seen.charts} now={now} />
         )}

@@ -29,7 +29,7 @@ export function BackupsAndSupport({ backups, support, now }: BackupsAndSupportPr
 
 function Backups({ backups, now }: Pick<BackupsAndSupportProps, "backups" | "now">) {
   if ("silent" in backups) return <p>Backups: {backups.silent}</p>;
-  const { newest, proved, place, late } = backups;
+  const { newest, proved, place, late, limits = [] } = backups;
   if (newest === undefined) {
     return (
       <p class="line">
@@ -38,11 +38,18 @@ function Backups({ backups, now }: Pick<BackupsAndSupportProps, "backups" | "now
     );
   }
   return (
-    <p class="line">
-      <Mark mood={proved && late !== true ? "good" : "warning"} /> The latest backup is{" "}
-      {formatSeconds(secondsSince(newest, now))} old;{" "}
-      {proved ? "a backup has been verified" : "no backup has been verified"}
-    </p>
+    <>
+      <p class="line">
+        <Mark mood={proved && late !== true ? "good" : "warning"} /> The latest backup is{" "}
+        {formatSeconds(secondsSince(newest, now))} old;{" "}
+        {proved ? "a backup has been verified" : "no backup has been verified"}
+      </p>
+      {limits.map((limit) => (
+        <p key={limit} class="line">
+          <Mark mood="warning" /> {limit.replace(/^./, (first) => first.toUpperCase())}
+        </p>
+      ))}
+    </>
   );
 }
 

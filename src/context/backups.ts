@@ -1,5 +1,7 @@
 import { basename, dirname, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { volumesShape } from "../backup/contents.ts";
+import { volumesFileName } from "../backup/file-name.ts";
 import { isOld } from "../backup/restorable.ts";
 import { createFolderStorage } from "../backup/storage/folder.ts";
 import { createS3Storage, parseS3Address } from "../backup/storage/s3/s3.ts";
@@ -10,7 +12,9 @@ import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { exists } from "../support/exists.ts";
+import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
+import type { ClaimState } from "../volumes/claim-text.ts";
 import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 import { isSelectable, nameHypervisor } from "../backup/origin.ts";
@@ -174,22 +178,31 @@ function requireVariable(env: HostContext["env"], name: string): string {
 /** Milliseconds for the list of a bucket: an examination must not take long. */
 const LIST_TIMEOUT_MS = 4_000;
 
-/** Undefined if the spec has no backups. */
-export async function examineBackups(context: CastleContext): Promise<BackupsExamination | undefined> {
-  if (context.castle.backup === undefined) return undefined;
-  const listing = await listWithinTimeout(context, 3);
+/** @param claims those that the cluster has now */
+export function summarizeBackups(listing: BackupListing, claims: readonly ClaimState[]): BackupsExamination {
   if ("silent" in listing) return listing;
   const { place, backups } = listing;
   const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));
-  const lacks = backups[0]?.volumes?.missing.map(({ claim, node }) => claim ?? `the volumes on ${node}`);
+  const proved = backups.find(({ proof }) => proof !== undefined);
+  const lacking = [
+    ...(proved?.volumes?.foreign ?? []),
+    ...claims.filter(({ verified }) => verified?.backup !== proved?.name),
+  ];
   return {
     place,
     newest: backups[0]?.taken,
-    lacks,
-    excluded: backups[0]?.volumes?.foreign.map(({ claim }) => claim),
-    proved: proofs.length > 0,
-    provedAt: proofs.length === 0 ? undefined : new Date(Math.max(...proofs)),
+    lacks: listMissing(backups[0]),
+    proved: proved !== undefined,
+    provedAt: proved && new Date(Math.max(...proofs)),
+    verified: proved && {
+      level: proved.proof?.level ?? "cluster",
+      lacks: [...new Set([...listMissing(proved), ...lacking.map(({ claim }) => claim)])],
+    },
   };
+}
+
+function listMissing(backup: StoredBackup | undefined): readonly string[] {
+  return backup?.volumes?.missing.map(({ claim, node }) => claim ?? `the volumes on ${node}`) ?? [];
 }
 
 /** The arguments for `castle restore` that restore the newest backup; undefined if there is none. */
@@ -206,15 +219,36 @@ type BackupListing =
   | { readonly place: string; readonly backups: readonly StoredBackup[] }
   | { readonly silent: string };
 
+/** Reads the volumes of the newest backup and of the newest verified one, wherever they were in the storage's list. */
+function addVolumes(
+  storage: BackupStorage,
+  backups: readonly StoredBackup[],
+): Promise<readonly StoredBackup[]> {
+  const wanted = new Set([backups[0], backups.find(({ proof }) => proof !== undefined)]);
+  const complete = async (backup: StoredBackup) => {
+    if (!wanted.has(backup) || backup.volumes !== undefined) return backup;
+    const text = await storage.read(volumesFileName(backup.name));
+    return { ...backup, volumes: volumesShape.safeParse(parseJson(text?.toString() ?? "")).data };
+  };
+  return Promise.all(backups.map(complete));
+}
+
 /** @param detailed as in `readBackups` */
-export async function listWithinTimeout(context: CastleContext, detailed?: number): Promise<BackupListing> {
+export async function listWithinTimeout(
+  context: CastleContext,
+  detailed?: number,
+  { withVerified = false } = {},
+): Promise<BackupListing> {
   const timeout = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const silent = { silent: `the backup storage did not respond within ${LIST_TIMEOUT_MS / 1000} s` };
   const list = async (): Promise<BackupListing> => {
     const signal = AbortSignal.any([context.signal, timeout]);
     const storage = openBackupStorage({ ...context, signal });
-    const backups = await readBackups(storage, context.castle.name, detailed);
-    return { place: storage.description, backups: selectBackups(context, backups) };
+    const backups = selectBackups(context, await readBackups(storage, context.castle.name, detailed));
+    return {
+      place: storage.description,
+      backups: withVerified ? await addVolumes(storage, backups) : backups,
+    };
   };
   return Promise.race([list(), delay(LIST_TIMEOUT_MS, silent, { ref: false })]).catch((error: unknown) => {
     if (error instanceof CastleError && !context.signal.aborted) return { silent: error.message };

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { DashboardBackups } from "../dashboard/document.ts";
 import type { DashboardSources } from "../dashboard/watcher.ts";
+import { backupAge, findOldVerification } from "../doctor/checks/backup-age.ts";
 import { backupSchedule } from "../doctor/checks/backup-schedule.ts";
 import { type Examination, reachableNodes } from "../doctor/examination.ts";
 import { judgeHealth } from "../doctor/health.ts";
@@ -59,9 +60,11 @@ export function openDashboardSources(first: CastleContext): DashboardSources {
     status: async (signal) => readCastleStatus(await openStatusSources({ ...context, signal })),
     health: async (signal) => {
       const examination = await examineCastle({ ...context, signal }, { thorough: false });
+      const { volumes } = examination;
       return {
         checks: judgeHealth(examination).checks,
         backups: { ...describeBackups(examination), ...describeSchedule(examination) },
+        claims: volumes !== undefined && "claims" in volumes ? volumes.claims : volumes,
         dataDisks: new Map(
           reachableNodes(examination).map(({ node, dataDisk }) => [
             node.name,
@@ -101,17 +104,22 @@ async function readBoots(context: CastleContext, signal: AbortSignal): Promise<R
 
 const BOOT = /^sequence (initialize|boot) start/;
 
-function describeBackups({ castle, at, backups }: Examination): DashboardBackups {
-  if (backups === undefined) return { silent: "not checked, because castle.yaml has no backup section" };
+function describeBackups(examination: Examination): DashboardBackups {
+  const { castle, at, backups = { silent: "not checked" } } = examination;
   if ("silent" in backups) return backups;
   const { place, newest, proved } = backups;
-  if (newest === undefined) return { place, proved };
+  const skipped = backupAge.explainSkip?.(examination);
+  if (newest === undefined) return skipped ? { silent: "there are none yet" } : { place, proved };
   const hours = (24 * (at.getTime() - newest.getTime())) / DAY_MS;
   return {
     place,
     proved,
     newest: newest.toISOString(),
     late: hours >= (castle.backup?.maxAgeHours ?? Infinity),
+    limits: [
+      backupAge.explainLimit?.(examination) ?? [],
+      findOldVerification(examination).map(({ message }) => message),
+    ].flat(),
   };
 }
 

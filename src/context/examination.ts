@@ -1,4 +1,5 @@
 import type { Examination } from "../doctor/examination.ts";
+import { examineClaims } from "../doctor/examine/examine.ts";
 import { selectObjects } from "../doctor/manifests/live-objects.ts";
 import type { PowerStates } from "../doctor/powered-off.ts";
 import { Nodes } from "../kubernetes/model/core.ts";
@@ -15,13 +16,16 @@ import { examineCastle as examine } from "../lifecycle/up/examine-castle.ts";
 import type { Maintenance } from "../spec/maintenance.ts";
 import { abortAfter } from "../support/abort-after.ts";
 import { readCredentials } from "../talos/talosconfig.ts";
-import { addStoredAccess, examineBackups } from "./backups.ts";
+import { findClaimState } from "../volumes/claim-states.ts";
+import { addStoredAccess, listWithinTimeout, summarizeBackups } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
 
 const POWER_TIMEOUT_MS = 1_000;
 const HOSTS_TIMEOUT_MS = 5_000;
+/** The number of newest backups whose lists of volumes are read. */
+const DETAILED_BACKUPS = 3;
 
 /** Opens what is needed to read a cluster's state: the running infrastructure and the stored credentials. */
 export async function openStatusSources(context: CastleContext): Promise<StatusSources> {
@@ -60,22 +64,40 @@ export async function examineCastle(
   const home = homeOf(context.folder, castle.name);
   const { env: environment, now } = context;
   try {
-    const [examination, backups, hosts] = await Promise.all([
+    const [examination, data, hosts] = await Promise.all([
       examine(
         { castle, infrastructure, home, store, clients, kubeconfig, environment, now, signal },
         thorough,
       ),
-      addStoredAccess(context, store).then(examineBackups),
+      addStoredAccess(context, store).then((withAccess) =>
+        examineData(withAccess, { castle, kubeconfig, thorough, signal }),
+      ),
       examineHosts({ castle, infrastructure, signal }),
     ]);
     const [powers, maintenance] = await Promise.all([
       readPowerStates(examination, infrastructure, signal),
       examineMaintenance(examination, infrastructure, signal),
     ]);
-    return { ...examination, backups, hosts, powers, maintenance };
+    return { ...examination, ...data, hosts, powers, maintenance };
   } finally {
     clients?.close();
   }
+}
+
+/** Compares the cluster's claims with its backups. */
+export async function examineData(
+  context: CastleContext,
+  probes: Parameters<typeof examineClaims>[0],
+): Promise<Pick<Examination, "backups" | "volumes">> {
+  const [listing, found] = await Promise.all([
+    listWithinTimeout(context, DETAILED_BACKUPS, { withVerified: true }),
+    examineClaims(probes),
+  ]);
+  if ("silent" in found) return { backups: summarizeBackups(listing, []), volumes: found };
+  const claims = found.claims.map((claim) =>
+    findClaimState(claim, "silent" in listing ? undefined : listing.backups),
+  );
+  return { backups: summarizeBackups(listing, claims), volumes: { claims, holds: found.holds } };
 }
 
 async function examineHosts(sources: MachineSources): Promise<Examination["hosts"]> {

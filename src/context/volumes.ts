@@ -16,13 +16,12 @@ export function assertHasStorage(castle: Castle): void {
   });
 }
 
-/** Opens the cluster and measures its volumes. @throws CastleError volume/no-storage, lifecycle/not-raised, kubernetes/… */
+/** Opens the cluster and measures its volumes. @throws CastleError lifecycle/not-raised, kubernetes/… */
 export async function inspectVolumes<T>(
   context: CastleContext,
   work: (access: VolumeAccess, overview: Overview) => Promise<T>,
 ): Promise<T> {
   const { castle, report, signal } = context;
-  assertHasStorage(castle);
   const nodes = listStorageNodes(castle).map(({ name }) => name);
   return withKubernetesApi(context, openSecretStore(context), async (api) =>
     work({ api, report, signal }, await readOverview(api, { nodes, measure: true, signal })),

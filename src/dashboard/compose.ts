@@ -45,6 +45,7 @@ export function composeDashboard(
     backups: health.value?.backups ?? {
       silent: isNotRaised(readings) ? "there is nothing to back up yet" : "not checked yet",
     },
+    claims: health.value?.claims,
     support: describeSupport(castle, now),
     runs: runs.value ?? [],
     events,

@@ -1,3 +1,4 @@
+import type { ClaimState } from "../volumes/claim-text.ts";
 import type { App } from "../apps/app.ts";
 import type { Finding } from "../doctor/finding.ts";
 
@@ -17,6 +18,8 @@ export interface DashboardDocument {
   }[];
   readonly findings: readonly Finding[];
   readonly backups: DashboardBackups;
+  /** Undefined until they have been checked. */
+  readonly claims?: DashboardClaims | undefined;
   readonly support: readonly DashboardSupport[];
   /** castle's runs of the last day, the newest first. */
   readonly runs: readonly DashboardRun[];
@@ -109,9 +112,18 @@ export interface SitePage {
 }
 
 export type DashboardBackups = (
-  | { readonly place: string; readonly newest?: string; readonly proved: boolean; readonly late?: boolean }
+  | {
+      readonly place: string;
+      readonly newest?: string;
+      readonly proved: boolean;
+      readonly late?: boolean;
+      /** What the verification does not cover. */
+      readonly limits?: readonly string[];
+    }
   | { readonly silent: string }
 ) & { readonly schedule?: { readonly cron: string; readonly problem?: string } };
+
+export type DashboardClaims = readonly ClaimState[] | { readonly silent: string };
 
 export interface DashboardSupport {
   readonly product: "Talos" | "Kubernetes";

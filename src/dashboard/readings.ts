@@ -1,7 +1,14 @@
 import type { CheckResult } from "../doctor/health.ts";
 import type { CastleStatus } from "../lifecycle/nodes/status.ts";
 import type { Castle } from "../spec/castle.ts";
-import type { DashboardApp, DashboardBackups, DashboardNode, DashboardRun, SitePage } from "./document.ts";
+import type {
+  DashboardApp,
+  DashboardBackups,
+  DashboardClaims,
+  DashboardNode,
+  DashboardRun,
+  SitePage,
+} from "./document.ts";
 import type { Samples } from "./samples.ts";
 
 /** A machine as the hypervisor sees it. */
@@ -13,6 +20,7 @@ export interface MachineReading {
 export interface HealthReading {
   readonly checks: readonly CheckResult[];
   readonly backups: DashboardBackups;
+  readonly claims?: DashboardClaims | undefined;
   /** By the node's name. */
   readonly dataDisks?: ReadonlyMap<string, DashboardNode["dataDisk"]>;
   /** Days until each host's certificate expires. */

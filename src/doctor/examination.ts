@@ -1,5 +1,7 @@
 import type { Maintenance } from "../spec/maintenance.ts";
 import type { ScheduleStatus } from "../volumes/schedule/status.ts";
+import type { ClaimState } from "../volumes/claim-text.ts";
+import type { Hold } from "../volumes/holds.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { EtcdMember, EtcdStatus } from "../talos/etcd.ts";
 import type { DiskSpace } from "../talos/free-space.ts";
@@ -34,7 +36,10 @@ export interface Examination {
   readonly certificates: readonly CertificateLifetime[];
   /** The control planes whose API server accepts connections and does not answer. */
   readonly hangingApiServers: readonly string[];
-  /** Only with `backup`. */
+  /** Absent, like `backups`, if the caller only waits for the cluster. */
+  readonly volumes?:
+    | { readonly claims: readonly ClaimState[]; readonly holds: readonly Hold[] }
+    | { readonly silent: string };
   readonly backups?: BackupsExamination | undefined;
   /** Undefined without a schedule or its CronJob. */
   readonly schedule?: ScheduleStatus | { readonly silent: string } | undefined;
@@ -137,11 +142,13 @@ export type BackupsExamination =
       readonly newest: Date | undefined;
       /** The volumes that the newest backup could not read. */
       readonly lacks?: readonly string[] | undefined;
-      /** The claims of other storage classes at the time of the newest backup. */
-      readonly excluded?: readonly string[] | undefined;
       readonly proved: boolean;
       /** When a backup was last verified. */
       readonly provedAt?: Date | undefined;
+      /** Of the newest verified backup: how it was verified, and the claims whose data it does not have. */
+      readonly verified?:
+        | { readonly level: "cluster" | "data"; readonly lacks: readonly string[] }
+        | undefined;
     }
   | { readonly silent: string };
 

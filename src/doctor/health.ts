@@ -26,6 +26,7 @@ import { systemWorkloads } from "./checks/system-workloads.ts";
 import { unknownNodes } from "./checks/unknown-nodes.ts";
 import { versions } from "./checks/versions.ts";
 import { vipHolder } from "./checks/vip-holder.ts";
+import { volumeBackups, volumeHolds } from "./checks/volumes.ts";
 import { workloads } from "./checks/workloads.ts";
 import { type Examination, reachableControlPlanes, reachableNodes } from "./examination.ts";
 import type { Finding } from "./finding.ts";
@@ -50,6 +51,7 @@ const checks: readonly Check[] = [
   nodesReady,
   unknownNodes,
   systemWorkloads,
+  volumeHolds,
   workloads,
   flux,
   releases,
@@ -59,6 +61,7 @@ const checks: readonly Check[] = [
   certificates,
   backupSchedule,
   backupAge,
+  volumeBackups,
   applications,
 ];
 
@@ -86,27 +89,25 @@ export function judgeHealth(examination: Examination): Health {
   const { maintenance = new Map<string, string>() } = examination;
   const applicable = checks
     .filter((check) => check !== quorumHosts || examination.hosts !== undefined)
+    .filter(
+      (check) => (check !== volumeHolds && check !== volumeBackups) || examination.volumes !== undefined,
+    )
     .filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
   const results = applicable.map(({ id, title, requires, explainSkip, explainLimit, judge }): CheckResult => {
+    const note = explainLimit?.(examination);
+    const common = { id, title, ...(note === undefined ? {} : { note }) };
     const skipped = explainSkip?.(examination) ?? false;
-    if (skipped !== false) return { id, title, verdict: "healthy", findings: [], skipped };
+    if (skipped !== false) return { ...common, verdict: "healthy", findings: [], skipped };
     const verdict = explainUnreachable(requires, examination) ?? judge(examination);
     if ("unknown" in verdict) {
-      return { id, title, verdict: "unknown", findings: [], unknown: verdict.unknown };
+      return { ...common, verdict: "unknown", findings: [], unknown: verdict.unknown };
     }
     const unexpected = verdict.filter(({ object }) => !maintenance.has(object));
     // castle up refuses to run during a maintenance.
     const findings = explainByPower({ id, findings: unexpected }, examination.powers).map((finding) =>
       maintenance.size > 0 && finding.fix === "castle up" ? { ...finding, fix: "castle start" } : finding,
     );
-    const note = explainLimit?.(examination);
-    return {
-      id,
-      title,
-      verdict: findings.length === 0 ? "healthy" : "findings",
-      findings,
-      ...(note === undefined ? {} : { note }),
-    };
+    return { ...common, verdict: findings.length === 0 ? "healthy" : "findings", findings };
   });
   const all = maintenance.size === 0 ? results : [reportMaintenance(maintenance), ...results];
   return { healthy: all.every(({ verdict }) => verdict === "healthy"), checks: all };

@@ -135,6 +135,8 @@ interface BackupSettings {
   readonly keep?: number;
   readonly keepDays?: number;
   readonly volumes?: VolumeSelection;
+  /** The section has only `volumes`, as `init` and `adopt` write it, so no backup is due. */
+  readonly isSelectionOnly?: true;
   /** The age at which a backup is overdue. */
   readonly maxAgeHours: number;
 }

@@ -127,13 +127,15 @@ function monitors({ prometheus, grafana, metricsServer, webhook }: NonNullable<S
   };
 }
 
-function backups({ to, schedule, keep, keepDays, maxAgeHours, volumes }: NonNullable<Spec["backup"]>) {
+function backups({ volumes, ...settings }: NonNullable<Spec["backup"]>) {
+  const { to, schedule, keep, keepDays, maxAgeHours } = settings;
   return {
     ...(to === undefined ? {} : { to }),
     ...(schedule === undefined ? {} : { schedule }),
     ...(keep === undefined ? {} : { keep }),
     ...(keepDays === undefined ? {} : { keepDays }),
     ...(volumes === undefined ? {} : { volumes }),
+    ...(volumes !== undefined && Object.keys(settings).length === 0 && { isSelectionOnly: true as const }),
     maxAgeHours: maxAgeHours ?? MAX_AGE_HOURS,
   };
 }

@@ -282,7 +282,9 @@ export const specSchema = section({
     .optional(),
   disks: disksSection.describe("Disk encryption by Talos; no effect in containers.").optional(),
   backup: backupSection
-    .describe("Where backups are stored and for how long; castle health then checks their age.")
+    .describe(
+      "What backups contain, and where they are kept. With any key but `volumes`, castle health checks their age.",
+    )
     .optional(),
   upgrade: upgradeSection.describe("Your own checks for castle upgrade.").optional(),
   monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none.").optional(),

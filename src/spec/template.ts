@@ -36,7 +36,7 @@ ${stringify({ nodes })}${sharedSections(name, "proxmox", pool ?? "FIRST-LAST")}`
 
 function labTemplate(name: string): string {
   return `# A lab cluster: real Talos nodes on this machine. Only the name and the hypervisor are required.
-# Every value below except metricsServer is the default; commented lines are examples.
+# Every value below except backup and metricsServer is the default; commented lines are examples.
 castle: ${name}
 hypervisor: lab
 
@@ -139,6 +139,13 @@ ${prefix}kubernetes:
 # disks: { encryption: { key: nodeID, state: true } } # or: static, tpm, { kms: https://kms.lan:4443 }
 # sites:
 #   - { name: blog, host: blog.example.org, source: ../blog-src, image: registry.lan/example/blog }
+
+# castle backup copies the data of these claims. "*/*" selects all but file shares, which you include or exclude by name.
+backup:
+  volumes:
+    include: ["*/*"]
+    # exclude: [media/films, "class:nfs"]
+  # to: s3://backups/castle
 
 # Installed only with gitops.
 monitoring:

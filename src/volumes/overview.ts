@@ -1,6 +1,6 @@
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { list } from "../kubernetes/model/read.ts";
-import { PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
+import { type PersistentVolumeClaim, PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
 import { type Consumer, listConsumers } from "./consumers.ts";
 import { type Hold, listHolds } from "./holds.ts";
 import { type Inventory, type InventoryOptions, type VolumeFolder, readInventory } from "./inventory.ts";
@@ -16,6 +16,8 @@ export interface Overview extends Inventory {
     readonly requested: string;
     readonly isBound: boolean;
   }[];
+  /** The claims that are not on the data disks. */
+  readonly otherClaims?: readonly PersistentVolumeClaim[];
   readonly bindings: readonly VolumeLocation[];
   readonly consumers: readonly Consumer[];
   readonly holds: readonly Hold[];
@@ -45,17 +47,18 @@ export async function readOverview(api: KubernetesApi, options: InventoryOptions
     listConsumers(api, signal),
     listHolds(api, signal),
   ]);
-  const claims = objects
-    // A claim may get the default class although it names a volume of the user's own.
-    .filter(
-      ({ spec }) => spec.storageClassName === STORAGE_CLASS && (spec.volumeName ?? "pvc-").startsWith("pvc-"),
-    )
-    .map(({ metadata, spec }) => ({
-      claim: { namespace: metadata.namespace, name: metadata.name },
-      requested: spec.resources.requests.storage,
-      isBound: spec.volumeName !== undefined,
-    }));
-  return { ...inventory, claims, bindings, consumers, holds };
+  const claims = objects.filter(isOwn).map(({ metadata, spec }) => ({
+    claim: { namespace: metadata.namespace, name: metadata.name },
+    requested: spec.resources.requests.storage,
+    isBound: spec.volumeName !== undefined,
+  }));
+  const otherClaims = objects.filter((object) => !isOwn(object));
+  return { ...inventory, claims, otherClaims, bindings, consumers, holds };
+}
+
+/** A claim may get the default class although it names a volume of the user's own. */
+function isOwn({ spec }: PersistentVolumeClaim): boolean {
+  return spec.storageClassName === STORAGE_CLASS && (spec.volumeName ?? "pvc-").startsWith("pvc-");
 }
 
 export function listVolumes(overview: Overview): readonly Volume[] {

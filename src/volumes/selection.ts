@@ -43,7 +43,10 @@ export async function surveyClaims(
   });
   // Any instance can become the primary, so one claim selects the whole database.
   const databases = new Set(claims.flatMap((one) => (one.choice === "included" && one.database) || []));
-  return claims.map((one) => (databases.has(one.database ?? "") ? { ...one, choice: "included" } : one));
+  return claims.map((one) => {
+    const { reason: _reason, ...claim } = one;
+    return databases.has(one.database ?? "") ? { ...claim, choice: "included" } : one;
+  });
 }
 
 export function findDatabase(claim: {
@@ -85,7 +88,11 @@ export function matches(entry: string, { claim, storageClass }: Selectable): boo
   const last = parts.pop();
   if (last === undefined) return text === first;
   let end = first.length;
-  for (const part of parts) end = text.includes(part, end) ? text.indexOf(part, end) + part.length : Infinity;
+  for (const part of parts) {
+    const start = text.indexOf(part, end);
+    if (start < 0) return false;
+    end = start + part.length;
+  }
   return text.startsWith(first) && text.endsWith(last) && end + last.length <= text.length;
 }
 

@@ -87,12 +87,14 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     const plan = await castle.ask(documents.CastleAdopted, ...adopt, "--dry-run");
     expect(parse(plan.files[0]?.text ?? "")).toMatchObject({
       network: { vip: "192.168.1.50" },
+      backup: { volumes: { include: ["*/*"] } },
       nodes: {
         controlPlanes: { names: ["oak.home.example", "elm.home.example"], cores: 2, cpuType: "host" },
         workers: { disks: [{ size: "5GiB" }], proxmox: { balloon: 2048 } },
         overrides: { oak: { vmid: 310 }, elm: { vmid: 127 }, ash: { vmid: 4711 } },
       },
     });
+    expect(plan.claims).toEqual([{ claim: "photos/photos", protection: "selected" }]);
     expect(plan.notes.join()).toContain("two control planes");
     expect(plan.suggestions.join()).toContain("onboot");
     expect(JSON.stringify(plan)).not.toContain(REGISTRY_PASSWORD);
@@ -163,6 +165,9 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
 
   it("has a backup that is verified", async () => {
     expect(await castle.run("backup", "--prove")).toMatch(/verified/i);
+    expect((await castle.ask(documents.CastleVolumes, "volumes")).volumes).toMatchObject([
+      { claim: "photos/photos", protection: "backed-up", verified: { level: "cluster" } },
+    ]);
   });
 
   it("gets an extension after a rehearsal, and keeps its data", async () => {

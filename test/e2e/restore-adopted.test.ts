@@ -1,6 +1,7 @@
-import { appendFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { parseDocument } from "yaml";
 import { documents } from "../../src/cli/documents.ts";
 import { changePlan } from "../../src/cli/documents/plan.ts";
 import { canRunLab } from "../fixtures/parts.ts";
@@ -28,7 +29,11 @@ describe.skipIf(!canRunLab)(
       );
       const { endpoint } = (await castle.lab()).descriptor.api;
       await castle.run("adopt", "--talosconfig", cluster.talosconfig, "--endpoint", endpoint);
-      await appendFile(join(castle.folder, "castle.yaml"), "backup: { keep: 3 }\n");
+      const file = join(castle.folder, "castle.yaml");
+      const spec = parseDocument(await readFile(file, "utf8"));
+      // Without the selection, only the node has the data, and the claim is unprotected.
+      spec.set("backup", { keep: 3 });
+      await writeFile(file, spec.toString());
       photos = new NodeVolume(castle, "photos");
       data = await photos.deploy(ASH.name);
       await castle.run("backup", "--prove");

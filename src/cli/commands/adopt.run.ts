@@ -26,6 +26,7 @@ import { decodeText } from "../../support/decode-text.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { readCredentials, readTargets } from "../../talos/talosconfig.ts";
+import type { ClaimState } from "../../volumes/claim-text.ts";
 import type { Context } from "../context.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { type InitFlags, parseEndpoint, readTrust } from "./init-flags.ts";
@@ -140,7 +141,7 @@ function formatAdoption(
   { file, done }: { readonly file: string; readonly done: boolean },
   plan: AdoptionPlan | undefined,
 ): ResultOf<"CastleAdopted"> {
-  const { obstacles = [], notes = [], suggestions = [] } = plan ?? {};
+  const { obstacles = [], notes = [], suggestions = [], claims } = plan ?? {};
   const patches = [...(plan?.patches.files ?? [])].map(([path, text]) => ({
     path: join(dirname(file), path),
     text,
@@ -165,11 +166,12 @@ function formatAdoption(
       : "Nothing was changed. Next: the same command without --dry-run";
   return {
     kind: "CastleAdopted",
-    data: { castle: castle.name, done, nodes, files, obstacles, notes, suggestions },
+    data: { castle: castle.name, done, nodes, files, obstacles, notes, claims, suggestions },
     text: [
       ...summary,
       ...formatList("Defaults of castle that these nodes do not get; add those that you want:", suggestions),
       ...formatList("Good to know:", notes),
+      ...formatClaims(claims),
       ...formatList("The cluster cannot be adopted as it is:", obstacles),
       ...(done && listAdopted(castle).length > 0 && nodes.some(({ vmid }) => vmid !== undefined)
         ? FORGET_LINES
@@ -179,6 +181,22 @@ function formatAdoption(
     ].join("\n"),
     exit: obstacles.length > 0 ? 3 : 0,
   };
+}
+
+export function formatClaims(claims: readonly ClaimState[] = []): readonly string[] {
+  return Object.entries({
+    selected: "castle backup will copy the data of these claims:",
+    excluded: "Backups leave out these claims:",
+    unprotected:
+      "These claims are not protected. Add each to backup.volumes.include or backup.volumes.exclude:",
+  }).flatMap(([state, title]) =>
+    formatList(
+      title,
+      claims
+        .filter(({ protection }) => protection === state)
+        .map(({ claim, reason }) => (reason === undefined ? claim : `${claim}: ${reason}`)),
+    ),
+  );
 }
 
 function formatList(title: string, lines: readonly string[]): readonly string[] {

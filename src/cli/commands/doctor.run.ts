@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { examineCastle, openStatusSources } from "../../context/examination.ts";
 import { listKustomizeCommands } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { findOldVerification } from "../../doctor/checks/backup-age.ts";
 import { diagnose, findUndiagnosed, listBlindSpots } from "../../doctor/diagnose.ts";
 import type { DoctorInput } from "../../doctor/disease.ts";
 import { createDoctorInput } from "../../doctor/doctor-input.ts";
@@ -66,6 +67,11 @@ async function collectFindings(
     ...findings,
     diagnoses: putNetworkFirst([...findUnexplained(checks, diagnoses), ...diagnoses]),
     unknown: [...unanswered, ...findings.unknown],
+    blindSpots: [
+      ...findings.blindSpots,
+      ...checks.flatMap(({ note }) => note ?? []),
+      ...findOldVerification(examination).map(({ message, hint }) => `${message}: ${hint}`),
+    ],
   };
 }
 

@@ -2,11 +2,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { CastleContext } from "../../context/context.ts";
 import { examineCastle, openStatusSources } from "../../context/examination.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { findOldVerification } from "../../doctor/checks/backup-age.ts";
 import { runningVersions } from "../../doctor/examination.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { type CheckResult, type Health, judgeHealth, MAINTENANCE_CHECK } from "../../doctor/health.ts";
 import { updateVolumeRecord } from "../../operations/change/volume-record.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
+import type { ClaimState } from "../../volumes/claim-text.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
@@ -26,12 +28,12 @@ export const checkHealth = createCommand(async (context, { file, output, watch }
   }
   const start = performance.now();
   const castleContext = await loadCastle(context, file);
-  const { castle, health, warnings } = await runChecks(castleContext);
+  const { castle, health, claims, warnings } = await runChecks(castleContext);
   const milliseconds = Math.round(performance.now() - start);
   if (!health.healthy) await warnIfOutdated(castleContext);
   return {
     kind: "CastleHealth",
-    data: { castle, milliseconds, ...health, warnings },
+    data: { castle, milliseconds, ...health, claims, warnings },
     text: [
       ...health.checks.map(formatCheck),
       `Cluster ${castle} ${describeHealth(health)} (${health.checks.length} checks, ${(milliseconds / 1000).toFixed(1)} s)`,
@@ -61,6 +63,7 @@ async function watchHealth(context: Context, file: string): Promise<PrintedResul
 interface CheckedCastle {
   readonly castle: string;
   readonly health: Health;
+  readonly claims: readonly ClaimState[] | undefined;
   readonly warnings: readonly ReturnType<typeof describeEndedSupport>[];
 }
 
@@ -70,10 +73,15 @@ async function runChecks(castleContext: CastleContext): Promise<CheckedCastle> {
     examineCastle(castleContext, { thorough: false, sources }),
     sources.then(({ infrastructure }) => updateVolumeRecord(castleContext, infrastructure)),
   ]);
+  const { volumes } = examination;
   return {
     castle: castleContext.castle.name,
     health: judgeHealth(examination),
-    warnings: findEndedSupport(runningVersions(examination), examination.at).map(describeEndedSupport),
+    claims: volumes !== undefined && "claims" in volumes ? volumes.claims : undefined,
+    warnings: [
+      ...findEndedSupport(runningVersions(examination), examination.at).map(describeEndedSupport),
+      ...findOldVerification(examination),
+    ],
   };
 }
 
@@ -90,8 +98,10 @@ function describeHealth({ healthy, checks }: Health): string {
 const MARKS = { healthy: "✓", findings: "✗", unknown: "?" } as const;
 
 function formatCheck({ verdict, title, findings, unknown, skipped, note }: CheckResult): string {
-  if (skipped !== undefined) return `- ${title}: not checked, ${skipped}`;
-  const head = `${MARKS[verdict]} ${title}${unknown === undefined ? "" : `: unknown, ${unknown}`}`;
+  const head =
+    skipped !== undefined
+      ? `- ${title}: not checked, ${skipped}`
+      : `${MARKS[verdict]} ${title}${unknown === undefined ? "" : `: unknown, ${unknown}`}`;
   return [head, ...(note === undefined ? [] : [`    ! ${note}`]), ...findings.map(formatFinding)].join("\n");
 }
 

@@ -63,6 +63,7 @@ test("a lab's spec pins no version", async () => {
     "hypervisor",
     "network",
     "nodes",
+    "backup",
     "monitoring",
   ]);
 });

@@ -3,50 +3,127 @@ import { addStoredAccess, listWithinTimeout } from "../../context/backups.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { inspectVolumes } from "../../context/volumes.ts";
+import { describeHold } from "../../doctor/checks/volumes.ts";
+import type { PersistentVolumeClaim } from "../../kubernetes/model/storage.ts";
+import type { VolumeSelection } from "../../spec/castle.ts";
 import { formatBytes } from "../../support/format.ts";
-import { formatClaim } from "../../volumes/layout.ts";
-import { type Volume, listFolders, listVolumes } from "../../volumes/overview.ts";
+import { findClaimState } from "../../volumes/claim-states.ts";
+import { describeProtection, SELECTION_HINT } from "../../volumes/claim-text.ts";
+import { formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
+import { isSameClaim } from "../../volumes/names.ts";
+import { type Overview, type Volume, listFolders, listVolumes } from "../../volumes/overview.ts";
+import { isExcluded, type SurveyedClaim, surveyClaims } from "../../volumes/selection.ts";
 import type { DocumentData } from "../documents.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { type Warning, createCommand, formatWarnings } from "../output.ts";
 import { formatTable } from "../table.ts";
 
 type Listing = DocumentData<"CastleVolumes">;
+type Row = Listing["volumes"][number];
+
+interface Sources {
+  readonly overview: Overview;
+  readonly surveyed: readonly SurveyedClaim[];
+  readonly selection: VolumeSelection | undefined;
+  /** Undefined if they cannot be listed. */
+  readonly backups: readonly StoredBackup[] | undefined;
+}
 
 export const showVolumes = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
-  const [overview, stored] = await Promise.all([
-    inspectVolumes(castleContext, async (_, read) => read),
+  const selection = castleContext.castle.backup?.volumes;
+  const [{ overview, surveyed }, stored] = await Promise.all([
+    inspectVolumes(castleContext, async ({ api, signal }, read) => ({
+      overview: read,
+      surveyed: await surveyClaims(api, selection, signal),
+    })),
     addStoredAccess(castleContext, openSecretStore(castleContext)).then(listWithinTimeout),
   ]);
+  const sources = { overview, surveyed, selection, backups: "silent" in stored ? undefined : stored.backups };
   const volumes = listVolumes(overview);
+  const others = (overview.otherClaims ?? []).map((claim) => buildOtherRow(claim, sources));
+  const rows = volumes
+    .flatMap((volume) => buildRows(volume, sources))
+    // A hold on a claim of another class is no second volume.
+    .filter(({ claim, node }) => node !== undefined || others.every((other) => other.claim !== claim))
+    .concat(others)
+    .toSorted((one, other) => one.claim.localeCompare(other.claim));
   const problems = [
     ...overview.unreadable.map(({ error: { message, hint = "castle health" } }) => ({ message, hint })),
     ...volumes.flatMap((volume) => findProblem(volume) ?? []),
+    ...others
+      .filter(({ state }) => state === "missing")
+      .map(({ claim }) => ({
+        message: `${claim} has lost its PersistentVolume`,
+        hint: `castle volumes restore ${claim}`,
+      })),
   ];
-  const warnings =
-    "silent" in stored ? [...problems, { message: `Cannot list the backups: ${stored.silent}` }] : problems;
+  const warnings = [
+    ...problems,
+    ...rows
+      .filter(({ protection }) => protection === "unprotected")
+      .map(({ claim, reason }) => ({
+        message: `${claim} is not protected: ${reason}`,
+        hint: SELECTION_HINT,
+      })),
+    ...("silent" in stored ? [{ message: `Cannot list the backups: ${stored.silent}` }] : []),
+  ];
   const data = {
     castle: castleContext.castle.name,
-    volumes: volumes.flatMap((volume) => buildRows(volume, "silent" in stored ? [] : stored.backups)),
+    volumes: rows,
     disks: overview.disks.map(({ node, sizeBytes, freeBytes }) => ({ node, sizeBytes, freeBytes })),
     warnings,
   };
-  const text = [
-    formatListing(data, "silent" in stored ? "unknown" : "none"),
-    ...formatWarnings(warnings),
-  ].join("\n");
+  const text = [formatListing(data, context.now()), ...formatWarnings(warnings)].join("\n");
   return { kind: "CastleVolumes", data, text, exit: problems.length > 0 ? 3 : 0 };
 });
 
-function buildRows(volume: Volume, backups: readonly StoredBackup[]): Listing["volumes"] {
+function buildRows(volume: Volume, { surveyed, selection, backups }: Sources): readonly Row[] {
   const { state, requested, pods, volumes, boundNode } = volume;
-  const claim = formatClaim(volume.claim);
-  const newest = backups.find((one) => one.volumes?.held.some((held) => held.claim === claim));
-  const backup = newest && { name: newest.name, taken: newest.taken.toISOString() };
+  const own = { claim: formatClaim(volume.claim), storageClass: STORAGE_CLASS };
+  const bound = requested === undefined ? undefined : surveyed.find(({ claim }) => claim === own.claim);
+  const protection = findClaimState(
+    bound ?? { ...own, choice: isExcluded(own, selection) ? "excluded" : "included" },
+    backups,
+  );
   const folders =
     volumes.length > 0 ? volumes : [listFolders(volume).at(-1) ?? { node: boundNode, bytes: undefined }];
-  return folders.map(({ node, bytes }) => ({ claim, node, state, bytes, requested, pods, backup }));
+  return folders.map(({ node, bytes }) => ({
+    ...protection,
+    // A hold alone does not tell the class.
+    storageClass: (node ?? requested) === undefined ? undefined : STORAGE_CLASS,
+    node,
+    state,
+    bytes,
+    requested,
+    pods,
+  }));
+}
+
+/** A claim that is not bound has no data to protect, but a backup may have its earlier data. */
+function buildOtherRow(
+  { metadata, spec, status }: PersistentVolumeClaim,
+  { overview, surveyed, backups }: Sources,
+): Row {
+  const claim = formatClaim(metadata);
+  const bound = surveyed.find((one) => one.claim === claim);
+  const pods = [
+    ...new Set(overview.consumers.filter((one) => isSameClaim(one.claim, metadata)).map(({ pod }) => pod)),
+  ];
+  const findState = (): Row["state"] => {
+    if (overview.holds.some((hold) => isSameClaim(hold.claim, metadata))) return "unfinished";
+    if (bound === undefined) return status.phase === "Lost" ? "missing" : "pending";
+    return pods.length > 0 ? "in-use" : "unused";
+  };
+  const earlier = findClaimState({ claim, choice: "included" }, backups);
+  return {
+    claim,
+    ...(bound === undefined ? earlier.backup && earlier : findClaimState(bound, backups)),
+    storageClass: spec.storageClassName ?? "",
+    state: findState(),
+    requested: spec.resources.requests.storage,
+    pods,
+  };
 }
 
 function findProblem({ claim, state, volumes, replaced, hold }: Volume): Warning | undefined {
@@ -66,10 +143,8 @@ function findProblem({ claim, state, volumes, replaced, hold }: Volume): Warning
   }
   if (state !== "unfinished") return undefined;
   if (hold !== undefined) {
-    return {
-      message: `The pods of ${name} are stopped for a command that has not finished`,
-      hint: hold.command,
-    };
+    const { object, message, fix } = describeHold(hold);
+    return { message: `${object}: ${message}`, hint: fix };
   }
   const [data] = [...volumes, ...replaced];
   return {
@@ -81,19 +156,29 @@ function findProblem({ claim, state, volumes, replaced, hold }: Volume): Warning
   };
 }
 
-function formatListing({ castle, volumes, disks }: Listing, noBackup: string): string {
-  const rows = volumes.map(({ claim, node = "-", state, bytes, requested = "-", backup }) => [
-    claim,
-    node,
-    state.replace("-", " "),
-    bytes === undefined ? "-" : formatBytes(bytes),
-    requested,
-    backup?.taken ?? noBackup,
+function formatProtection({ protection, reason, ...row }: Row, now: Date): string {
+  if (protection === undefined) return "-";
+  // A warning below the table has this reason.
+  return describeProtection(
+    { ...row, protection, reason: protection === "unprotected" ? undefined : reason },
+    now,
+  );
+}
+
+function formatListing({ castle, volumes, disks }: Listing, now: Date): string {
+  const rows = volumes.map((row) => [
+    row.claim,
+    row.node ?? "-",
+    row.state.replace("-", " "),
+    row.bytes === undefined ? "-" : formatBytes(row.bytes),
+    row.requested ?? "-",
+    row.storageClass || "-",
+    formatProtection(row, now),
   ]);
   return [
     rows.length === 0
       ? `Cluster ${castle} has no volumes. Add one: castle app add NAME --image REF --volume PATH:SIZE`
-      : formatTable([["CLAIM", "NODE", "STATE", "USED", "REQUESTED", "NEWEST BACKUP"], ...rows]),
+      : formatTable([["CLAIM", "NODE", "STATE", "USED", "REQUESTED", "CLASS", "BACKUP"], ...rows]),
     "",
     ...disks.map(
       ({ node, sizeBytes, freeBytes }) =>

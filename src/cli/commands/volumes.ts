@@ -14,9 +14,9 @@ const node = { kind: "parsed", parse: String, placeholder: "NODE" } as const;
 
 const listCommand = buildCommand({
   docs: {
-    brief: "List the volumes with their node, size and newest backup",
+    brief: "List the volumes with their node, size and backup state",
     fullDescription:
-      "Lists what is on the data disks, including data without a claim. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
+      "Lists the claims of every storage class, and data on the data disks that has no claim. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
   loader: async () => (await import("./volumes-list.run.ts")).showVolumes,

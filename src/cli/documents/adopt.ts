@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { claimState } from "./volumes.ts";
 
 export const adoptDocuments = {
   CastleAdopted: z
@@ -17,6 +18,10 @@ export const adoptDocuments = {
       }),
       obstacles: z.array(z.string()).meta({ description: "What prevents the adoption; exit code 3" }),
       notes: z.array(z.string()).meta({ description: "What castle.yaml does not describe" }),
+      claims: z
+        .array(claimState)
+        .optional()
+        .meta({ description: "The bound claims; absent if castle.yaml existed before" }),
       suggestions: z
         .array(z.string())
         .meta({ description: "castle's defaults that the adopted nodes do not get" }),

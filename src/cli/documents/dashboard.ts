@@ -2,6 +2,7 @@ import { z } from "zod";
 import { appShape } from "../../apps/app.ts";
 import { finding } from "./doctor.ts";
 import { siteStatus } from "./platform.ts";
+import { claimState } from "./volumes.ts";
 
 const schedule = z.object({ cron: z.string(), problem: z.string().optional() }).optional();
 const time = z.string().meta({ description: "ISO 8601" });
@@ -84,10 +85,12 @@ const castle = z.object({
       newest: time.optional(),
       proved: z.boolean(),
       late: z.boolean().optional(),
+      limits: z.array(z.string()).optional().meta({ description: "What the verification does not cover" }),
       schedule,
     }),
     z.object({ silent: z.string(), schedule }),
   ]),
+  claims: z.union([z.array(claimState), z.object({ silent: z.string() })]).optional(),
   support: z.array(
     z.object({
       product: z.enum(["Talos", "Kubernetes"]),

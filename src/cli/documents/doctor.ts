@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { claimState } from "./volumes.ts";
 
 export const finding = z.object({
   severity: z.enum(["critical", "warning"]),
@@ -26,8 +27,12 @@ export const doctorDocuments = {
           note: z.string().optional().meta({ description: "What the verdict does not cover" }),
         }),
       ),
+      claims: z
+        .array(claimState)
+        .optional()
+        .meta({ description: "The bound claims; absent if they are unknown" }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string() })).meta({
-        description: "Running versions that upstream no longer supports; does not cause exit code 3",
+        description: "Unsupported versions, and an old verification; does not cause exit code 3",
       }),
     })
     .meta({ description: "castle health" }),
@@ -53,7 +58,7 @@ export const doctorDocuments = {
         .meta({ description: "What could not be checked, and why; also causes exit code 3" }),
       blindSpots: z
         .array(z.string())
-        .meta({ description: "What cannot be checked from this machine; does not cause exit code 3" }),
+        .meta({ description: "What was not checked, or what backups lack; does not cause exit code 3" }),
     })
     .meta({ description: "castle doctor; exit code 3 if something was found" }),
 } as const;

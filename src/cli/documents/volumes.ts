@@ -3,6 +3,26 @@ import { z } from "zod";
 const claim = z.string().describe("NAMESPACE/NAME");
 const change = z.object({ castle: z.string(), claim, dryRun: z.boolean(), bytes: z.int() });
 
+export const claimState = z.object({
+  claim,
+  protection: z
+    .enum(["backed-up", "selected", "excluded", "unprotected", "unknown"])
+    .describe("selected: the next backup copies it, but none has it yet"),
+  reason: z.string().optional(),
+  backup: z
+    .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
+    .optional()
+    .describe("The newest backup that contains it"),
+  verified: z
+    .object({
+      backup: z.string(),
+      at: z.string().describe("ISO 8601, UTC"),
+      level: z.enum(["cluster", "data"]),
+    })
+    .optional()
+    .describe("The newest verified backup that contains it"),
+});
+
 export const volumeDocuments = {
   CastleVolumes: z
     .object({
@@ -17,10 +37,8 @@ export const volumeDocuments = {
           bytes: z.int().optional().describe("Space used on the disk"),
           requested: z.string().optional().describe("The claim's size; absent without a claim"),
           pods: z.array(z.string()),
-          backup: z
-            .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
-            .optional()
-            .describe("The newest backup that contains it"),
+          storageClass: z.string().optional().describe("Empty if it has none"),
+          ...claimState.omit({ claim: true }).partial().shape,
         }),
       ),
       disks: z.array(z.object({ node: z.string(), sizeBytes: z.int(), freeBytes: z.int() })),

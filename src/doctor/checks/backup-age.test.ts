@@ -31,12 +31,12 @@ it.each<[string, BackupsExamination, string | undefined]>([
   [
     "proved long ago",
     { place: "s3://b", newest: hoursAgo(1), proved: true, provedAt: hoursAgo(24 * 91) },
-    "warning: the last test restore was 91 days ago; the limit is 90",
+    undefined,
   ],
   [
     "never proved",
     { place: "s3://b", newest: hoursAgo(1), proved: false },
-    "warning: no backup has been verified by a test restore",
+    "warning: no backup has been verified",
   ],
 ])("%s", (_, backups, finding) => {
   const found = backupAge.judge(examined(backups));
@@ -57,10 +57,15 @@ it("is skipped, not passed, without a backup section", () => {
   expect(healthy).toBe(true);
 });
 
-it("names the claims of other storage classes, even if it passes", () => {
-  const backups = { place: "s3://b", newest: hoursAgo(1), proved: true, excluded: ["shop/db"] };
+it("names the claims that the verified backup lacks, even if it passes", () => {
+  const backups = {
+    place: "s3://b",
+    newest: hoursAgo(1),
+    proved: true,
+    verified: { level: "cluster" as const, lacks: ["shop/db"] },
+  };
   expect(judgeHealth(examined(backups)).checks.find(({ id }) => id === backupAge.id)).toMatchObject({
     verdict: "healthy",
-    note: "backups lack the data of shop/db",
+    note: "the verified backup lacks the data of shop/db",
   });
 });

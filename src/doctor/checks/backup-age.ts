@@ -1,21 +1,31 @@
 import type { Check } from "../check.ts";
+import type { Examination } from "../examination.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
 const MAX_PROOF_DAYS = 90;
+const VERIFY = "castle backup --verify newest";
 
 export const backupAge: Check = {
   id: "backup-age",
   title: "The latest backup is recent, and a backup has been verified",
-  explainSkip: ({ castle }) => castle.backup === undefined && "castle.yaml has no backup section",
+  explainSkip: ({ castle: { backup } }) => {
+    if (backup === undefined) return "castle.yaml has no backup section";
+    return backup.isSelectionOnly === true && "castle.yaml has no backup.to or backup.maxAgeHours";
+  },
   explainLimit: ({ backups }) => {
-    const claims = new Set(backups === undefined || "silent" in backups ? [] : backups.excluded);
-    return claims.size === 0 ? undefined : `backups lack the data of ${[...claims].join(", ")}`;
+    if (backups === undefined || "silent" in backups || backups.verified === undefined) return undefined;
+    const { level, lacks } = backups.verified;
+    const limits = [
+      ...(lacks.length === 0 ? [] : [`the verified backup lacks the data of ${lacks.join(", ")}`]),
+      ...(level === "data" ? ["the verification read the data, but started no cluster"] : []),
+    ];
+    return limits.join("; ") || undefined;
   },
   judge: ({ castle, at, backups }) => {
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("silent" in backups) return { unknown: backups.silent };
-    const { place, newest, lacks = [], proved, provedAt = at } = backups;
+    const { place, newest, lacks = [], proved } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup --prove";
     if (newest === undefined) {
@@ -30,11 +40,19 @@ export const backupAge: Check = {
       return [
         { severity: "warning", object: place, message: `the newest backup lacks ${lacks.join(", ")}`, fix },
       ];
-    const days = Math.floor((at.getTime() - provedAt.getTime()) / (24 * HOUR_MS));
-    if (proved && days <= MAX_PROOF_DAYS) return [];
-    const message = proved
-      ? `the last test restore was ${days} days ago; the limit is ${MAX_PROOF_DAYS}`
-      : "no backup has been verified by a test restore";
-    return [{ severity: "warning", object: place, message, fix: "castle backup --verify newest" }];
+    if (proved) return [];
+    return [{ severity: "warning", object: place, message: "no backup has been verified", fix: VERIFY }];
   },
 };
+
+/** A reminder, which does not make the cluster unhealthy. */
+export function findOldVerification({
+  at,
+  backups,
+}: Examination): readonly { readonly message: string; readonly hint: string }[] {
+  if (backups === undefined || "silent" in backups || backups.provedAt === undefined) return [];
+  const days = Math.floor((at.getTime() - backups.provedAt.getTime()) / (24 * HOUR_MS));
+  return days > MAX_PROOF_DAYS
+    ? [{ message: `No backup has been verified for ${days} days`, hint: VERIFY }]
+    : [];
+}

@@ -1,6 +1,8 @@
 import { findPatchedDomain } from "../../spec/patch-facts.ts";
 import { X509Certificate } from "node:crypto";
 import { readScheduleStatus } from "../../volumes/schedule/status.ts";
+import { listHolds } from "../../volumes/holds.ts";
+import { surveyClaims } from "../../volumes/selection.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { readCredentials } from "../../kubernetes/credentials.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -100,6 +102,20 @@ async function examineSchedule(
   if (api === undefined) return { silent: "the secret store has no kubeconfig" };
   const limit = { signal, timeout: questionTimeout(probes) };
   return answerInTime(limit, (until) => readScheduleStatus(api, until));
+}
+
+/** Reads the bound claims of every class, and the holds on them. */
+export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">) {
+  const { castle, kubeconfig, signal } = probes;
+  if (kubeconfig === undefined) return { silent: "the secret store has no kubeconfig" };
+  const api = new KubernetesApi(kubeconfig);
+  return answerInTime({ signal, timeout: questionTimeout(probes) }, async (until) => {
+    const [claims, holds] = await Promise.all([
+      surveyClaims(api, castle.backup?.volumes, until),
+      listHolds(api, until),
+    ]);
+    return { claims, holds };
+  }).finally(() => api.close());
 }
 
 /** Examines any cluster, using only its Kubernetes API. */

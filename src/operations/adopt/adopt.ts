@@ -14,6 +14,7 @@ import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
+import type { ClaimState } from "../../volumes/claim-text.ts";
 import { draftSections, formatSpec, type LiveCluster, readClusterName } from "./draft-spec.ts";
 import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
 import { readLiveNodes } from "./read-nodes.ts";
@@ -28,7 +29,7 @@ export interface AdoptOptions {
   readonly proxmox: Pick<ProxmoxConnection, "endpoint" | "trust"> | undefined;
 }
 
-export type AdoptionPlan = AdoptionDraft & AdoptionReview;
+export type AdoptionPlan = AdoptionDraft & AdoptionReview & { readonly claims: readonly ClaimState[] };
 
 /**
  * Reads a running cluster and drafts its files. Changes nothing, neither there nor next to castle.yaml.
@@ -44,7 +45,7 @@ export async function planAdoption(context: HostContext, options: AdoptOptions):
   const tool = { path, folder: scratch.path, signal };
   const work = async () => {
     const draft = await draftAdoption(tool, cluster, outline);
-    const plan = { ...draft, ...(await reviewAdoption(tool, cluster, draft)) };
+    const plan = { ...draft, ...(await reviewAdoption(tool, cluster, draft)), claims: cluster.claims };
     return { plan, detail: `${draft.patches.files.size} files` };
   };
   const step = { id: "draft", title: "Machine configurations turned into patches" };
@@ -58,16 +59,20 @@ export async function planAdoption(context: HostContext, options: AdoptOptions):
 async function readCluster(
   context: HostContext,
   { credentials, endpoints, proxmox }: AdoptOptions,
-): Promise<LiveCluster> {
+): Promise<LiveCluster & Pick<AdoptionPlan, "claims">> {
   const { report, signal } = context;
   const lab = proxmox && (await findLabAt(context, proxmox.endpoint));
   // Read first, so that a missing token is reported at once.
   const access = lab?.access ?? (proxmox && { ...proxmox, token: readProxmoxToken(context) });
   const reach = lab?.reach ?? ((host: string, port: number) => Promise.resolve({ host, port }));
-  const { nodes, upgraders } = await runStep(report, { id: "nodes", title: "Nodes read" }, async () => {
-    const live = await readLiveNodes({ credentials, endpoints, reach, signal });
-    return { ...live, detail: live.nodes.map(({ name }) => name).join(", ") };
-  });
+  const { nodes, upgraders, claims } = await runStep(
+    report,
+    { id: "nodes", title: "Nodes read" },
+    async () => {
+      const live = await readLiveNodes({ credentials, endpoints, reach, signal });
+      return { ...live, detail: live.nodes.map(({ name }) => name).join(", ") };
+    },
+  );
   const [first, ...others] = nodes;
   const dotted = nodes.find(({ name }) => name.includes("."));
   if (first?.role !== "controlplane" || dotted !== undefined) {
@@ -78,7 +83,7 @@ async function readCluster(
       hint: "nothing was changed; docs/adopt.md lists the limits",
     });
   }
-  if (access === undefined) return { nodes: [first, ...others], upgraders, survey: undefined };
+  if (access === undefined) return { nodes: [first, ...others], upgraders, claims, survey: undefined };
   const { survey } = await runStep(report, { id: "survey", title: "Machines found" }, async () => {
     const survey = await findMachines(access, nodes, signal);
     if (survey.machines.size > 0)
@@ -91,7 +96,7 @@ async function readCluster(
   const { endpoint, trust } = access;
   const ca = trust.kind === "certificate" ? trust.pem : undefined;
   const section = { endpoint, ca, insecure: trust.kind === "insecure" || undefined };
-  return { nodes: [first, ...others], upgraders, survey, lab: lab?.section, proxmox: section };
+  return { nodes: [first, ...others], upgraders, claims, survey, lab: lab?.section, proxmox: section };
 }
 
 /** A lab on this machine whose API has this address. Its nodes are reached through forwarded ports. */

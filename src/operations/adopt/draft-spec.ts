@@ -11,6 +11,7 @@ import { isOlder } from "../../support/version.ts";
 import { readComponentImages, readInstallerImage, versionOfImage } from "../../talos/component-images.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import { schematicId } from "../../talos/schematic.ts";
+import { ALL_CLAIMS } from "../../volumes/selection.ts";
 import { draftNodes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";
 import type { LiveNode } from "./read-nodes.ts";
@@ -83,6 +84,7 @@ export function draftSections(
       extensions: extensions.length === 0 ? undefined : extensions,
     },
     kubernetes: { version: findNewest(servers) ?? nodes[0].kubelet },
+    backup: { volumes: { include: [ALL_CLAIMS] } },
     adopted: {
       nodes: Object.fromEntries(
         nodes.map((node) => [
@@ -137,6 +139,7 @@ function draftInstaller({ platform, schematic, extensions, config, secureBoot }:
 const COMMENTS: Readonly<Record<string, string>> = {
   network: "For castle and for new machines. An adopted node keeps the network settings in its own patch.",
   nodes: "Overrides have what differs from the pool.",
+  backup: `castle backup copies the data of these claims. "${ALL_CLAIMS}" selects all but file shares, which you include or exclude by name.`,
   adopted: "Only for the machines that castle did not create. An entry has no effect after castle replace.",
 };
 

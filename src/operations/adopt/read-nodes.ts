@@ -23,6 +23,9 @@ import { type Kind, listResources } from "../../talos/resources.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
 import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { APID_PORT } from "../../lifecycle/infrastructure/client-config.ts";
+import { findClaimState } from "../../volumes/claim-states.ts";
+import type { ClaimState } from "../../volumes/claim-text.ts";
+import { ALL_CLAIMS, surveyClaims } from "../../volumes/selection.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
 import type { Finding } from "../../doctor/finding.ts";
 
@@ -60,12 +63,14 @@ const systemDisks: Kind<{ devPath: string }> = {
 };
 
 /**
- * Reads every Node that Kubernetes lists, and what else upgrades them. Changes nothing. Control planes come first.
+ * Reads every Node that Kubernetes lists, what else upgrades them, and the claims. Changes nothing. Control planes come first.
  * @throws CastleError lifecycle/not-adoptable
  */
-export async function readLiveNodes(
-  entry: ClusterEntry,
-): Promise<{ readonly nodes: readonly LiveNode[]; readonly upgraders: readonly Finding[] }> {
+export async function readLiveNodes(entry: ClusterEntry): Promise<{
+  readonly nodes: readonly LiveNode[];
+  readonly upgraders: readonly Finding[];
+  readonly claims: readonly ClaimState[];
+}> {
   const { client, api } = await connect(entry);
   try {
     const listed = await list(api, Nodes, { signal: entry.signal });
@@ -85,9 +90,11 @@ export async function readLiveNodes(
     }
     const rank = ({ role, address }: LiveNode) =>
       (role === "worker" ? 2 ** 32 : 0) + (parseAddress(address) ?? 0);
+    const claims = await surveyClaims(api, { include: [ALL_CLAIMS] }, entry.signal);
     return {
       nodes: nodes.flat().sort((one, other) => rank(one) - rank(other)),
       upgraders: await findTupprUpgrades(api, entry.signal),
+      claims: claims.map((claim) => findClaimState(claim, [])),
     };
   } finally {
     client.close();

@@ -23,7 +23,13 @@ const MOUNT_BACKOFF_MS = 122_000;
 const WORKLOAD_CHECKS: ReadonlySet<string> = new Set(["workloads", "flux", "releases", "load-balancers"]);
 
 /** Waiting never fixes these. */
-const LASTING_CHECKS: ReadonlySet<string> = new Set(["backup-age", "backup-schedule", "data-disks"]);
+const LASTING_CHECKS: ReadonlySet<string> = new Set([
+  "backup-age",
+  "backup-schedule",
+  "data-disks",
+  "volume-backups",
+  "volume-holds",
+]);
 
 /** Waits for what recovers by itself after a restore, and reports the rest. */
 export function checkRestoredCastle(
@@ -58,15 +64,29 @@ export function checkRestoredCastle(
   );
 }
 
-/** Scheduled backups are never verified, and none was taken while the cluster was down: neither is the restore's fault. */
+/**
+ * Reports every failing check. Some are not the restore's fault: a claim was unprotected before, scheduled backups are
+ * never verified, and none was taken while the cluster was down.
+ * @returns whether no other check fails
+ */
 export function judgeRestored(
   { castle, report }: Pick<CastleContext, "castle" | "report">,
   failing: readonly CheckResult[],
 ): boolean {
-  const excused = failing.filter(({ id }) => id === "backup-age" && castle.backup?.schedule !== undefined);
-  for (const { object, message } of excused.flatMap(({ findings }) => findings))
-    report({ type: "warning", message: `${object}: ${message}`, hint: "castle backup --prove" });
-  return failing.length === excused.length;
+  const isExcused = (id: string) =>
+    id === "volume-backups" || (id === "backup-age" && castle.backup?.schedule !== undefined);
+  for (const { id, findings, unknown } of failing) {
+    const prefix = isExcused(id) ? "" : `The check ${id} fails: `;
+    for (const { object, message, fix = "castle doctor" } of findings)
+      report({ type: "warning", message: `${prefix}${object}: ${message}`, hint: fix });
+    if (unknown !== undefined)
+      report({
+        type: "warning",
+        message: `The check ${id} has no result: ${unknown}`,
+        hint: "castle health",
+      });
+  }
+  return failing.every(({ id }) => isExcused(id));
 }
 
 /** @returns the checks that fail, including those that were not awaited */

@@ -1,0 +1,50 @@
+import type { DashboardClaims } from "../src/dashboard/document.ts";
+import { type ClaimState, describeProtection } from "../src/volumes/claim-text.ts";
+import { Card, Mark, type Mood } from "./marks.tsx";
+
+const MOODS: Readonly<Record<ClaimState["protection"], Mood>> = {
+  unprotected: "bad",
+  selected: "warning",
+  unknown: "unknown",
+  "backed-up": "good",
+  excluded: "info",
+};
+
+const rank = ({ protection }: ClaimState) => Object.keys(MOODS).indexOf(protection);
+
+function chooseMood({ protection, reason }: ClaimState): Mood {
+  return protection === "backed-up" && reason !== undefined ? "warning" : MOODS[protection];
+}
+
+interface ClaimsProps {
+  readonly claims: DashboardClaims;
+  readonly isStale: boolean;
+  readonly now: number;
+}
+
+/** Those without a backup come first. */
+export function Claims({ claims, isStale, now }: ClaimsProps) {
+  if ("length" in claims && claims.length === 0) return null;
+  return (
+    <div class={isStale ? "cards stale" : "cards"}>
+      <Card title="Volumes">
+        {"silent" in claims ? (
+          <p class="line">
+            <Mark mood="unknown" /> The claims cannot be listed: {claims.silent}
+          </p>
+        ) : (
+          <ul class="claims">
+            {claims
+              .toSorted((one, other) => rank(one) - rank(other))
+              .map((state) => (
+                <li key={state.claim} class="line">
+                  <Mark mood={chooseMood(state)} /> <b>{state.claim}</b>
+                  <div class="quiet">{describeProtection(state, new Date(now))}</div>
+                </li>
+              ))}
+          </ul>
+        )}
+      </Card>
+    </div>
+  );
+}

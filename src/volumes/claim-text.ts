@@ -1,0 +1,51 @@
+// The dashboard's page uses this file too, so it has no imports.
+
+/** Whether backups protect a claim's data. Times are ISO 8601. */
+export interface ClaimState {
+  /** NAMESPACE/NAME */
+  readonly claim: string;
+  /** `selected`: the next backup copies it, but none has it yet. */
+  readonly protection: "backed-up" | "selected" | "excluded" | "unprotected" | "unknown";
+  readonly reason?: string | undefined;
+  /** The newest backup that contains it. */
+  readonly backup?: { readonly name: string; readonly taken: string } | undefined;
+  /** The newest verified backup that contains it. */
+  readonly verified?:
+    | { readonly backup: string; readonly at: string; readonly level: "cluster" | "data" }
+    | undefined;
+}
+
+export const SELECTION_HINT = "add it to backup.volumes.include or backup.volumes.exclude in castle.yaml";
+
+const LABELS = {
+  "backed-up": "backed up",
+  selected: "not backed up yet",
+  excluded: "excluded",
+  unprotected: "not protected",
+  unknown: "unknown",
+} as const;
+
+/** For example "backed up 3 hours ago, verified". */
+export function describeProtection(state: ClaimState, now: Date): string {
+  const { protection, reason, backup } = state;
+  if (protection !== "backed-up" || backup === undefined)
+    return reason === undefined ? LABELS[protection] : `${LABELS[protection]}: ${reason}`;
+  const text = `${LABELS[protection]} ${formatAge(backup.taken, now)}, ${describeVerification(state, now)}`;
+  return reason === undefined ? text : `${text}; ${reason}`;
+}
+
+function describeVerification({ backup, verified }: ClaimState, now: Date): string {
+  if (verified === undefined) return "not verified";
+  const level = verified.level === "data" ? " (data only)" : "";
+  return verified.backup === backup?.name
+    ? `verified${level}`
+    : `an earlier backup verified ${formatAge(verified.at, now)}${level}`;
+}
+
+function formatAge(time: string, now: Date): string {
+  const minutes = Math.floor((now.getTime() - Date.parse(time)) / 60_000);
+  if (minutes < 2) return "just now";
+  if (minutes < 120) return `${minutes} minutes ago`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours} hours ago` : `${Math.floor(hours / 24)} days ago`;
+}

@@ -1,0 +1,184 @@
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished, vi } from "vitest";
+import type { BackupVolumes } from "../../src/backup/contents.ts";
+import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
+import { nameHypervisor } from "../../src/backup/origin.ts";
+import { formatSidecars, type Proof, writeProof } from "../../src/backup/stored-backups.ts";
+import { formatClaims } from "../../src/cli/commands/adopt.run.ts";
+import { documents } from "../../src/cli/documents.ts";
+import { withKubernetesApi } from "../../src/context/access.ts";
+import { openBackupStorage } from "../../src/context/backups.ts";
+import { examineCastle, examineData, openStatusSources } from "../../src/context/examination.ts";
+import { loadCastle } from "../../src/context/spec-file.ts";
+import { describeHold } from "../../src/doctor/checks/volumes.ts";
+import { ON_NODE, ON_SHARE, serveClaims, type StubClaim } from "../fixtures/claims.ts";
+import { castle as runCastle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { AT, healthyExamination } from "../fixtures/examination/healthy.ts";
+
+vi.mock(import("../../src/context/access.ts"));
+vi.mock(import("../../src/operations/change/volume-record.ts"));
+vi.mock(import("../../src/context/current-secrets.ts"));
+vi.mock(import("../../src/context/examination.ts"), async (load) => ({
+  ...(await load()),
+  examineCastle: vi.fn(),
+  openStatusSources: vi.fn(),
+}));
+
+const DATA = { claim: "shop/data", volume: ON_NODE };
+const FILMS = { claim: "media/films", volume: ON_SHARE };
+const HELD = { claim: DATA.claim, node: "a", disk: "1", snapshot: "1", bytes: 1, files: 1, hook: false };
+const DECIDED = 'backup: { keep: 9, volumes: { include: ["*/*"], exclude: ["class:nfs"] } }';
+
+/** A healthy cluster without `storage`. @param section without one, castle init writes castle.yaml */
+async function prepare(claims: readonly StubClaim[], section?: string) {
+  const cwd = await mkdtemp(join(tmpdir(), "castle-claims-"));
+  onTestFinished(() => rm(cwd, { recursive: true }));
+  const terminal = { cwd, now: () => AT };
+  const run = (...words: string[]) => runCastle(terminal, ...words);
+  if (section === undefined) await run("init", "--name", "fortress");
+  else await writeFile(join(cwd, "castle.yaml"), `castle: fortress\nhypervisor: lab\n${section}`);
+  const context = await loadCastle(fakeTerminal(terminal).context, "castle.yaml");
+  const { backup } = context.castle;
+  const server = await serveClaims(claims);
+  const healthy = healthyExamination();
+  vi.mocked(withKubernetesApi).mockImplementation((_context, _store, work) => work(server.api));
+  vi.mocked(openStatusSources).mockResolvedValue(Object.create(null));
+  vi.mocked(examineCastle).mockImplementation(async () => ({
+    ...healthy,
+    castle: { ...healthy.castle, ...(backup && { backup }) },
+    ...(await examineData(context, { ...context, kubeconfig: server.kubeconfig, thorough: true })),
+  }));
+  const addBackup = async (hours: number, level?: Proof["level"], volumes?: Partial<BackupVolumes>) => {
+    const storage = openBackupStorage(context);
+    const taken = new Date(AT.getTime() - hours * 3_600_000);
+    const name = backupFileName({ castle: "fortress", taken });
+    const origin = { cluster: "1", hypervisor: nameHypervisor(context.castle) };
+    await mkdir(storage.description, { recursive: true });
+    await storage.write(name, Buffer.from("backup"));
+    for (const [file, content] of formatSidecars(name, origin, {
+      held: [HELD],
+      missing: [],
+      foreign: [],
+      disks: [],
+      ...volumes,
+    }))
+      await storage.write(file, content);
+    if (level) await writeProof(storage, name, { sha256: "", at: taken.toISOString(), objects: 1, level });
+    return join(storage.description, name);
+  };
+  const expectOutput = async (command: string, exit: number, ...texts: readonly (string | RegExp)[]) => {
+    const result = await run(command);
+    for (const text of texts) expect(result.stdout + result.stderr).toMatch(text);
+    expect(result.exit ?? 0).toBe(exit);
+  };
+  const ask = async (command: string): Promise<unknown> =>
+    JSON.parse((await run(command, "-o", "json")).stdout);
+  return { server, addBackup, expectOutput, ask };
+}
+
+it("is healthy after init, and a file share becomes a finding with the first backup", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA, FILMS]);
+  await expectOutput(
+    "health",
+    0,
+    "shop/data (not backed up yet)",
+    "media/films (not protected: it is a file share",
+  );
+  await addBackup(3);
+  await expectOutput("health", 3, /Volume media\/films: not protected.*\n.*backup.volumes.exclude/);
+});
+
+it("expects no regular backups from the section that init writes", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA]);
+  await addBackup(100);
+  await expectOutput("health", 0, "✓ Every claim");
+  await expectOutput("volumes", 0, "backed up 4 days ago, not verified");
+});
+
+it.each(["backup: {}", "backup: { maxAgeHours: 26, volumes: {} }"])(
+  "expects backups with %s",
+  async (section) => {
+    const { expectOutput } = await prepare([DATA], section);
+    await expectOutput("health", 3, "has no backup of this cluster", "Volume shop/data: not protected");
+  },
+);
+
+it("names an unprotected claim without a backup section, even if it has an earlier copy", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA], "");
+  await addBackup(3);
+  await expectOutput("health", 0, "shop/data (not protected");
+  await expectOutput("volumes", 0, /local-path +not protected/, "backup.volumes.include");
+});
+
+it("shows each claim's state, and what the verified backup lacks", async () => {
+  const more = [
+    { ...DATA, claim: "shop/replica" },
+    { ...DATA, claim: "wiki/new" },
+    { claim: "wiki/unbound" },
+  ];
+  const { addBackup, expectOutput } = await prepare([DATA, FILMS, ...more], DECIDED);
+  await addBackup(3, "data", { held: [{ ...HELD, covers: ["shop/replica"] }] });
+  await expectOutput("health", 0, "lacks the data of media/films, wiki/new;", "started no cluster");
+  await expectOutput(
+    "volumes",
+    0,
+    /films .* excluded/,
+    /replica .* backed up 3 hours ago, verified \(data only\)/,
+    /new .* not backed up yet/,
+    /unbound .* pending/,
+  );
+});
+
+it("warns of an old verification with exit code 0, and knows what that backup has", async () => {
+  const { addBackup, expectOutput, ask } = await prepare([DATA], DECIDED);
+  await addBackup(24 * 91, "cluster");
+  for (const hours of [2, 3, 4, 5]) await addBackup(hours);
+  await expectOutput("health", 0, "! No backup has been verified for 91 days");
+  await expectOutput("volumes", 0, "2 hours ago, an earlier backup verified 91 days ago");
+  expect(documents.CastleHealth.parse(await ask("health")).claims).toMatchObject([
+    { protection: "backed-up", verified: { level: "cluster" } },
+  ]);
+});
+
+it("shows the age of the last copy if the newest backup failed for a claim", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA], DECIDED);
+  await addBackup(30, "cluster");
+  await addBackup(3, undefined, { held: [], missing: [{ node: "a", claim: DATA.claim, reason: "" }] });
+  await expectOutput("health", 3, "30 hours ago, verified; the newest backup could not read it");
+});
+
+it("does not take unreadable backups or claims for none", async () => {
+  const withoutPlace = await prepare([DATA], DECIDED.replace("keep: 9", "to: castle.yaml"));
+  await withoutPlace.expectOutput("volumes", 0, "unknown: the backups cannot be listed");
+  const { addBackup, expectOutput, server } = await prepare([DATA], DECIDED);
+  await writeFile(volumesFileName(await addBackup(3, "cluster")), "{");
+  await expectOutput("volumes", 0, "unknown: the newest backup's list");
+  server.close();
+  await expectOutput("health", 3, "? Every claim", "? No volume waits");
+});
+
+it("reports a hold once, with its command", async () => {
+  const heldBy = "castle volumes restore shop/data";
+  const { expectOutput, ask } = await prepare([{ ...DATA, heldBy }], "");
+  await expectOutput("health", 3, `→ ${heldBy}`);
+  await expectOutput("volumes", 3, `→ ${heldBy}`);
+  expect(documents.CastleVolumes.parse(await ask("volumes")).volumes).toMatchObject([
+    { state: "unfinished", storageClass: "local-path" },
+  ]);
+});
+
+it("says that a recovery hold waits for data", () => {
+  expect(
+    describeHold({ claim: { namespace: "shop", name: "data" }, command: "", isRecovery: true }),
+  ).toMatchObject({ message: expect.stringContaining("until its data is restored"), fix: "castle up" });
+});
+
+it("lists the file shares that need a decision after an adoption", async () => {
+  const { ask } = await prepare([DATA, FILMS]);
+  const { claims } = documents.CastleHealth.parse(await ask("health"));
+  expect(formatClaims(claims).join("\n")).toMatch(
+    /will copy.*\n.*shop\/data\n\n.*not protected.*\n.*media\/films: it is a file share/,
+  );
+});
