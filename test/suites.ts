@@ -220,8 +220,8 @@ const regularSuites: readonly Suite[] = [
       "src/talos/{config-edits,links}.ts",
       "src/lifecycle/platform/flux/**",
     ],
-    sets: PLATFORM,
-    parts: ["talosctl"],
+    sets: [...PLATFORM, "storage"],
+    parts: ["restic", "talosctl"],
   },
   {
     name: "operate",
