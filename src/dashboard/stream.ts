@@ -20,7 +20,7 @@ export function streamDocument(
     const changed = Object.entries(fields).flatMap(([key, value]) => {
       const before = sent.get(key);
       if (before?.value === value) return [];
-      const text = JSON.stringify(value);
+      const text = JSON.stringify(value ?? null);
       sent.set(key, { value, text });
       return before?.text === text ? [] : [`${JSON.stringify(key)}:${text}`];
     });
