@@ -36,14 +36,14 @@ export async function hasDataDisks({ state }: Pick<LabFolders, "state">): Promis
 /** A cluster's data disks, with their sizes in GiB. @throws CastleError hypervisor/state-damaged */
 export async function readKeptDisks({ state }: Pick<LabFolders, "state">, castle: string) {
   const { vms, volumes } = (await StateFile.open(join(state, INVENTORY))).state;
-  return volumes
-    .filter(({ vmid = 0 }) => vms.get(vmid)?.options["name"] === `${castle}.storage`)
-    .map(({ host, volid, size }) => ({
-      node: volid.replace(/^.*?vm-\d+-(data|luks)-|\.raw$/g, ""),
-      host,
-      volume: volid,
-      size: size / GIBIBYTE,
-    }));
+  return volumes.flatMap(({ vmid = 0, host, volid, size }) => {
+    // The holder of a node's adopted disks has the node's name in front.
+    const [kind, owner, node = volid.replace(/^.*?vm-\d+-(data|luks)-|\.raw$/g, "")] =
+      vms.get(vmid)?.options["name"]?.split(".").toReversed() ?? [];
+    return kind === "storage" && owner === castle
+      ? { node, host, volume: volid, size: Math.ceil(size / GIBIBYTE) }
+      : [];
+  });
 }
 
 /**

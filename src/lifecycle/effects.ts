@@ -1,5 +1,5 @@
 import { CastleError } from "../errors/castle-error.ts";
-import { type StoredDisk, describeExtraDisk, type ExtraDisk } from "../machines/disks.ts";
+import { type AdoptedDisk, type StoredDisk, describeExtraDisk, type ExtraDisk } from "../machines/disks.ts";
 
 /** ETCD is etcd's data alone, whether it is a partition or a folder of EPHEMERAL. */
 export type Partition = "STATE" | "EPHEMERAL" | "ETCD";
@@ -52,8 +52,8 @@ export type Effect =
     }
   | { readonly kind: "wipe"; readonly node: string; readonly partitions: readonly Partition[] }
   | {
-      /** A data disk is one of `storage`; any other disk goes with its machine. */
-      readonly kind: "delete-disk" | "delete-data-disk";
+      /** A data disk is one of `storage` or an adopted one; any other disk goes with its machine. */
+      readonly kind: "delete-disk" | "delete-data-disk" | "keep-disk";
       readonly node: string;
       readonly disk: string;
       /** The Proxmox option that refers to it. */
@@ -89,6 +89,10 @@ export function listWipes(
 
 export function listDiskDeletions(disks: readonly Pick<StoredDisk, "node" | "volume">[]): readonly Effect[] {
   return disks.map(({ node, volume }) => ({ kind: "delete-data-disk", node, disk: volume }));
+}
+
+export function listKeptDisks(disks: readonly AdoptedDisk[]): readonly Effect[] {
+  return disks.map(({ node, volume, key }) => ({ kind: "keep-disk", node, disk: volume, key }));
 }
 
 export function listDeletedDisks(effects: readonly Effect[]): readonly ExtraDisk[] {
@@ -166,14 +170,14 @@ function splitEffect(effect: Effect): readonly [action: string, ...objects: stri
   if (!("node" in effect)) return [CLUSTER_ACTIONS[effect.kind]];
   const { node } = effect;
   if ("disk" in effect) {
-    return effect.kind === "delete-disk"
-      ? ["destroy these additional disks:", describeExtraDisk({ ...effect, volume: effect.disk })]
-      : ["delete the data disk of", node];
+    if (effect.kind === "delete-data-disk") return ["delete the data disk of", node];
+    const action = effect.kind === "keep-disk" ? "keep these data disks:" : "destroy these additional disks:";
+    return [action, describeExtraDisk({ ...effect, volume: effect.disk })];
   }
   if (effect.kind === "wipe") return [`wipe ${effect.partitions.join(" and ")} on`, node];
   if (effect.kind === "delete-machine") return ["delete the machine and the system disk of", node];
   if (effect.kind === "lose-user-volume")
-    return ["lose the volumes that are encrypted with lockToState:", `${effect.volume} on ${node}`];
+    return ["lose the volumes that are encrypted with lockToState or a TPM:", `${effect.volume} on ${node}`];
   return [NODE_ACTIONS[effect.kind], node];
 }
 

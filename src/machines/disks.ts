@@ -23,6 +23,12 @@ export interface ExtraDisk {
   readonly key?: string;
 }
 
+/** A data disk of an adopted machine, or of a machine that has replaced one. It moves to the node's next machine. */
+export interface AdoptedDisk extends Pick<StoredDisk, "node" | "host" | "volume" | "size"> {
+  /** Its slot, for example scsi1. */
+  readonly key: string;
+}
+
 export function describeDisk({ node, volume, host }: StoredDisk): string {
   return `the data disk of ${node} (${volume} on ${host})`;
 }

@@ -1,7 +1,7 @@
 import type { Report } from "../journal/step.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { LockBackend } from "../support/lock-backend.ts";
-import type { ExtraDisk, StoredDisk } from "./disks.ts";
+import type { AdoptedDisk, ExtraDisk, StoredDisk } from "./disks.ts";
 import type { PlanSummary, PreflightFault, ResourceChange } from "./plan.ts";
 import type { TerraformProgram } from "./terraform-program.ts";
 import type { TalosClient } from "../talos/client.ts";
@@ -231,7 +231,15 @@ export interface DiskManager {
   remove(query: MachineQuery, nodes?: readonly string[]): Promise<readonly StoredDisk[]>;
   /** Checks that no data disk would be destroyed with its machine. */
   assertOutliveMachines(query: MachineQuery): Promise<void>;
-  /** The other disks that would be destroyed with these machines. */
+  /** Also those of nodes that have no machine. */
+  listAdopted(query: MachineQuery): Promise<readonly AdoptedDisk[]>;
+  /** Refuses what `keepAdopted` would. @throws CastleError infra/preflight */
+  assertKeepable(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
+  /** Turns off the machines that have adopted disks, and takes those from them. `MachineManager.apply` returns them. */
+  keepAdopted(query: MachineQuery, nodes: readonly CastleNode[], report: Report): Promise<void>;
+  /** Deletes the disks that `keepAdopted` has taken. */
+  removeAdopted(query: MachineQuery): Promise<void>;
+  /** The other disks that would be destroyed with these machines, including adopted ones that are still attached. */
   listExtra(
     query: MachineQuery,
     nodes: readonly Pick<Machine, "name" | "vmid">[],

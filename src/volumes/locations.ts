@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import { z } from "zod";
 import { type Node, Nodes } from "../kubernetes/model/core.ts";
 import { Pods, type Pod } from "../kubernetes/model/pod.ts";
@@ -22,6 +23,8 @@ export const locatedVolumeShape = z.object({
   /** Its class created it. Static volumes of one class can be of any kind. */
   isProvisioned: z.boolean().optional(),
   place: z.enum(["nodes", "data-disk", "external"]),
+  /** The folder on its node, for a `local` or `hostPath` volume. */
+  path: z.string().optional(),
   /** Data is lost with all nodes of any one of these groups. Undefined: any node may have the only copy. */
   copies: z.array(z.array(z.string())).optional(),
   /** The Nodes whose labels `copies` was selected from. Any other machine may have the only copy. */
@@ -37,6 +40,7 @@ export interface VolumeList {
   readonly volumes: readonly LocatedVolume[];
 }
 
+const folderShape = z.object({ path: z.string() });
 const LONGHORN_DRIVER = "driver.longhorn.io";
 const PROVISIONED_BY = "pv.kubernetes.io/provisioned-by";
 
@@ -73,6 +77,7 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
       storageClass: volume.storageClass,
       isProvisioned: isProvisioned(volume),
       place: isOnDataDisk(volume) ? "data-disk" : outside,
+      path: folderShape.safeParse(volume.object.spec.local ?? volume.object.spec["hostPath"]).data?.path,
       ...(copies.length > 0 && { copies }),
       ...(isLocatedByLabels(volume.object.spec, names) && { comparedNodes: names }),
     };
@@ -137,6 +142,12 @@ function usesClaim({ metadata, spec }: Pod, claim: string): boolean {
 /** Whether one of these machines had no Node, so that it is unknown if the volume's affinity selects it. */
 export function hasUnknownLabels({ comparedNodes }: LocatedVolume, nodes: readonly string[]): boolean {
   return comparedNodes !== undefined && nodes.some((node) => !comparedNodes.includes(node));
+}
+
+export function isBelow({ path }: LocatedVolume, mounts: readonly string[]): boolean {
+  return (
+    path !== undefined && mounts.some((mount) => posix.join(path, "/").startsWith(posix.join(mount, "/")))
+  );
 }
 
 export function isLostWith(volume: LocatedVolume, nodes: readonly string[]): boolean {

@@ -195,7 +195,7 @@ describe("machines that were made by hand, step by step", () => {
     ]);
   });
 
-  it("count a data disk on scsi0 as one that a replacement would destroy", async () => {
+  it("count a data disk on scsi0 as one that Proxmox would destroy with the machine", async () => {
     const extra = await ask((query) => findExtraDisks(query, [getNode("elm")], () => undefined));
     expect(extra.map(({ key }) => key)).toEqual(["scsi0"]);
   });

@@ -110,14 +110,15 @@ async function openRun() {
 it("a warning then names the volumes that only backups have, until there are new disks", async () => {
   const run = await openRun();
   const name = backupFileName({ castle: "keep", taken: run.now() });
-  const held = [{ claim: "shop/db", node, disk: "", snapshot: "", bytes: 1, files: 1, hook: false }];
+  const own = { claim: "shop/db", node, disk: "", snapshot: "", bytes: 1, files: 1, hook: false };
+  const held = [own, { ...own, claim: "shop/files", source: { storageClass: "nfs", method: "files" } }];
   const volumes = { held, missing: [], foreign: [], disks: [] };
   await run.storage.write(name, Buffer.of());
   await run.storage.write(volumesFileName(name), Buffer.from(JSON.stringify(volumes)));
   await warnOfLostDisks(run, run);
   await createDataDisks(run.castle);
   await warnOfLostDisks(run, run);
-  expect(run.report.mock.calls).toMatchObject([[{ message: expect.stringContaining("shop/db") }]]);
+  expect(run.report.mock.calls).toMatchObject([[{ message: expect.stringContaining("of shop/db from") }]]);
 });
 
 it("no backup is taken until a restore has filled the new disks", async () => {

@@ -2,8 +2,14 @@ import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
-import { affectNodes, listDiskDeletions, type Effect, listDeletedDisks } from "../../lifecycle/effects.ts";
-import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import {
+  affectNodes,
+  listDiskDeletions,
+  type Effect,
+  listDeletedDisks,
+  listKeptDisks,
+} from "../../lifecycle/effects.ts";
+import { listAdoptedDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { deleteVolumes, down, listOwnMachines } from "../../lifecycle/reset/down.ts";
 import { runChange } from "../../operations/change/run-change.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
@@ -45,14 +51,32 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
     verb: "down",
     needsNoNodes: true,
     plan: async (run) => {
-      const [doomed, disks] = await Promise.all([listOwnMachines(run), listDataDisks(run)]);
-      return { ...planDown(castle, doomed, disks, flags), doomed };
+      const [doomed, disks, adopted] = await Promise.all([
+        listOwnMachines(run),
+        listDataDisks(run),
+        listAdoptedDisks(run),
+      ]);
+      const planned = planDown(castle, doomed, [...disks, ...adopted], flags);
+      return {
+        ...planned,
+        effects: [...planned.effects, ...listKeptDisks(flags.deleteVolumes ? [] : adopted)],
+        doomed,
+      };
     },
     planWithoutLab: async () => planDown(castle, isDown ? [] : listVirtual(castle), await readKept(), flags),
-    apply: async (run) => ({
-      machines: isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes }),
-      deletedDisks: flags.deleteVolumes ? await deleteVolumes(run) : [],
-    }),
+    apply: async (run, { disks }) => {
+      const machines = isDown ? [] : await down(run, env, { keepsVolumes: !flags.deleteVolumes });
+      if (flags.deleteVolumes) {
+        await deleteVolumes(run);
+        return { machines, deletedDisks: disks, keptDisks: [] };
+      }
+      // Adopted disks have other names now.
+      return {
+        machines,
+        deletedDisks: [],
+        keptDisks: [...(await listDataDisks(run)), ...(await listAdoptedDisks(run))],
+      };
+    },
   });
   const extraDisks = listDeletedDisks(review.effects);
   if (result === undefined) {
@@ -71,7 +95,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   const { machines } = result;
   return formatResult(
     castleContext,
-    { ...nothing, ...result, extraDisks, keptDisks: flags.deleteVolumes ? [] : plan.disks },
+    { ...nothing, ...result, extraDisks },
     machines.length === 0 ? ": it had no machines" : `: ${machines.join(", ")} deleted`,
   );
 });

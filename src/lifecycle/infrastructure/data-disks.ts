@@ -1,5 +1,11 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { describeDisk, describeExtraDisk, type ExtraDisk, type StoredDisk } from "../../machines/disks.ts";
+import {
+  type AdoptedDisk,
+  describeDisk,
+  describeExtraDisk,
+  type ExtraDisk,
+  type StoredDisk,
+} from "../../machines/disks.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { encryptsDisk } from "../../spec/driver.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -11,6 +17,21 @@ type ReportingSources = MachineSources & Pick<CastleRun, "report">;
 /** The data disks of `storage`, also without machines and for nodes that the spec no longer has. */
 export function listDataDisks(run: MachineSources): Promise<readonly StoredDisk[]> {
   return askProviders(run, ({ disks }, own) => disks?.list(own));
+}
+
+/** @param nodes undefined: all, also those that the spec no longer has */
+export async function listAdoptedDisks(
+  run: MachineSources,
+  nodes?: readonly Pick<CastleNode, "name">[],
+): Promise<readonly AdoptedDisk[]> {
+  if (nodes?.length === 0) return [];
+  const all = await askProviders(run, ({ disks }, own) => disks?.listAdopted(own));
+  return all.filter(({ node }) => nodes?.some(({ name }) => name === node) ?? true);
+}
+
+/** Takes the adopted disks from machines that are about to be deleted. `up` attaches them to the next ones. */
+export async function keepAdoptedDisks(run: ReportingSources, nodes: readonly CastleNode[]): Promise<void> {
+  await askProviders(run, ({ disks }, own) => disks?.keepAdopted(own, nodes, run.report));
 }
 
 /**
@@ -64,8 +85,18 @@ export async function assertNoExtraDisks(
   const temporary = new Set(isSpare ? node.disks.map((_, index) => `scsi${index + 1}`) : []);
   const extraDisks = (await findExtraDisks(run, [node])).filter(({ key = "" }) => !temporary.has(key));
   if (extraDisks.length === 0) return;
+  const adopted = await listAdoptedDisks(run, [node]);
+  const destroyed = extraDisks.filter((disk) => adopted.every(({ volume }) => volume !== disk.volume));
+  // Encrypted volumes on them may be lost all the same, which that command asks about.
+  if (destroyed.length === 0) {
+    throw new CastleError("infra/extra-disks", {
+      message: `${node.name} was not replaced automatically, because it has the data disks ${extraDisks.map(describeExtraDisk).join(", ")}`,
+      hint: `to move them to a new machine: ${command}`,
+      details: { extraDisks },
+    });
+  }
   throw new CastleError("infra/extra-disks", {
-    message: `${node.name} was not deleted, because that would destroy ${extraDisks.map(describeExtraDisk).join(", ")}`,
+    message: `${node.name} was not deleted, because that would destroy ${destroyed.map(describeExtraDisk).join(", ")}`,
     hint: `reassign the disks to another VM in Proxmox; or, to discard their data: ${command}`,
     details: { extraDisks },
   });

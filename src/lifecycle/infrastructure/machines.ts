@@ -17,6 +17,7 @@ import { assertPlanned } from "../effects.ts";
 import { addressTakenError, findOccupants } from "./occupied-addresses.ts";
 import { planPhysical } from "./physical/installer.ts";
 import { askProviders, getShare, type MachineSources, selectNodes, unmanagedError } from "./providers.ts";
+import { keepAdoptedDisks } from "./data-disks.ts";
 
 /** The machines that are marked as the cluster's, and copies of them. */
 export function listMachines(run: MachineSources): Promise<readonly Machine[]> {
@@ -85,16 +86,17 @@ export async function assertHypervisorReady(
 }
 
 /**
- * Deletes the machines of these nodes, which must have left etcd.
+ * Deletes the machines of these nodes, which must have left etcd. Adopted disks are kept.
  * @param step the step that reports the progress
  * @returns the names of those that existed
  */
-export function deleteMachines(
+export async function deleteMachines(
   run: CastleRun,
   step: string,
   nodes: readonly CastleNode[],
 ): Promise<readonly string[]> {
   assertPlanned(run, "delete-machine", nodes);
+  await keepAdoptedDisks(run, nodes);
   return askProviders(run, async (provider, own) => {
     const deleted = await selectNodes(run, provider, nodes);
     if (deleted[0] === undefined) return [];

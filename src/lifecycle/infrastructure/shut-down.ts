@@ -8,6 +8,7 @@ import { queryOwnership } from "../../talos/node-ownership.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "./cluster-access.ts";
+import { listAdoptedDisks } from "./data-disks.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 
@@ -16,7 +17,10 @@ const REQUEST_TIMEOUT_MS = 10_000;
  * A node that does not respond is only reported.
  */
 export async function shutDownStorageNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
-  const withDisk = nodes.filter(({ storage }) => storage !== undefined);
+  const adopted = await listAdoptedDisks(run, nodes);
+  const withDisk = nodes.filter(
+    ({ name, storage }) => storage !== undefined || adopted.some(({ node }) => node === name),
+  );
   if (withDisk.length === 0 || (await run.store.get("talosconfig")) === undefined) return;
   await withClusterAccess(run, (access) =>
     Promise.all(withDisk.map((node) => shutDownStorageNode(run, access, node))),

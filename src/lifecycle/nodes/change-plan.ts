@@ -3,9 +3,9 @@ import type { CastleNode, Castle } from "../../spec/castle.ts";
 import { lineDifference } from "../../spec/edit/line-difference.ts";
 import { queryOwnership } from "../../talos/node-ownership.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { affectNodes, listDiskDeletions, listWipes, type Effect } from "../effects.ts";
+import { affectNodes, listDiskDeletions, listKeptDisks, listWipes, type Effect } from "../effects.ts";
 import { type ClusterAccess, withClusterAccess } from "../infrastructure/cluster-access.ts";
-import { listDataDisks } from "../infrastructure/data-disks.ts";
+import { listAdoptedDisks, listDataDisks } from "../infrastructure/data-disks.ts";
 import { resumeCommand } from "../infrastructure/ledger/unfinished.ts";
 import {
   addressTakenError,
@@ -47,11 +47,15 @@ const NOTHING = { edit: [], votes: [], occupied: [], records: [] } as const;
 
 export async function planReplace(run: CastleRun, node: CastleNode): Promise<NodeChangePlan> {
   const { name } = node;
-  const [votes, rest] = await Promise.all([planVotes(run, [node], [node]), planUpEffects(run, [node])]);
+  const [votes, rest, disks] = await Promise.all([
+    planVotes(run, [node], [node]),
+    planUpEffects(run, [node]),
+    listAdoptedDisks(run, [node]),
+  ]);
   const machine = planMachine("made anew")(node);
   return {
     ...NOTHING,
-    effects: [...listRemovals([node]), ...listCreations([node]), ...rest.effects],
+    effects: [...listRemovals([node]), ...listKeptDisks(disks), ...listCreations([node]), ...rest.effects],
     notes: rest.notes,
     replacesEtcd: rest.replacesEtcd,
     question:
@@ -137,6 +141,7 @@ export async function planShift(run: CastleRun, edit: SpecEdit): Promise<NodeCha
     effects: [
       ...effects,
       ...affectNodes("delete-machine", moved),
+      ...listKeptDisks(await listAdoptedDisks(run, moved)),
       ...listEdits(edit),
       ...listCreations(moved),
     ],

@@ -23,6 +23,7 @@ import { trackOperation } from "../infrastructure/ledger/unfinished.ts";
 import { getShare } from "../infrastructure/providers.ts";
 import { keepAddress } from "../infrastructure/physical/keep-address.ts";
 import { assertPlanned } from "../effects.ts";
+import { keepAdoptedDisks } from "../infrastructure/data-disks.ts";
 
 /** Milliseconds for a control plane to leave etcd by itself before it is removed. */
 const LEAVE_TIMEOUT_MS = 20_000;
@@ -57,7 +58,9 @@ export async function removeNode(
   // The node's own API server hangs once it has left etcd.
   const api = access.api && (await openApiWithout(run, node));
   return takeDown({ run, clients, api }, { nodes: [node], absence, assertAllowed, isDead }, () =>
-    trackOperation(run.home, operation, () => deleteDrainedNode(run, { ...access, api }, node, isAlive)),
+    trackOperation(run.home, operation, () =>
+      deleteDrainedNode(run, { ...access, api }, node, { isAlive, keepsDisks: absence === "replacement" }),
+    ),
   ).finally(() => api?.close());
 }
 
@@ -65,7 +68,7 @@ async function deleteDrainedNode(
   run: CastleRun,
   access: ClusterAccess,
   node: CastleNode,
-  isAlive: boolean,
+  { isAlive, keepsDisks }: { readonly isAlive: boolean; readonly keepsDisks: boolean },
 ): Promise<void> {
   const { name } = node;
   if (node.role === "controlplane") {
@@ -77,6 +80,7 @@ async function deleteDrainedNode(
   await runStep(run.report, { id: `node-${name}`, title: `${name}: Node deleted` }, () =>
     deleteKubernetesNode(run, access, name),
   );
+  if (keepsDisks) await keepAdoptedDisks(run, [node]);
   const { provider, run: own } = await getShare(run, node);
   await provider.discard(own, node, {
     guest: await openGuest(run, access.clients, node),

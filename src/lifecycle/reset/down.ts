@@ -2,7 +2,12 @@ import { rm } from "node:fs/promises";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { assertPlanned } from "../effects.ts";
-import { deleteDataDisks, listDataDisks } from "../infrastructure/data-disks.ts";
+import {
+  deleteDataDisks,
+  keepAdoptedDisks,
+  listAdoptedDisks,
+  listDataDisks,
+} from "../infrastructure/data-disks.ts";
 import { forgetCastle } from "../infrastructure/discovery.ts";
 import { askProviders } from "../infrastructure/providers.ts";
 import { shutDownStorageNodes } from "../infrastructure/shut-down.ts";
@@ -27,14 +32,21 @@ export async function down(
   { keepsVolumes }: { readonly keepsVolumes: boolean },
 ): Promise<readonly string[]> {
   const { home, report } = run;
-  assertPlanned(run, "delete-machine", await listOwnMachines(run));
+  const machines = await listOwnMachines(run);
+  assertPlanned(run, "delete-machine", machines);
   await Promise.all([
     saveCertificates(run),
     saveClusterKeys(run),
     saveManifests(run, environment),
     saveVolumesBeforeWipe(run),
   ]);
-  if (keepsVolumes) await shutDownStorageNodes(run, run.castle.nodes);
+  if (keepsVolumes) {
+    await shutDownStorageNodes(run, run.castle.nodes);
+    await keepAdoptedDisks(
+      run,
+      run.castle.nodes.filter((node) => machines.some(({ vmid }) => vmid === node.vmid)),
+    );
+  }
   const { deleted } = await runStep(report, { id: "machines", title: "Machines deleted" }, async () => {
     const deleted = await askProviders(run, ({ manager }, own) => manager?.remove(own, "machines"));
     return { deleted, detail: deleted.length === 0 ? "none" : deleted.join(", ") };
@@ -48,20 +60,17 @@ export async function down(
   return deleted;
 }
 
-/** Deletes the data disks of a cluster that has no machines. @returns the deleted disks */
-export async function deleteVolumes(run: CastleRun): ReturnType<typeof deleteDataDisks> {
-  const present = await listDataDisks(run);
+/** Deletes the data disks of a cluster that has no machines. */
+export async function deleteVolumes(run: CastleRun): Promise<void> {
+  const present = [...(await listDataDisks(run)), ...(await listAdoptedDisks(run))];
   assertPlanned(
     run,
     "delete-data-disk",
     present.map(({ node }) => ({ name: node })),
   );
-  const { disks } = await runStep(run.report, { id: "data-disks", title: "Data disks deleted" }, async () => {
-    const disks = await deleteDataDisks(run);
-    return {
-      disks,
-      detail: disks.length === 0 ? "none" : disks.map(({ volume }) => volume).join(", "),
-    };
+  await runStep(run.report, { id: "data-disks", title: "Data disks deleted" }, async () => {
+    await deleteDataDisks(run);
+    await askProviders(run, ({ disks }, own) => disks?.removeAdopted(own));
+    return { detail: present.map(({ volume }) => volume).join(", ") || "none" };
   });
-  return disks;
 }

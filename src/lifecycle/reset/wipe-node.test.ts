@@ -58,5 +58,5 @@ it.each([
   const power = new PowerControl(run);
   for (const node of run.castle.nodes.slice(0, 1)) await wipeNode({ run, clients, power }, node);
   const systemPartitionsToWipe = [...labels, "STATE"].map((label) => ({ label, wipe: true }));
-  expect(requests).toMatchObject([{ systemPartitionsToWipe }]);
+  expect(requests).toMatchObject([{ systemPartitionsToWipe, userDisksToWipe: [] }]);
 });

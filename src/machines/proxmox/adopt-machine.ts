@@ -75,19 +75,8 @@ export function describeMachine(node: NodeCards, { vmid, host, tags, current }: 
       .filter((key) => slots.includes(key) || /^(net|hostpci|usb)\d+$/.test(key) || OTHER_OPTIONS.test(key))
       // A CSI driver attaches its volumes again by itself.
       .filter((key) => !described.has(key) && !/-pvc-/.test(current[key] ?? ""))
-      .concat(listLostDiskParts(current, disks))
       .sort(),
   };
-}
-
-/** The settings of these disks that the disks of a new machine do not get, such as "scsi1 backup=0". */
-export function listLostDiskParts(options: MachineOptions, slots: readonly string[]): readonly string[] {
-  return slots.flatMap((slot) =>
-    (options[slot] ?? "")
-      .split(",")
-      .filter((part) => /^(serial=(?!castle-)|wwn=|(backup|replicate)=0$)/.test(part))
-      .map((part) => `${slot} ${part}`),
-  );
 }
 
 function formatDiskSize(option = ""): string {

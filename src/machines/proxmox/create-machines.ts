@@ -16,6 +16,7 @@ import { readState } from "./state-file.ts";
 import { ensureDataDisks, planDataDisks } from "./storage/data-disks.ts";
 import { Terraform } from "./terraform.ts";
 import { startsLater } from "./virtual-machine.ts";
+import { listHolders, omitHeldDisks } from "./adopted-disks/inventory.ts";
 
 export type ProxmoxRun = MachineRun & Omit<ProxmoxQuery, "signal">;
 
@@ -60,8 +61,9 @@ export async function applyMachines(
   { check, after, onRunning }: ApplyHooks,
 ): Promise<PlanSummary> {
   const { castle, connection, client, report, signal } = run;
+  const { nodes } = omitHeldDisks(castle, await listHolders(run));
   const terraform = createTerraform(run, "machines", (address) => {
-    const node = castle.nodes.find(({ name }) => machineAddress(name) === address);
+    const node = nodes.find(({ name }) => machineAddress(name) === address);
     if (node !== undefined && !startsLater(node, connection)) onRunning([node.name]);
   });
   const onWait = (message: string) => report({ type: "progress", id: "machines", message });

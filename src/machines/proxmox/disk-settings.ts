@@ -1,7 +1,7 @@
 import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitDrive, isCloudInitDrive } from "./cloud-init.ts";
 import { parseParts, readDiskSize, readStorage } from "./option-parts.ts";
-import { ADOPTED_TAG, parseTags } from "./ownership.ts";
+import { ADOPTED_TAG, joinTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
 import { DATA_SERIAL, type Disk, EFI_DISK, listDisks, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
@@ -9,7 +9,9 @@ import { findStorageSlot, specifyStorageDisk } from "./storage/disk.ts";
 import { STORAGE_WWN } from "../../spec/identity.ts";
 import { known } from "../../spec/known.ts";
 
-const DATA_SLOTS = Array.from({ length: 30 }, (_, index) => `scsi${index + 1}`);
+/** Followed by the slots of adopted disks in the order of `disks`, as in castle.disks.virtio1.scsi2. */
+const SLOTS_TAG = "castle.disks.";
+export const DATA_SLOTS = Array.from({ length: 30 }, (_, index) => `scsi${index + 1}`);
 
 export function defineDisks({ node, connection }: MachineSpec, options: MachineOptions): readonly Setting[] {
   const [system, ...data] = listDisks(node, connection);
@@ -66,17 +68,46 @@ export function findDiskConflicts(node: CastleNode, options: MachineOptions): re
 
 /**
  * The slots of castle's data disks, by their position in the spec, from 1. The serial number identifies them, because a
- * CSI driver may take any slot. The disks of an adopted machine count in the order of their slots.
+ * CSI driver may take any slot. The disks of an adopted machine count in the order of their slots, until a tag
+ * records it.
  */
 export function findDataDisks(
   options: MachineOptions,
   { adopted, vmid }: Pick<CastleNode, "adopted" | "vmid">,
 ): ReadonlyMap<number, string> {
   const marked = findMarkedDisks(options);
-  if (adopted === undefined) return marked;
-  const taken = new Set([findSystemDisk(options), ...marked.values()]);
-  const found = listOwnDisks(options, vmid).filter((slot) => !taken.has(slot));
-  return new Map([...found.map((slot, index) => [index + 1, slot] as const), ...marked]);
+  const listed = readSlotsTag(parseTags(options["tags"]));
+  if (adopted === undefined && listed.length === 0) return marked;
+  const unmarked = listOwnDataDisks(options, vmid).filter((slot) => ![...marked.values()].includes(slot));
+  const found = [...listed, ...unmarked.filter((slot) => !listed.includes(slot))]
+    .map((slot, index) => [index + 1, slot] as const)
+    .filter(([, slot]) => unmarked.includes(slot));
+  return new Map([...found, ...marked]);
+}
+
+export function readSlotsTag(tags: readonly string[]): readonly string[] {
+  return (
+    tags
+      .find((tag) => tag.startsWith(SLOTS_TAG))
+      ?.slice(SLOTS_TAG.length)
+      .split(".") ?? []
+  );
+}
+
+/** @returns the value of the option `tags` */
+export function setSlotsTag(tags: readonly string[], slots: readonly string[]): string {
+  return joinTags([...tags.filter((tag) => !tag.startsWith(SLOTS_TAG)), `${SLOTS_TAG}${slots.join(".")}`]);
+}
+
+/** Whether the machine was adopted, or has received the disks of one that was. */
+export function hasAdoptedDisks(tags: readonly string[]): boolean {
+  return tags.includes(ADOPTED_TAG) || readSlotsTag(tags).length > 0;
+}
+
+/** Without a copy of the disk of `storage`, which has guards of its own. */
+export function listOwnDataDisks(options: MachineOptions, vmid: number): readonly string[] {
+  const others = new Set([findSystemDisk(options), findStorageSlot(options)]);
+  return listOwnDisks(options, vmid).filter((slot) => !others.has(slot));
 }
 
 /** The slots of the disks that are attached, in order: neither a CD nor a cloud-init drive. */
@@ -187,5 +218,5 @@ function defineSize(name: string, disk: string, wanted: Disk, options: MachineOp
 /** castle.yaml has whole GiB, which an adopted disk may not. */
 function readWholeSize(option: string, options: MachineOptions): number {
   const size = readDiskSize(option);
-  return parseTags(options["tags"]).includes(ADOPTED_TAG) ? Math.ceil(size) : size;
+  return hasAdoptedDisks(parseTags(options["tags"])) ? Math.ceil(size) : size;
 }

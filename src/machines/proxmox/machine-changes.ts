@@ -10,6 +10,7 @@ import type { MachineSpec, Setting } from "./setting.ts";
 import { findFreeVolume } from "./storage/changes.ts";
 import { findStorageSlot } from "./storage/disk.ts";
 import { isFailure } from "../../errors/failure.ts";
+import { returnDisks } from "./adopted-disks/transfer.ts";
 
 /** A machine as Proxmox has it now. */
 export interface LiveMachine extends Machine {
@@ -78,6 +79,8 @@ export async function updateMachine(
   spec: MachineSpec,
   signal?: AbortSignal,
 ): Promise<void> {
+  // First, so that a failed start does not revert the tag and the UUID that come with the disks.
+  await returnDisks({ ...spec, client, signal }, spec.node);
   const before = await readOwnMachine(client, spec, signal);
   const machine = await writeSettings(client, spec, signal);
   if (!machine.isRunning) await startOrRevert(client, before, signal);
@@ -129,6 +132,7 @@ export async function updateStoppedMachine(
   spec: MachineSpec,
   signal?: AbortSignal,
 ): Promise<void> {
+  await returnDisks({ ...spec, client, signal }, spec.node);
   const machine = await writeSettings(client, spec, signal);
   const { isRunning, vmid, host } = machine;
   if (!isRunning) return assertStored(spec, machine);

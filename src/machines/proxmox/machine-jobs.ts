@@ -1,9 +1,8 @@
 import { z } from "zod";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { Machine } from "../provider.ts";
-import { listLostDiskParts } from "./adopt-machine.ts";
-import { findSystemDisk, listOwnDisks } from "./disk-settings.ts";
-import type { Guest, ProxmoxQuery } from "./proxmox-client.ts";
+import { hasAdoptedDisks, listOwnDataDisks } from "./disk-settings.ts";
+import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
 
 const replicationShape = z.array(z.object({ id: z.string(), guest: z.coerce.number() }));
 const backupShape = z.array(
@@ -71,21 +70,37 @@ export async function describeDroppedJobs(
 
 async function listDeletedSettings(
   { client, signal }: JobsQuery,
-  { host, vmid }: Guest,
+  { host, vmid, tags }: Guest,
 ): Promise<readonly string[]> {
   const path = `nodes/${host}/qemu/${vmid}`;
   const [rules, snapshots, options = {}] = await Promise.all([
     client.get(`${path}/firewall/rules`, z.array(z.unknown()), signal).catch(ignoreFailure),
-    client.get(`${path}/snapshot`, snapshotsShape, signal).catch(ignoreFailure),
+    listSnapshots({ client, signal }, { host, vmid }).catch(ignoreFailure),
     client.options({ host, vmid }, "next", signal).catch(ignoreFailure),
   ]);
-  const disks = listOwnDisks(options, vmid).filter((slot) => slot !== findSystemDisk(options));
+  const disks = hasAdoptedDisks(tags) ? [] : listOwnDataDisks(options, vmid);
   return [
     ...(rules === undefined ? ["any firewall rules, which could not be listed"] : []),
     ...(rules?.length ? [`${rules.length} firewall ${rules.length === 1 ? "rule" : "rules"}`] : []),
-    ...(snapshots?.filter(({ name }) => name !== "current").map(({ name }) => `the snapshot ${name}`) ?? [
-      "any snapshots, which could not be listed",
-    ]),
+    ...(snapshots?.map((name) => `the snapshot ${name}`) ?? ["any snapshots, which could not be listed"]),
     ...listLostDiskParts(options, disks).map((part) => `the setting ${part}`),
   ];
+}
+
+/** The settings of these disks that the disks of a new machine do not get, such as "scsi1 backup=0". */
+function listLostDiskParts(options: MachineOptions, slots: readonly string[]): readonly string[] {
+  return slots.flatMap((slot) =>
+    (options[slot] ?? "")
+      .split(",")
+      .filter((part) => /^(serial=(?!castle-)|wwn=|(backup|replicate)=0$)/.test(part))
+      .map((part) => `${slot} ${part}`),
+  );
+}
+
+export async function listSnapshots(
+  { client, signal }: JobsQuery,
+  { host, vmid }: Pick<Machine, "host" | "vmid">,
+): Promise<readonly string[]> {
+  const snapshots = await client.get(`nodes/${host}/qemu/${vmid}/snapshot`, snapshotsShape, signal);
+  return snapshots.map(({ name }) => name).filter((name) => name !== "current");
 }

@@ -8,16 +8,20 @@ import { describeRefusal } from "./plan-summary.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 import type { StateMachine, StateResource } from "./state-file.ts";
+import type { Holder } from "./adopted-disks/inventory.ts";
+
+interface PlanContext {
+  readonly client: ProxmoxClient;
+  readonly state: readonly StateResource[];
+  readonly holders: readonly Holder[];
+  readonly signal: AbortSignal | undefined;
+}
 
 /** Adds the differences of existing machines to Terraform's plan, which ignores them. */
 export async function addMachineChanges(
   plan: PlanSummary,
   specs: readonly MachineSpec[],
-  {
-    client,
-    state,
-    signal,
-  }: { client: ProxmoxClient; state: readonly StateResource[]; signal: AbortSignal | undefined },
+  { client, state, holders, signal }: PlanContext,
 ): Promise<PlanSummary> {
   const created = new Set(plan.creates.map(({ address }) => address));
   const found = await Promise.all(
@@ -36,10 +40,13 @@ export async function addMachineChanges(
   const renumbered = found.flat().filter((each) => !kept.includes(each));
   const replaces = [...plan.replaces, ...renumbered.map(({ spec, machine }) => planNewId(spec, machine))];
   const updates = kept
-    .flatMap(({ spec, machine }) => [
-      compareMachine(spec, machine, "immediate"),
-      machine.isRunning ? compareMachine(spec, machine, "disruptive") : undefined,
-    ])
+    .flatMap(({ spec, machine }) =>
+      compareBoth(
+        spec,
+        machine,
+        holders.find(({ node }) => node === spec.node.name),
+      ),
+    )
     .filter((change) => change !== undefined);
   const conflicts = kept.flatMap(({ spec, machine }) => findConflicts(spec.node, machine.next));
   // One machine's disk must not keep another from coming back, for example in the middle of a replacement.
@@ -54,10 +61,48 @@ export async function addMachineChanges(
     foreignDevices: kept.flatMap(({ spec, machine }) =>
       listForeignDevices(spec, { ...machine.next, ...machine.current }),
     ),
-    notes: kept.flatMap(({ spec, machine }) => listNotes(spec, machine)),
+    notes: [
+      ...kept.flatMap(({ spec, machine }) => listNotes(spec, machine)),
+      ...describeUnlisted(holders, specs),
+    ],
     clean: plan.clean && updates.length === 0 && refusal === undefined,
     ...(refusal === undefined ? { conflicts } : { refusal }),
   };
+}
+
+/** The immediate change and the disruptive one. Disks that a holder has are not missing. */
+function compareBoth(spec: MachineSpec, machine: LiveMachine, holder: Holder | undefined) {
+  const compared = holder === undefined ? spec : { ...spec, node: { ...spec.node, disks: [] } };
+  const immediate = compareMachine(compared, machine, "immediate");
+  return [
+    holder === undefined ? immediate : addReturn(immediate, holder, machine),
+    machine.isRunning ? compareMachine(compared, machine, "disruptive") : undefined,
+  ];
+}
+
+function addReturn(
+  change: ResourceChange | undefined,
+  holder: Holder,
+  { name, vmid, host }: LiveMachine,
+): ResourceChange {
+  const address = machineAddress(holder.node);
+  return {
+    address,
+    title: titleOf(address),
+    attributes: [...new Set(["disk", ...(change?.attributes ?? [])])].sort(),
+    values: [{ name: "data disks", from: `in VM ${holder.vmid}`, to: "attached" }, ...(change?.values ?? [])],
+    restarts: false,
+    machine: { name, vmid, host },
+  };
+}
+
+function describeUnlisted(holders: readonly Holder[], specs: readonly MachineSpec[]): readonly string[] {
+  return holders
+    .filter((holder) => specs.length > 0 && specs.every(({ node }) => node.name !== holder.node))
+    .map(
+      ({ node, vmid, host }) =>
+        `VM ${vmid} keeps the data disks of ${node}, which is no longer in castle.yaml. To delete them, run on ${host}: qm set ${vmid} --protection 0 && qm destroy ${vmid}`,
+    );
 }
 
 function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {

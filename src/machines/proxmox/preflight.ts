@@ -28,6 +28,8 @@ import { findStorageFaults } from "./storage/faults.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
 import { findSizeFaults, listThickPools } from "./capacity.ts";
 import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
+import { findReturnFaults } from "./adopted-disks/faults.ts";
+import { listHolders, omitHeldDisks } from "./adopted-disks/inventory.ts";
 
 interface HypervisorQuery {
   readonly client: ProxmoxClient;
@@ -68,7 +70,7 @@ export async function preflight(
   const staying = own.filter(({ vmid }) => !isLeaving(vmid));
   const check = { castle, connection, permissions, thickPools, client, signal };
   const inventory = await readDiskInventory(check, { hosts: members, guests: machines });
-  const nodes = castle.nodes.map((node): CheckedNode => {
+  const nodes = omitHeldDisks(castle, await listHolders(check)).nodes.map((node): CheckedNode => {
     const isNew = !own.some(({ vmid }) => vmid === node.vmid);
     // A lab has whatever datastore, bridge or mapping a node names.
     const unchecked =
@@ -117,6 +119,7 @@ export async function preflight(
     )),
     ...(await findOptionFaults(check, await listOptionTargets(check, staying))),
     ...findSecureBootFaults(castle),
+    ...(await findReturnFaults(check)),
     ...(await findStorageFaults(check, inventory, leaving)),
   ];
 }

@@ -30,7 +30,7 @@ import { assertRestartable, assertStartable, resetMachine, restartMachine } from
 import { findConflicts } from "./machine-settings.ts";
 import { sortTaggedMachines } from "./ownership.ts";
 import { createPoolLock } from "./pool-lock.ts";
-import { assertPrivileges } from "./preflight.ts";
+import { assertNoFaults, assertPrivileges } from "./preflight.ts";
 import { ProxmoxClient, type ProxmoxQuery } from "./proxmox-client.ts";
 import { render } from "./render.ts";
 import type { MachineSpec } from "./setting.ts";
@@ -41,6 +41,9 @@ import { assertDataDisksReady, assertDisksOutliveMachines, ensureDataDisks } fro
 import { readDiskInventory } from "./storage/inventory.ts";
 import { listMaintenance, setMaintenance } from "./maintenance-tags.ts";
 import { createPoolNote } from "./pool-note.ts";
+import { findKeepFaults } from "./adopted-disks/faults.ts";
+import { listAdoptedDisks } from "./adopted-disks/inventory.ts";
+import { deleteHeldDisks, keepDisks } from "./adopted-disks/transfer.ts";
 
 const DISCOVERY_TIMEOUT_MS = 5_000;
 
@@ -80,6 +83,10 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       list: async (query) => (await readDiskInventory(connect(query))).disks,
       remove: (query, nodes) => deleteDisks(connect(query), nodes),
       assertOutliveMachines: (query) => assertDisksOutliveMachines(connect(query)),
+      listAdopted: (query) => listAdoptedDisks(connect(query)),
+      assertKeepable: async (query, nodes) => assertNoFaults(await findKeepFaults(connect(query), nodes)),
+      keepAdopted: (query, nodes, report) => keepDisks(connect(query), nodes, report),
+      removeAdopted: (query) => deleteHeldDisks(connect(query)),
       listExtra: (query, nodes, report) => findExtraDisks(connect(query), nodes, report),
       detachCsi: (query, report) => detachCsiDisks(connect(query), report),
     },

@@ -11,6 +11,7 @@ import { protectState } from "./state-file.ts";
 import { callTerraform, type TerraformOutcome } from "./terraform-process.ts";
 import type { TerraformProgram } from "../terraform-program.ts";
 import { isInitialized, writeWorkspace } from "./workspace.ts";
+import { type Holder, omitHeldDisks } from "./adopted-disks/inventory.ts";
 
 export interface TerraformOptions {
   readonly castle: Castle;
@@ -38,6 +39,8 @@ export class TerraformSession {
   readonly #options: TerraformOptions;
   #certificate: string | undefined;
   #selected: Promise<ProxmoxConnection> | undefined;
+  /** The configuration leaves out the disks that these have. */
+  holders: readonly Holder[] = [];
 
   constructor(options: TerraformOptions) {
     this.#options = options;
@@ -57,7 +60,12 @@ export class TerraformSession {
   async configure(adoptedImages: readonly string[]): Promise<void> {
     const { castle, directory } = this.#options;
     const connection = await (this.#selected ??= selectEndpoint(this.#options.connection));
-    this.#certificate = await writeWorkspace(castle, connection, directory, adoptedImages);
+    this.#certificate = await writeWorkspace(
+      omitHeldDisks(castle, this.holders),
+      connection,
+      directory,
+      adoptedImages,
+    );
   }
 
   /**

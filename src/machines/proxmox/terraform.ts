@@ -27,6 +27,7 @@ import { prepareState, readState, type StateMachine, type StateResource } from "
 import { findTakeover, isTaken, removeTakeover, writeTakeover } from "./takeover.ts";
 import { type TerraformOptions, TerraformSession } from "./terraform-session.ts";
 import { startsLater } from "./virtual-machine.ts";
+import { listHolders } from "./adopted-disks/inventory.ts";
 
 const PLAN_FILE = "castle.tfplan";
 /** Milliseconds. An apply downloads the Talos image, creates the machines and waits until they are running. */
@@ -71,6 +72,8 @@ export class Terraform {
    */
   async plan({ targets = [], signal }: PlanOptions = {}): Promise<PlanSummary> {
     this.#planned = undefined;
+    const holders = await this.#withClient((client) => listHolders({ ...this.#options, client, signal }));
+    this.#session.holders = holders;
     await this.init(signal);
     await this.#withClient((client) => assertHostsOnline(client, this.#options.castle, { signal }));
     await this.#leaveOfflineHosts(signal);
@@ -82,7 +85,7 @@ export class Terraform {
     const specs = targets.length === 0 ? this.#listSpecs() : [];
     const adopting = { ...resources, adopts, clean: resources.clean && adopts.length === 0 };
     const summary = await this.#withClient((client) =>
-      addMachineChanges(adopting, specs, { client, state, signal }),
+      addMachineChanges(adopting, specs, { client, state, holders, signal }),
     );
     this.#planned = { summary, needsTerraform: !adopting.clean };
     return summary;
@@ -161,10 +164,10 @@ export class Terraform {
 
   async #startRemaining({ creates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
     const created = new Set(creates.map(({ address }) => address));
+    const held = new Set(this.#session.holders.map(({ node }) => node));
     const starting = this.#listSpecs()
-      .filter(
-        ({ node, connection }) => startsLater(node, connection) && created.has(machineAddress(node.name)),
-      )
+      .filter(({ node }) => created.has(machineAddress(node.name)))
+      .filter(({ node, connection }) => startsLater(node, connection) || held.has(node.name))
       .map((spec) => withProxmox(spec.connection, (client) => updateMachine(client, spec, signal)));
     await Promise.allSettled(starting);
     await Promise.all(starting);

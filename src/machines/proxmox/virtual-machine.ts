@@ -84,9 +84,12 @@ export function labelMachine({ name }: Castle, node: CastleNode) {
   };
 }
 
-/** castle itself attaches the data disk of `storage`, sets further options and the tags in a pool, and then starts the machine. */
-export function startsLater({ storage, proxmox }: CastleNode, { pool }: ProxmoxConnection): boolean {
-  return storage !== undefined || proxmox !== undefined || pool !== undefined;
+/** castle itself attaches data disks that exist, sets further options and the tags in a pool, and then starts the machine. */
+export function startsLater(
+  { storage, proxmox, awaitsDisks }: CastleNode & { readonly awaitsDisks?: boolean },
+  { pool }: ProxmoxConnection,
+): boolean {
+  return awaitsDisks === true || storage !== undefined || proxmox !== undefined || pool !== undefined;
 }
 
 /** The system disk, then the data disks. */

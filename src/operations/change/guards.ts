@@ -133,6 +133,11 @@ const CLUSTER_GUARDS: Guards = {
     unless: ["delete-data-disk", "reconcile", "create-machine"],
     check: (run) => askProviders(run, ({ disks }, own) => disks?.assertOutliveMachines(own)),
   },
+  disksKeepable: {
+    on: ["keep-disk"],
+    check: (run, plan) =>
+      askProviders(run, ({ disks }, own) => disks?.assertKeepable(own, select(own, plan, "keep-disk"))),
+  },
   machinesReusable: {
     on: NEW_ETCD,
     unless: ["delete-machine"],

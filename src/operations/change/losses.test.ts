@@ -29,14 +29,14 @@ async function prepare(more = "") {
     });
     return { lost: describeEffects(effects), notes: notes.join(" ") };
   };
-  const backUp = async (classes: Record<string, string>) => {
+  const backUp = async (classes: Record<string, string>, held: object[] = []) => {
     const name = backupFileName({ castle: "home", taken: context.now() });
     const foreign = Object.entries(classes).map(([claim, storageClass]) => ({ claim, storageClass }));
     const storage = openBackupStorage(context);
     await storage.write(name, Buffer.of());
     await storage.write(
       volumesFileName(name),
-      Buffer.from(JSON.stringify({ held: [], missing: [], disks: [], foreign })),
+      Buffer.from(JSON.stringify({ held, missing: [], disks: [], foreign })),
     );
   };
   return { cwd, context, wipe, backUp };
@@ -79,6 +79,20 @@ it("the record says where the volumes were, and a backup adds later ones", async
   });
   for (const command of ["reset", "rebuild"])
     expect((await castle({ cwd }, command)).stderr).toMatch(/v \(home\/photos\), home\/mail.*needs-yes/s);
+});
+
+it("a lost claim that the newest backup holds is still a loss, which says that it returns", async () => {
+  const { wipe, backUp } = await prepare();
+  const common = { node: "home-worker-1", disk: "", snapshot: "", bytes: 1, files: 1, hook: false };
+  const source = { storageClass: "local-path", method: "base-backup" };
+  await backUp({ "home/mail": "" }, [
+    { ...common, claim: "home/db-1", covers: ["home/db-2"], source },
+    { ...common, claim: "home/own" },
+  ]);
+  expect(await wipe("home-cp-1", "EPHEMERAL")).toEqual({
+    lost: ["lose the persistent volumes home/db-1, home/db-2, home/mail", UNKNOWN],
+    notes: expect.stringContaining("The data of home/db-1, home/db-2 returns from the backup of"),
+  });
 });
 
 it("a record that is older than the backup only knows which class is external", async () => {
@@ -139,7 +153,7 @@ it("a user volume is lost with STATE if all of its keys are locked to it", async
     - { apiVersion: v1alpha1, kind: UserVolumeConfig, name: spare, encryption: { keys: [{ slot: 0, nodeID: {}, lockToState: true }, { slot: 1, nodeID: {} }] } }
 `);
   expect((await wipe("home-cp-1", "STATE")).lost).toEqual([
-    "lose the volumes that are encrypted with lockToState: locked on home-cp-1",
+    "lose the volumes that are encrypted with lockToState or a TPM: locked on home-cp-1",
   ]);
   expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toEqual([UNKNOWN]);
 });

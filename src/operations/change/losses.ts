@@ -3,20 +3,29 @@ import { collectProblems } from "../../context/preflight.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { hasEffect, isDestructive, selectAffected, type Effect } from "../../lifecycle/effects.ts";
-import { queryRunningCluster, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { findExtraDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { findExtraDisks, listAdoptedDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
+import type { CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
-import { listUserPatches } from "../../spec/patch-translation.ts";
-import { activeConfig } from "../../talos/active-config.ts";
-import { splitDocuments } from "../../talos/config-text.ts";
-import { hasUnknownLabels, locateVolumes, isLostWith, type LocatedVolume } from "../../volumes/locations.ts";
+import {
+  hasUnknownLabels,
+  isBelow,
+  locateVolumes,
+  isLostWith,
+  type LocatedVolume,
+} from "../../volumes/locations.ts";
+import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
+import { describeBackedUp } from "./lost-disks.ts";
 import type { ChangeReview } from "./review.ts";
 import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
 
-/** Milliseconds for a node that may be off to report its configuration. */
-const CONFIG_TIMEOUT_MS = 2_000;
+interface Erasure {
+  /** The nodes that lose the data on their system disks. */
+  readonly erased: readonly string[];
+  /** For each affected node with adopted disks, the folders that are known to be on those. */
+  readonly mounts: Promise<ReadonlyMap<string, readonly string[]>>;
+}
 
 /** The volumes and disks that a plan's wipes and deletions destroy. */
 export async function findLosses(
@@ -27,17 +36,38 @@ export async function findLosses(
   const { castle } = run ?? context;
   const effects = plan.effects.filter(isDestructive);
   const deleted = plan.doomed ?? selectAffected(castle.nodes, effects, "delete-machine");
-  const erased = [...deleted, ...selectAffected(castle.nodes, effects, "EPHEMERAL")].map(({ name }) => name);
+  // An adopted machine may have another name than its node.
+  const gone = deleted.map((machine) => castle.nodes.find(({ vmid }) => vmid === machine.vmid) ?? machine);
+  const erased = [...gone, ...selectAffected(castle.nodes, effects, "EPHEMERAL")].map(({ name }) => name);
+  const findLoss = (node: CastleNode) => {
+    if (gone.includes(node)) return "machine";
+    return selectAffected([node], effects, "STATE").length > 0 ? "STATE" : undefined;
+  };
+  const adopted = await listNodesWithAdoptedDisks(run, plan, erased);
+  const layouts = readLayouts(
+    castle,
+    run,
+    castle.nodes.filter((node) => findLoss(node) !== undefined || adopted.includes(node)),
+  );
+  const mounts = layouts.then(
+    (all) =>
+      new Map(
+        all
+          .filter(({ node }) => adopted.includes(node))
+          .map((one) => [one.node.name, listSurvivingMounts(castle, one, findLoss(one.node))]),
+      ),
+  );
   const disks =
     run === undefined || deleted.length === 0 ? Promise.resolve([]) : findExtraDisks(run, deleted);
   const [volumes, locked, refusals] = await Promise.all([
-    findLostVolumes(context, run, plan, erased),
-    findLockedVolumes(castle, run, selectAffected(castle.nodes, effects, "delete-machine", "STATE")),
+    findLostVolumes(context, run, plan, { erased, mounts }),
+    layouts.then((all) => findLockedVolumes(all, findLoss)),
     collectProblems(() => disks),
   ]);
-  const lostDisks = (refusals.length > 0 ? [] : await disks).map(
-    ({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }),
-  );
+  const kept = new Set(plan.effects.flatMap((effect) => (effect.kind === "keep-disk" ? effect.disk : [])));
+  const lostDisks = (refusals.length > 0 ? [] : await disks)
+    .filter(({ volume }) => !kept.has(volume))
+    .map(({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }));
   return {
     effects: [...volumes.effects, ...locked.effects, ...lostDisks],
     notes: [...volumes.notes, ...locked.notes],
@@ -45,11 +75,30 @@ export async function findLosses(
   };
 }
 
+/** Those whose disks survive the loss of the system disk, or are deleted without it. */
+async function listNodesWithAdoptedDisks(
+  run: CastleRun | undefined,
+  { effects }: ChangePlan,
+  erased: readonly string[],
+): Promise<readonly CastleNode[]> {
+  if (run === undefined) return [];
+  const { nodes } = run.castle;
+  const others = [
+    ...selectAffected(nodes, effects, "EPHEMERAL"),
+    ...selectAffected(nodes, effects, "delete-data-disk").filter(({ name }) => !erased.includes(name)),
+  ];
+  const disks = (await listAdoptedDisks(run, others).catch(ignoreFailure)) ?? [];
+  return [
+    ...selectAffected(nodes, effects, "keep-disk"),
+    ...others.filter(({ name }) => disks.some(({ node }) => node === name)),
+  ];
+}
+
 async function findLostVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
-  { effects, backupVolumes }: ChangePlan,
-  erased: readonly string[],
+  { effects, backupVolumes, after }: ChangePlan,
+  { erased, mounts }: Erasure,
 ): Promise<Omit<ChangeReview, "refusals">> {
   const { nodes } = (run ?? context).castle;
   const isTotal = hasEffect(effects, "delete-etcd") || nodes.every(({ name }) => erased.includes(name));
@@ -58,21 +107,19 @@ async function findLostVolumes(
   // If only data disks are left, there is no API to ask.
   const { live, problem } = await queryVolumes(erased.length > 0 ? run : undefined);
   const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
-  const volumes = (live ?? mergeVolumeLists(lists))
-    .map((volume) => omitUnknownCopies(volume, nodes))
-    .filter((volume) =>
-      volume.place === "data-disk"
-        ? isLostWith(volume, emptied)
-        : volume.place === "nodes" && (isTotal || isLostWith(volume, erased)),
-    );
+  const located = (live ?? mergeVolumeLists(lists)).map((volume) => omitUnknownCopies(volume, nodes));
+  const { volumes, notes } = selectLost(located, await mounts, { erased, emptied, isTotal });
   const lost = volumes.map(({ claim, volume }): Effect => ({ kind: "lose-volume", claim, volume }));
   const unlocated = isTotal
     ? []
     : volumes.flatMap((one) => (one.copies?.length === 1 && !hasUnknownLabels(one, erased) ? [] : one.claim));
-  const notes =
-    unlocated.length === 0
-      ? []
-      : [`It is unknown which nodes have the data of ${unlocated.join(", ")}, so it counts as lost.`];
+  if (unlocated.length > 0)
+    notes.push(`It is unknown which nodes have the data of ${unlocated.join(", ")}, so it counts as lost.`);
+  // A restore has chosen its own backup.
+  const foreign = volumes.flatMap(({ place, claim }) =>
+    place === "nodes" && !hasEffect(effects, "restore-etcd") ? claim : [],
+  );
+  notes.push(...(await describeBackedUp(context, foreign, after === undefined)));
   if (live !== undefined) return { effects: lost, notes };
   const origin =
     lists.length === 0
@@ -81,6 +128,45 @@ async function findLostVolumes(
   return {
     effects: [...lost, { kind: "lose-unknown-volumes" }],
     notes: [`${problem}, ${origin}.`, ...notes],
+  };
+}
+
+/** @param emptied the nodes whose data disks are deleted @param isTotal the PersistentVolume objects are lost too */
+function selectLost(
+  all: readonly LocatedVolume[],
+  mounts: Awaited<Erasure["mounts"]>,
+  { erased, emptied, isTotal }: { erased: readonly string[]; emptied: readonly string[]; isTotal: boolean },
+) {
+  const isOnDisk = (volume: LocatedVolume, node: string) => isBelow(volume, mounts.get(node) ?? []);
+  const affected = all.filter((volume) => {
+    if (volume.place !== "nodes") return volume.place === "data-disk" && isLostWith(volume, emptied);
+    return isTotal || isLostWith(volume, [...erased, ...emptied.filter((node) => isOnDisk(volume, node))]);
+  });
+  const keeping = erased.filter((node) => mounts.has(node));
+  const nearby = affected.filter((volume) => volume.place === "nodes" && isLostWith(volume, keeping));
+  const surviving = nearby.filter(
+    (volume) =>
+      !isLostWith(
+        volume,
+        erased.filter((node) => !isOnDisk(volume, node)),
+      ),
+  );
+  // A provisioner gives the claim of a new cluster a new folder.
+  const unbound = surviving.filter(({ isProvisioned }) => isTotal && isProvisioned === true);
+  const kept = surviving.filter((volume) => !unbound.includes(volume));
+  const sentences = [
+    [kept, "stays on a data disk that is kept"],
+    [unbound, "stays on a data disk that is kept, but a new claim gets another folder, so it counts as lost"],
+    [
+      nearby.filter(({ path }) => path === undefined),
+      "may be on a data disk that is kept; castle cannot tell, so it counts as lost",
+    ],
+  ] as const;
+  return {
+    volumes: affected.filter((volume) => !kept.includes(volume)),
+    notes: sentences
+      .filter(([volumes]) => volumes.length > 0)
+      .map(([volumes, fate]) => `The data of ${volumes.map(({ claim }) => claim).join(", ")} ${fate}.`),
   };
 }
 
@@ -113,46 +199,19 @@ function omitUnknownCopies(volume: LocatedVolume, nodes: readonly CastleNode[]):
   return { ...volume, copies: copies.length === 0 ? undefined : copies };
 }
 
-/** Talos derives the key of such a volume from a salt in STATE, so its data is lost although its disk is not wiped. */
-async function findLockedVolumes(
-  castle: Castle,
-  run: CastleRun | undefined,
-  nodes: readonly CastleNode[],
-): Promise<Omit<ChangeReview, "refusals">> {
-  if (nodes.length === 0) return { effects: [], notes: [] };
-  // castle.yaml may be older than what a node runs.
-  const configs = run && (await readConfigs(run, nodes).catch(ignoreFailure));
-  const effects = nodes.flatMap((node, index) => {
-    const active = configs?.[index];
-    const documents =
-      active === undefined
-        ? listUserPatches(castle, node).map(({ content }) => content)
-        : splitDocuments(active);
-    const names = new Set(
-      documents.filter(isLockedToState).map((document) => String(getAt(document, "name"))),
-    );
+function findLockedVolumes(
+  layouts: readonly DiskLayout[],
+  findLoss: (node: CastleNode) => "STATE" | "machine" | undefined,
+): Omit<ChangeReview, "refusals"> {
+  const effects = layouts.flatMap(({ node, documents }) => {
+    const lost = findLoss(node);
+    const locked = documents.filter((document) => lost !== undefined && losesKeys(document, lost));
+    const names = new Set(locked.map((document) => String(getAt(document, "name"))));
     return [...names].map((volume): Effect => ({ kind: "lose-user-volume", node: node.name, volume }));
   });
-  const unread = nodes.flatMap(({ name }, index) => (configs?.[index] === undefined ? name : [])).join(", ");
+  const unread = layouts
+    .flatMap(({ node, isLive }) => (isLive || findLoss(node) === undefined ? [] : node.name))
+    .join(", ");
   const note = `The configuration of ${unread} could not be read, so only the volumes with lockToState in castle.yaml are known.`;
   return { effects, notes: unread === "" ? [] : [note] };
-}
-
-function readConfigs(run: CastleRun, nodes: readonly CastleNode[]) {
-  const settings = { signal: run.signal, deadline: CONFIG_TIMEOUT_MS };
-  return withClusterAccess(run, ({ clients }) =>
-    Promise.all(
-      nodes.map(async (node) => activeConfig(await clients.trusted(node), settings).catch(ignoreFailure)),
-    ),
-  );
-}
-
-function isLockedToState(document: unknown): boolean {
-  const keys = getAt(document, "encryption.keys");
-  return (
-    ["UserVolumeConfig", "RawVolumeConfig"].includes(String(getAt(document, "kind"))) &&
-    Array.isArray(keys) &&
-    keys.length > 0 &&
-    keys.every((key) => getAt(key, "lockToState") === true)
-  );
 }

@@ -30,9 +30,8 @@ export async function warnOfLostDisks(
   const listing = await listWithinTimeout(await addStoredAccess(context, run.store));
   if ("silent" in listing) return;
   const held = listing.backups.flatMap(({ volumes }) => volumes?.held ?? []);
-  const lastNodes = new Map(held.toReversed().map(({ claim, node }) => [claim, node]));
-  const claims = [...lastNodes].flatMap(([claim, last]) =>
-    disks.some(({ node }) => node === last) ? [] : claim,
+  const claims = selectOnDataDisks(held).flatMap(({ claim, node }) =>
+    disks.some((disk) => disk.node === node) ? [] : claim,
   );
   if (claims.length === 0) return;
   run.report({
@@ -45,8 +44,7 @@ export async function warnOfLostDisks(
 /** The backups that may supply this cluster's volumes, with their lists. */
 export async function listOwnBackups(
   context: CastleContext,
-  storage: BackupStorage,
-): Promise<readonly StoredBackup[]> {
+  storage: BackupStorage, formerClusters: readonly string[] = []): Promise<readonly StoredBackup[]> {
   const stored = await readBackups(storage, context.castle.name);
   const [first] = stored;
   if (first === undefined) return [];
@@ -54,27 +52,59 @@ export async function listOwnBackups(
   const backups =
     identity === undefined ? stored : await completeBackups(storage, stored, { identity, saves: false });
   const bundle = await openSecretStore(context).get("talos-secrets");
-  return selectBackups(context, backups, bundle && clusterIdentity(bundle).id);
+  const own = [bundle && clusterIdentity(bundle).id, ...formerClusters].flatMap((id) => selectBackups(context, backups, id));
+return backups.filter((backup) => own.includes(backup));
 }
 
-/** The volumes that these backups have read last, by claim, unless a later one has found them deleted. */
+/** The volumes of data disks that these backups have read last, by claim, unless a later one has found them deleted. */
 export async function listBackedUpVolumes(
   context: CastleContext,
   store: SecretStore,
 ): Promise<readonly HeldVolume[]> {
-  // The key is created with the first backup of volumes. Without it, a new cluster need not reach the location.
-  const isExpected = (await store.get("volumes-key")) !== undefined;
-  if (!isExpected && "silent" in (await listWithinTimeout(context, 0))) return [];
-  const backups = await listOwnBackups(context, openBackupStorage(await addStoredAccess(context, store)));
+  if (!(await mayHaveVolumeBackups(context, store))) return [];
+const backups = await listOwnBackups(context, openBackupStorage(await addStoredAccess(context, store)));
   const held = backups.flatMap((backup) => {
     const claims = findLastCopies(backup, backups);
     return (backup.volumes?.held ?? []).filter(({ claim }) => claims.includes(claim));
   });
-  return [...new Map(held.toReversed().map((volume) => [volume.claim, volume])).values()];
+  return selectOnDataDisks(held);
+}
+
+/** The newest entry of each claim, if it was read from one of castle's data disks. @param held the newest first */
+function selectOnDataDisks(held: readonly HeldVolume[]): readonly HeldVolume[] {
+  const newest = new Map(held.toReversed().map((volume) => [volume.claim, volume]));
+  return [...newest.values()].filter(({ source }) => source === undefined);
+}
+
+/**
+ * A note on those of the lost claims that the newest backup has from outside castle's data disks.
+ * @param isAutomatic the command, or the `up` after it, restores them
+ */
+export async function describeBackedUp(
+  context: CastleContext,
+  lost: readonly string[],
+  isAutomatic: boolean,
+): Promise<readonly string[]> {
+  if (lost.length === 0) return [];
+  const listing = await listWithinTimeout(await addStoredAccess(context, openSecretStore(context)), 1);
+  const [newest] = "backups" in listing ? listing.backups : [];
+  const claims = (newest?.volumes?.held ?? [])
+    .flatMap(({ claim, source, covers = [] }) => (source === undefined ? [] : [claim, ...covers]))
+    .filter((claim) => lost.includes(claim));
+  if (newest === undefined || claims.length === 0) return [];
+  const how = isAutomatic ? "" : " with castle volumes restore";
+  return [
+    `The data of ${claims.join(", ")} returns from the backup of ${newest.taken.toISOString()}${how}; what was written since then is not in it.`,
+  ];
 }
 
 /** For an operation that may create empty data disks, so that it does not start applications without their data. */
 export async function addBackedUpVolumes(context: CastleContext, run: CastleRun): Promise<CastleRun> {
   await warnOfLostDisks(context, run);
   return { ...run, listBackedUpVolumes: () => listBackedUpVolumes(context, run.store) };
+}
+
+/** The key is created with the first backup of volumes. Without it, a new cluster need not reach the location. */
+export async function mayHaveVolumeBackups(context: CastleContext, store: SecretStore): Promise<boolean> {
+return (await store.get("volumes-key")) !== undefined || !("silent" in (await listWithinTimeout(context, 0)));
 }

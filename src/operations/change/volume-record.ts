@@ -74,12 +74,21 @@ async function readNewestList(context: CastleContext): Promise<VolumeList | unde
 }
 
 /** A backup does not say where the volumes of other classes are, so any node may have them. */
-export function listBackupVolumes(taken: string, { held, foreign }: BackupVolumes): VolumeList {
+export function listBackupVolumes(taken: string, { held, foreign, missing }: BackupVolumes): VolumeList {
+const locate = (claim: string, storageClass: string): LocatedVolume => ({ claim, storageClass, place: storageClass === STORAGE_CLASS ? "data-disk" : "nodes" });
   return {
     source: "backup",
     at: taken,
     volumes: [
-      ...held.map(({ claim, node }): LocatedVolume => ({ claim, place: "data-disk", copies: [[node]] })),
+      ...held.flatMap(({ claim, node, source, covers = [] }): LocatedVolume[] =>
+        source === undefined
+          ? [{ claim, place: "data-disk", copies: [[node]] }]
+          : [claim, ...covers].map((one) => ({
+              claim: one,
+              storageClass: source.storageClass,
+              place: "nodes",
+            })),
+      ),
       ...foreign.map(({ claim, storageClass }): LocatedVolume => ({ claim, storageClass, place: "nodes" })),
     ],
   };

@@ -8,6 +8,7 @@ import type { Datacenter } from "../datacenter.ts";
 import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
 import { findVolume, freeDiskName } from "../inventory/volumes.ts";
 import { parseVmId } from "./parameters.ts";
+import { reassignDisk } from "./reassign-disk.ts";
 
 const SIZE = /^\+?\d+(\.\d+)?[KMGT]?$/;
 
@@ -18,7 +19,8 @@ interface SlotDisk {
 }
 
 /** Changes of one disk. Only a data disk is limited to its size; it grows at the machine's next start. */
-export function diskRoutes({ fleet, tasks, power, file, settings }: Datacenter): readonly Route[] {
+export function diskRoutes(datacenter: Datacenter): readonly Route[] {
+  const { fleet, tasks, power, file, settings } = datacenter;
   const machineOf = ({ path }: Call): VmRecord => fleet.unlocked(path("host"), parseVmId(path("vmid")));
   const diskOf = (vm: VmRecord, input: Input): SlotDisk => {
     const slot = requiredText(input, "disk");
@@ -58,6 +60,7 @@ export function diskRoutes({ fleet, tasks, power, file, settings }: Datacenter):
       path: "nodes/:host/qemu/:vmid/move_disk",
       permission: onMachine("VM.Config.Disk"),
       handle: (call) => {
+        if (call.input.has("target-vmid")) return reassignDisk(datacenter, call);
         const vm = machineOf(call);
         diskOf(vm, call.input);
         const storage = requiredText(call.input, "storage");
