@@ -1,9 +1,9 @@
 // Takes one scheduled backup. `castle health` shows the termination message of one that fails.
 import { writeFile } from "node:fs/promises";
-import { SETTINGS_FOLDER } from "../volumes/schedule/settings.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import type { StepEvent } from "../journal/step.ts";
 import { takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";
+import { SETTINGS_FOLDER } from "../volumes/schedule/settings.ts";
 import { describeMissing } from "../volumes/write-backup.ts";
 import { openClusterApi } from "./cluster-api.ts";
 
@@ -30,6 +30,10 @@ try {
     now: () => new Date(),
     signal: stop.signal,
   });
+  for (const { claim, excluded } of volumes?.foreign ?? []) {
+    if (excluded !== true && claim !== "unclaimed")
+      report({ type: "warning", message: `${claim} is not protected: backup.volumes does not select it` });
+  }
   const missing = volumes?.missing.map(describeMissing) ?? [];
   if (missing.length > 0) await fail(`${name} lacks ${missing.join("; ")}`);
 } catch (error) {

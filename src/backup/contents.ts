@@ -29,7 +29,14 @@ export const volumesShape = z.object({
     }),
   ),
   missing: z
-    .array(z.object({ node: z.string(), claim: claim.optional(), reason: z.string() }))
+    .array(
+      z.object({
+        node: z.string(),
+        claim: claim.optional(),
+        reason: z.string(),
+        storageClass: z.string().optional().meta({ description: "Set if it is read through its claim" }),
+      }),
+    )
     .meta({ description: "What could not be backed up; without a claim, all volumes of the node" }),
   foreign: z
     .array(
@@ -52,6 +59,34 @@ export const volumesShape = z.object({
 export type BackupVolumes = Readonly<z.infer<typeof volumesShape>>;
 export type HeldVolume = BackupVolumes["held"][number];
 
+const strings = z.record(z.string(), z.string()).default({});
+const described = { labels: strings, annotations: strings };
+const metadata = z.object({
+  namespace: z.string(),
+  name: z.string(),
+  ...described,
+  ownerReferences: z.array(z.unknown()).optional(),
+});
+
+export const savedPodShape = z.object({ metadata, spec: z.unknown() });
+
+export const savedClaimShape = z.object({
+  claim: z.object({
+    metadata,
+    spec: z.looseObject({ storageClassName: z.string(), volumeName: z.string() }).partial(),
+  }),
+  namespace: z.object(described),
+  /** Its PersistentVolume, if that is valid in another cluster. */
+  volume: z.unknown().optional(),
+  /** Set if its data may outlive the cluster. */
+  place: z.enum(["data-disk", "user-volume", "external"]).optional(),
+  /** The node with its folder. */
+  node: z.string().optional(),
+});
+
+/** What is needed to create a claim again. */
+export type SavedClaim = z.infer<typeof savedClaimShape>;
+
 export const manifestShape = z.strictObject({
   format: z.literal(1),
   castle: z.string(),
@@ -70,6 +105,8 @@ export const manifestShape = z.strictObject({
     objects: z.int(),
   }),
   volumes: volumesShape.optional(),
+  /** For `castle up` with a new etcd. `cluster` is the UID of kube-system. */
+  claims: z.object({ cluster: z.string(), definitions: z.array(savedClaimShape) }).optional(),
   /** SHA-256 of the other files by their names. */
   files: z.record(z.string(), z.string()),
 });

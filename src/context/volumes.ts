@@ -1,8 +1,8 @@
 import { CastleError } from "../errors/castle-error.ts";
-import type { VolumeAccess } from "../lifecycle/volumes/stop-workloads.ts";
 import type { Castle } from "../spec/castle.ts";
 import { listStorageNodes } from "../spec/workload-nodes.ts";
 import { type Overview, readOverview } from "../volumes/overview.ts";
+import type { VolumeAccess } from "../volumes/stop-workloads.ts";
 import { withKubernetesApi } from "./access.ts";
 import type { CastleContext } from "./context.ts";
 import { openSecretStore } from "./secret-store.ts";

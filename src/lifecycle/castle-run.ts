@@ -1,3 +1,4 @@
+import type { CastleError } from "../errors/castle-error.ts";
 import type { RegistryClient } from "../image/registry-client.ts";
 import type { Report } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
@@ -5,6 +6,8 @@ import type { MachineRun } from "../machines/provider.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { Secret } from "../support/secret.ts";
+import type { Copies } from "../volumes/claims/copies.ts";
+import type { VolumeRestore } from "../volumes/restore-plan.ts";
 import type { Effect } from "./effects.ts";
 import type { CastleHome } from "./home.ts";
 import type { Infrastructure } from "./infrastructure.ts";
@@ -35,6 +38,8 @@ export interface CastleRun {
   readonly listBackedUpVolumes?:
     | (() => Promise<readonly { readonly claim: string; readonly node: string }[]>)
     | undefined;
+  /** Undefined: a temporary cluster, whose claims get no data. */
+  readonly recovery?: ClaimRecovery | undefined;
   /** The command, for messages. */
   readonly verb?: string;
   /** The effects that were checked and agreed to. Undefined: a temporary cluster, which has nothing to lose. */
@@ -109,4 +114,15 @@ export interface PlatformInputs {
   readonly gitReadToken?: Secret | undefined;
   /** Overwrite manual changes in castle's generated folder. */
   readonly overwrite: boolean;
+}
+
+/** How `up` finds the data of the claims that have a recovery hold, and where it reports. */
+export interface ClaimRecovery {
+  /** @param backup a path or an address; by default the newest. Undefined: there is none. @throws CastleError backup/… */
+  readonly openCopies: (backup?: string) => Promise<Copies | undefined>;
+  /** For a restored etcd: places the holds, as soon as the API responds. */
+  readonly hold?: (api: KubernetesApi) => Promise<void>;
+  readonly results: VolumeRestore[];
+  /** These claims keep their holds. The command fails after its other work. */
+  readonly failures: CastleError[];
 }

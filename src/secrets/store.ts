@@ -44,6 +44,7 @@ const SINGLE_NAMES = [
   "backup-recipients",
   "generation",
   "external-volumes",
+  "saved-claims",
   "literal-placeholders",
   "ca-rotation",
   "former-age-identities",

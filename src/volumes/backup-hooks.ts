@@ -17,6 +17,9 @@ export interface Hook {
   readonly namespace: string;
   readonly pod: string;
   readonly container: string;
+  readonly node?: string | undefined;
+  /** The pod is stopped instead. */
+  readonly stops?: boolean;
   readonly before: string;
   readonly after: string;
   /** Seconds, as the annotation has them. */
@@ -29,16 +32,19 @@ const DATABASE_IMAGE =
   /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb|mysql|mariadb|mongo(?:db)?)(?:[:@]|$)/;
 
 /**
- * The hooks of the pods on a node. A container that does not run writes nothing, and needs none.
+ * The hooks of the pods on a node, or on all. A container that does not run writes nothing, and needs none.
  * @param onDatabase receives each pod that runs a known database without a hook, as NAMESPACE/NAME
  */
 export async function listHooks(
   api: KubernetesApi,
-  node: string,
+  node: string | undefined,
   signal: AbortSignal,
   onDatabase?: (pod: string, claims: readonly string[]) => void,
 ): Promise<readonly Hook[]> {
-  const pods = await list(api, Pods, { fieldSelector: `spec.nodeName=${node},status.phase=Running`, signal });
+  const pods = await list(api, Pods, {
+    fieldSelector: `${node === undefined ? "" : `spec.nodeName=${node},`}status.phase=Running`,
+    signal,
+  });
   return pods.flatMap(({ metadata: { namespace, name: pod, annotations }, spec, status }) => {
     const read = (name: string, fallback = "") => annotations[`${ANNOTATION}${name}`] ?? fallback;
     const [before, after, container] = [
@@ -50,22 +56,16 @@ export async function listHooks(
       ({ name, state }) => name === container && state.running === undefined,
     );
     const claims = listClaimNames(spec).map((claim) => `${namespace}/${claim}`);
+    const timeout = read("timeout", String(DEFAULT_TIMEOUT_SECONDS));
+    const hook = { namespace, pod, container, before, after, claims, timeout };
+    if (/^(?:true|yes)$/i.test(read("stop"))) return [{ ...hook, node: spec.nodeName, stops: true }];
     if (before + after === "" && spec.containers.some(({ image }) => DATABASE_IMAGE.test(image)))
       onDatabase?.(`${namespace}/${pod}`, claims);
-    if (before + after === "" || isStopped) return [];
-    return [
-      {
-        namespace,
-        pod,
-        container,
-        before,
-        after,
-        claims,
-        timeout: read("timeout", String(DEFAULT_TIMEOUT_SECONDS)),
-      },
-    ];
+    return before + after === "" || isStopped ? [] : [hook];
   });
 }
+
+export type HookGroup = ReturnType<typeof groupByHooks>[number];
 
 /** Groups the claims so that all of a pod's volumes are read between one run of its two commands. */
 export function groupByHooks(claims: readonly string[], hooks: readonly Hook[]) {

@@ -4,10 +4,10 @@ import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { Exec } from "../kubernetes/pod-exec.ts";
-import { STORAGE_NAMESPACE } from "./layout.ts";
-import { assertSucceeded, openInMover, runInMover } from "./mover.ts";
 import { abortAfter } from "../support/abort-after.ts";
 import { tryPoll } from "../support/poll.ts";
+import { STORAGE_NAMESPACE } from "./layout.ts";
+import { assertSucceeded, openInMover, runInMover } from "./mover.ts";
 
 export interface LockedDisks {
   readonly disks: readonly {
@@ -86,7 +86,7 @@ export async function lockDisks(
   return { disks, unreachable, release };
 }
 
-function lockedError(): CastleError {
+export function lockedError(): CastleError {
   return new CastleError("backup/locked", {
     message: "Another backup of this cluster is running",
     hint: `run the command again when it has finished; kubectl -n ${STORAGE_NAMESPACE} get jobs shows a scheduled one`,

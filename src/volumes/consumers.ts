@@ -12,7 +12,7 @@ import {
   type Workload,
 } from "../kubernetes/model/workload.ts";
 import { changeIfExists } from "../kubernetes/read-resource.ts";
-import type { Claim } from "./layout.ts";
+import { type Claim, TEMPORARY_LABEL } from "./layout.ts";
 
 /** A pod that uses a claim, or will when it starts. */
 export interface Consumer {
@@ -31,6 +31,7 @@ export interface Consumer {
 export async function listConsumers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Consumer[]> {
   return (await list(api, Pods, { fieldSelector: UNFINISHED, signal })).flatMap((pod) => {
     const { metadata, spec } = pod;
+    if (TEMPORARY_LABEL in metadata.labels) return [];
     return listClaims(pod).map(({ name, isEphemeral }) => ({
       claim: { namespace: metadata.namespace, name },
       pod: metadata.name,

@@ -1,7 +1,9 @@
 import { z } from "zod";
+import { Namespaces } from "../kubernetes/model/core.ts";
 import { Services } from "../kubernetes/model/network.ts";
-import { type Api, list } from "../kubernetes/model/read.ts";
+import { type Api, get, list } from "../kubernetes/model/read.ts";
 import { PersistentVolumes, volumeSpecShape } from "../kubernetes/model/storage.ts";
+import { getAt } from "../spec/config-tree.ts";
 import { STORAGE_CLASS } from "./layout.ts";
 
 export const PROXMOX_DRIVER = "csi.proxmox.sinextra.dev";
@@ -84,4 +86,28 @@ export async function selectExternal(
 function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
   const { server, source } = csi?.volumeAttributes ?? {};
   return /[^/:]+/.exec(nfs?.server ?? iscsi?.targetPortal ?? server ?? source ?? "")?.[0] ?? "";
+}
+
+/** The volume for another cluster, where its claim has another UID. Undefined: its driver is deleting it. */
+export function toPortable({ metadata, spec, status }: VolumeObject): VolumeObject | undefined {
+  if (spec.claimRef === undefined) return { metadata, spec };
+  const { uid, ...claimRef } = spec.claimRef;
+  if (uid !== undefined && status?.phase !== "Bound") {
+    // With the UID it stays Released, and does not compete with the claim's current volume.
+    if (spec.persistentVolumeReclaimPolicy === "Retain") return { metadata, spec };
+    if (status?.phase === "Released" || status?.phase === "Failed") return undefined;
+  }
+  // Kubernetes may undo a binding that has this annotation.
+  const { "pv.kubernetes.io/bound-by-controller": _, ...annotations } = metadata.annotations ?? {};
+  return { metadata: { ...metadata, annotations }, spec: { ...spec, claimRef } };
+}
+
+export async function readClusterUid(api: Api, signal: AbortSignal): Promise<string> {
+  return (await get(api, Namespaces, { name: "kube-system", signal })).metadata.uid;
+}
+
+/** The path of a hostPath or local volume. */
+export function findFolder({ spec }: VolumeObject): string | undefined {
+  const path = spec.local?.path ?? getAt(spec, "hostPath.path");
+  return typeof path === "string" ? path : undefined;
 }

@@ -1,15 +1,22 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { z } from "zod";
+import { savedClaimShape, savedPodShape } from "../backup/contents.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { applyObjects } from "../kubernetes/apply.ts";
+import { Namespaces } from "../kubernetes/model/core.ts";
 import { CLUSTER_WIDE, defineKind, listPath } from "../kubernetes/model/kind.ts";
 import { Pods } from "../kubernetes/model/pod.ts";
-import { list, remove } from "../kubernetes/model/read.ts";
+import { listIfServed, remove } from "../kubernetes/model/read.ts";
+import { createObject, patchObject } from "../kubernetes/model/write.ts";
 import { interruptible } from "../support/interruptible.ts";
+import { parseJson } from "../support/json.ts";
 import { poll } from "../support/poll.ts";
 import { sha256 } from "../support/sha256.ts";
 import { wakeControllers } from "./consumers.ts";
-import { type Claim, STORAGE_NAMESPACE, formatClaim, parseClaim } from "./layout.ts";
+import { type Claim, formatClaim, parseClaim, STORAGE_NAMESPACE, TEMPORARY_LABEL } from "./layout.ts";
+import { DELETABLE } from "./persistent-volumes.ts";
+import { NAMESPACE_OBJECT } from "./storage-class.ts";
 
 /**
  * An admission policy that refuses new pods for a claim. Unlike scaling to zero, it holds against Flux, operators and
@@ -20,25 +27,81 @@ export interface Hold {
   /** The command that placed it, and that continues after an interruption. */
   readonly command: string;
   /** The volume may lack its data, so the hold stays until that has been checked or restored. */
-  readonly isRecovery?: boolean;
+  readonly recovery?: Recovery | undefined;
 }
+
+const recoveryShape = z.object({
+  saved: savedClaimShape,
+  /** A path or an address; by default the newest backup. */
+  backup: z.string().optional(),
+  /** The claim in that backup, if the user has named it. */
+  source: z.string().optional(),
+  /** The user has agreed to replace the volume's data. */
+  overwrites: z.boolean().optional(),
+  /** The volume's nodes are new or wiped. */
+  isLost: z.boolean().optional(),
+  /** The PersistentVolume that the claim has to give up. */
+  replaces: z.string().optional(),
+  /** Its pods that have no controller. */
+  pods: z.array(savedPodShape).optional(),
+});
+
+/** What any later run needs to give a claim its data. It is stored in the hold. */
+export type Recovery = z.infer<typeof recoveryShape>;
+
+export interface RecoveryHold extends Hold {
+  readonly recovery: Recovery;
+}
+
+/** The command of the holds that stop pods for a backup. */
+export const BACKUP_COMMAND = "castle backup";
 
 const API_VERSION = "admissionregistration.k8s.io/v1";
 const Policies = defineKind(API_VERSION, "ValidatingAdmissionPolicy", {}, CLUSTER_WIDE);
 const Bindings = defineKind(API_VERSION, "ValidatingAdmissionPolicyBinding", {}, CLUSTER_WIDE);
+const PodTemplates = defineKind("v1", "PodTemplate", {});
 const LABEL = "castle.dev/hold";
 const CLAIM = "castle.dev/claim";
 const COMMAND = "castle.dev/command";
+const RECOVERY = "castle.dev/recovery";
 /** Each API server loads changed policies once a second, and only one of them is probed. */
 const PROPAGATION_MS = 1_200;
 const EFFECT_TIMEOUT_MS = 30_000;
 
 export async function listHolds(api: KubernetesApi, signal: AbortSignal): Promise<readonly Hold[]> {
-  const policies = await list(api, Policies, { labelSelector: LABEL, signal });
+  // Kubernetes serves them from 1.30 on.
+  const policies = (await listIfServed(api, Policies, { labelSelector: LABEL, signal })) ?? [];
   return policies.flatMap(({ metadata: { annotations } }) => {
     const claim = parseClaim(annotations[CLAIM] ?? "");
-    return claim === undefined ? [] : [{ claim, command: annotations[COMMAND] ?? "" }];
+    const recovery = recoveryShape.safeParse(parseJson(annotations[RECOVERY] ?? "")).data;
+    return claim === undefined
+      ? []
+      : [{ claim, command: annotations[COMMAND] ?? "", ...(recovery && { recovery }) }];
   });
+}
+
+export async function listRecoveries(
+  api: KubernetesApi,
+  signal: AbortSignal,
+): Promise<readonly RecoveryHold[]> {
+  return (await listHolds(api, signal)).flatMap(({ recovery, ...hold }) =>
+    recovery === undefined ? [] : { ...hold, recovery },
+  );
+}
+
+export async function placeRecoveries(
+  api: KubernetesApi,
+  recoveries: readonly Recovery[],
+  signal: AbortSignal,
+): Promise<readonly RecoveryHold[]> {
+  if (recoveries.length === 0) return [];
+  const holds = recoveries.map((recovery) => {
+    const { namespace, name } = recovery.saved.claim.metadata;
+    return { claim: { namespace, name }, command: "castle up", recovery };
+  });
+  await createObject(api, Namespaces, NAMESPACE_OBJECT, signal);
+  await placeHolds(api, holds, signal);
+  return holds;
 }
 
 export async function placeHolds(
@@ -57,26 +120,41 @@ export async function releaseHolds(
   signal: AbortSignal,
 ): Promise<void> {
   if (holds.length === 0) return;
-  for (const { claim } of holds) await remove(api, Bindings, { name: holdName(claim), signal });
+  for (const hold of holds) {
+    const key = { name: holdName(hold), signal };
+    // If this run is killed, the next one must not overwrite what the pods write from now on.
+    const annotations = { [RECOVERY]: JSON.stringify({ ...hold.recovery, overwrites: false }) };
+    if (hold.recovery?.overwrites === true)
+      await patchObject(api, Policies, key, { metadata: { annotations } });
+    await remove(api, Bindings, key);
+  }
   await waitForEffect(api, holds, false, signal);
-  for (const { claim } of holds) {
-    await wakeControllers(api, claim, signal);
-    await remove(api, Policies, { name: holdName(claim), signal });
+  for (const hold of holds) {
+    await wakeControllers(api, hold.claim, signal);
+    await remove(api, Policies, { name: holdName(hold), signal });
   }
 }
 
-function holdName(claim: Claim): string {
-  return `castle-hold-${sha256(formatClaim(claim)).slice(0, 16)}`;
+function holdName({ claim, recovery }: Hold): string {
+  return `castle-${recovery === undefined ? "hold" : "recovery"}-${sha256(formatClaim(claim)).slice(0, 16)}`;
 }
 
-function buildHold({ claim, command }: Hold) {
-  const name = holdName(claim);
+function buildRule(operation: string, ...resources: string[]) {
+  return { apiGroups: [""], apiVersions: ["v1"], operations: [operation], resources };
+}
+
+function buildHold(hold: Hold) {
+  const { claim, command, recovery } = hold;
+  const name = holdName(hold);
   const metadata = {
     name,
     labels: { [LABEL]: "true" },
-    annotations: { [CLAIM]: formatClaim(claim), [COMMAND]: command },
+    annotations: { [CLAIM]: formatClaim(claim), [COMMAND]: command, [RECOVERY]: JSON.stringify(recovery) },
   };
-  const usesClaim = `request.namespace == ${JSON.stringify(claim.namespace)} && has(object.spec.volumes) && object.spec.volumes.exists(v, has(v.persistentVolumeClaim) && v.persistentVolumeClaim.claimName == ${JSON.stringify(claim.name)})`;
+  // Helm may time out meanwhile, and would then uninstall the claim.
+  const keepsClaim = `request.namespace != ${JSON.stringify(claim.namespace)} || oldObject.metadata.name != ${JSON.stringify(claim.name)} || oldObject.metadata.?annotations[?"${DELETABLE}"].hasValue()`;
+  const isTemporary = `object.metadata.?labels[?"${TEMPORARY_LABEL}"].hasValue()`;
+  const usesClaim = `request.namespace == ${JSON.stringify(claim.namespace)} && has(object.spec) && has(object.spec.volumes) && object.spec.volumes.exists(v, has(v.persistentVolumeClaim) && v.persistentVolumeClaim.claimName == ${JSON.stringify(claim.name)})`;
   const namespaces = {
     key: "kubernetes.io/metadata.name",
     operator: "In",
@@ -90,13 +168,14 @@ function buildHold({ claim, command }: Hold) {
       spec: {
         matchConstraints: {
           namespaceSelector: { matchExpressions: [namespaces] },
-          resourceRules: [
-            { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] },
-          ],
+          resourceRules:
+            recovery === undefined
+              ? [buildRule("CREATE", "pods")]
+              : [buildRule("CREATE", "pods", "podtemplates"), buildRule("DELETE", "persistentvolumeclaims")],
         },
         validations: [
           {
-            expression: `object.metadata.name != "${name}" && !(${usesClaim})`,
+            expression: `object == null ? ${keepsClaim} : object.metadata.name != "${name}" && (${isTemporary} || !(${usesClaim}))`,
             message: `castle is working on the volume ${formatClaim(claim)}. If it was interrupted, run: ${command}`,
             reason: "Forbidden",
           },
@@ -122,15 +201,14 @@ async function waitForEffect(
   isHeld: boolean,
   signal: AbortSignal,
 ): Promise<void> {
-  const path = `${listPath(Pods, { namespace: STORAGE_NAMESPACE })}?dryRun=All`;
-  for (const { claim } of holds) {
-    const name = holdName(claim);
-    const pod = {
-      apiVersion: "v1",
-      kind: "Pod",
-      metadata: { name },
-      spec: { containers: [{ name, image: name }] },
-    };
+  for (const hold of holds) {
+    const [{ claim }, name] = [hold, holdName(hold)];
+    const spec = { containers: [{ name, image: name }] };
+    // In a restored cluster, the webhooks for pods may not run yet.
+    const [kind, fields] =
+      hold.recovery === undefined ? [Pods, { spec }] : [PodTemplates, { template: { spec } }];
+    const path = `${listPath(kind, { namespace: STORAGE_NAMESPACE })}?dryRun=All`;
+    const pod = { apiVersion: "v1", kind: kind.kind, metadata: { name }, ...fields };
     await poll(
       async () => {
         const { body } = await api.call({ method: "POST", path, body: pod, signal });
@@ -149,4 +227,13 @@ async function waitForEffect(
     );
   }
   await interruptible(signal, delay(PROPAGATION_MS));
+}
+
+/** Lets the pods start that a killed backup has left stopped. */
+export async function releaseBackupHolds(api: KubernetesApi, signal: AbortSignal): Promise<void> {
+  await releaseHolds(
+    api,
+    (await listHolds(api, signal)).filter(({ command }) => command === BACKUP_COMMAND),
+    signal,
+  );
 }

@@ -3,14 +3,31 @@ import type { KubernetesApi } from "../kubernetes/api.ts";
 import { isReady, isTerminating } from "../kubernetes/model/meta.ts";
 import { Pods } from "../kubernetes/model/pod.ts";
 import { list } from "../kubernetes/model/read.ts";
-import { type Exec, type ExecResult, collectOutput, openExec } from "../kubernetes/pod-exec.ts";
+import { collectOutput, type Exec, type ExecResult, openExec } from "../kubernetes/pod-exec.ts";
 import { quoteMessage } from "../support/quote.ts";
 import { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
-import { type Claim, DISK_PATH, MOVER, MOVER_SELECTOR, STORAGE_NAMESPACE, formatClaim } from "./layout.ts";
+import { type Claim, DISK_PATH, formatClaim, MOVER, MOVER_SELECTOR, STORAGE_NAMESPACE } from "./layout.ts";
+
+/** A mover without a data disk. */
+export interface TemporaryMover {
+  readonly pod: string;
+  /** A folder that only this command has, at `target`, which is also in $VOLUME. */
+  readonly bind?: {
+    readonly source: string;
+    readonly target: string;
+    readonly isWritable?: boolean;
+    /** The command fails if the source is not mounted. */
+    readonly isMountPoint?: boolean;
+    /** UID:GID; by default root. */
+    readonly user?: string | undefined;
+  };
+}
 
 export interface MoverCommand {
   readonly node: string;
+  /** By default the mover of the node's data disk. */
+  readonly via?: TemporaryMover | undefined;
   /** Constant text for `sh -eu`, run in the disk's top folder. Variable text belongs in `args` or `env`. */
   readonly script: string;
   readonly args?: readonly string[];
@@ -43,7 +60,7 @@ const SUPERVISOR = String.raw`
 lock=$1 reads_to_end=$2 script=$3; shift 3
 read -r variables || exit 1
 eval "$(echo "$variables" | base64 -d)"
-grep -q " / ${DISK_PATH} " /proc/self/mountinfo && cd ${DISK_PATH} || exit ${EXIT.notMounted}
+[ -n "$DISKLESS" ] || { grep -q " / ${DISK_PATH} " /proc/self/mountinfo && cd ${DISK_PATH}; } || exit ${EXIT.notMounted}
 trap 'trap "" TERM; kill -TERM -$$' EXIT
 while sleep 5 2>&-; do printf '\0' >&2 || break; done >/dev/null &
 if [ "$reads_to_end" = false ]; then
@@ -65,6 +82,35 @@ fi
 sh -euc "$script" sh "$@" || exit
 exit ${EXIT.success}`;
 
+/** Runs in a mount namespace of its own, so the mount ends with the command. */
+const BIND = `
+source=$1 mode=$2 is_mount_point=$3 user=$4; shift 4
+if [ $is_mount_point = true ] && ! grep -qF " $source " /proc/self/mountinfo; then echo "it is not mounted" >&2; exit 1; fi
+[ -d "$source" ] || { echo "the folder \${source#/host} is missing" >&2; exit 1; }
+mkdir -p "$VOLUME"
+busybox mount -o rbind "$source" "$VOLUME"
+[ $mode = rw ] || busybox mount -o remount,bind,ro "$source" "$VOLUME"
+[ $user != - ] || exec sh -euc "$@"
+export TMPDIR=/tmp/user-\${user%:*}; mkdir -p $TMPDIR; chown $user $TMPDIR
+exec busybox nsenter -F -S \${user%:*} -G \${user#*:} -- sh -euc "$@"`;
+
+function buildArguments({ script, args = [], via }: MoverCommand): readonly string[] {
+  if (via?.bind === undefined) return [script, ...args];
+  const { source, isWritable, isMountPoint = false, user = "-" } = via.bind;
+  if (!/^(?:-|\d+:\d+)$/.test(user))
+    throw new CastleError("volume/failed", { message: `${JSON.stringify(user)} is not a UID and a GID` });
+  const options = [source, isWritable === true ? "rw" : "ro", String(isMountPoint), user];
+  return [
+    'exec busybox unshare -m --propagation slave sh -euc "$@"',
+    BIND,
+    "sh",
+    ...options,
+    script,
+    "sh",
+    ...args,
+  ];
+}
+
 export async function listMovers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Mover[]> {
   const pods = await list(api, Pods, { namespace: STORAGE_NAMESPACE, labelSelector: MOVER_SELECTOR, signal });
   return pods.flatMap((pod) => {
@@ -81,7 +127,7 @@ export async function listMovers(api: KubernetesApi, signal: AbortSignal): Promi
  */
 export async function runInMover(api: KubernetesApi, command: MoverCommand): Promise<string> {
   const result = await collectOutput(await openInMover(api, command));
-  assertSucceeded(command.node, result);
+  assertSucceeded(command.node, result, command.via);
   return result.stdout;
 }
 
@@ -90,36 +136,36 @@ export async function runInMover(api: KubernetesApi, command: MoverCommand): Pro
  * @throws CastleError volume/unreachable, volume/not-mounted, volume/busy; `finished` rejects with the same
  */
 export async function openInMover(api: KubernetesApi, command: MoverCommand): Promise<Exec> {
-  const { node, script, args = [], env = {}, lock, readsToEnd = false, onStderr, signal } = command;
-  const mover = (await listMovers(api, signal)).find((one) => one.node === node && one.ready);
+  const { node, via, env = {}, lock, readsToEnd = false, onStderr, signal } = command;
+  const mover = via ?? (await listMovers(api, signal)).find((one) => one.node === node && one.ready);
   if (mover === undefined)
-    throw unreachableError(node, `no ${MOVER} pod of ${STORAGE_NAMESPACE} is ready there`);
+    throw unreachableError(command, `no ${MOVER} pod of ${STORAGE_NAMESPACE} is ready there`);
   const translate = (error: unknown): never => {
     const reason = error instanceof CastleError ? error.details["reason"] : undefined;
-    throw typeof reason === "string" ? unreachableError(node, reason) : error;
+    throw typeof reason === "string" ? unreachableError(command, reason) : error;
   };
   const lockName = lock === undefined ? "-" : sha256(formatClaim(lock));
   const exec = await openExec(api, {
     namespace: STORAGE_NAMESPACE,
     pod: mover.pod,
     container: MOVER,
-    command: ["sh", "-c", SUPERVISOR, "sh", lockName, String(readsToEnd), script, ...args],
+    command: ["sh", "-c", SUPERVISOR, "sh", lockName, String(readsToEnd), ...buildArguments(command)],
     silenceTimeout: SILENCE_TIMEOUT_MS,
     onStderr,
     signal,
   }).catch(translate);
-  exec.stdin.write(`${encodeVariables(env)}\n`);
+  exec.stdin.write(`${encodeVariables({ ...env, VOLUME: via?.bind?.target })}\n`);
   const finished = exec.finished.then((result) => interpretResult(command, result), translate);
   finished.catch(() => undefined);
   return { ...exec, finished };
 }
 
 /** @throws CastleError volume/disk-full, volume/failed */
-export function assertSucceeded(node: string, { exitCode, stderr }: ExecResult): void {
+export function assertSucceeded(node: string, { exitCode, stderr }: ExecResult, via?: TemporaryMover): void {
   if (exitCode === 0) return;
-  if (/no space left on device/i.test(stderr)) throw diskFullError(node, "is full");
+  if (via === undefined && /no space left on device/i.test(stderr)) throw diskFullError(node, "is full");
   throw new CastleError("volume/failed", {
-    message: `A command on the data disk of ${node} failed: ${quoteMessage(stderr) || `exit code ${exitCode}`}`,
+    message: `A command on the ${namePlace({ node, via })} failed: ${quoteMessage(stderr) || `exit code ${exitCode}`}`,
     hint: "fix the cause, then run the same command again",
     details: { node, exitCode },
   });
@@ -142,13 +188,11 @@ function encodeVariables(env: NonNullable<MoverCommand["env"]>): string {
   return Buffer.from(lines.join("\n")).toString("base64");
 }
 
-function interpretResult(
-  { node, lock, env = {} }: MoverCommand,
-  { exitCode, stderr }: ExecResult,
-): ExecResult {
-  if (exitCode === 0) throw unreachableError(node, `its ${MOVER} pod stopped during the command`);
+function interpretResult(command: MoverCommand, { exitCode, stderr }: ExecResult): ExecResult {
+  const { node, lock, env = {} } = command;
+  if (exitCode === 0) throw unreachableError(command, `its ${MOVER} pod stopped during the command`);
   if (exitCode === EXIT.killed)
-    throw unreachableError(node, `its ${MOVER} pod stopped or ran out of memory during the command`);
+    throw unreachableError(command, `its ${MOVER} pod stopped or ran out of memory during the command`);
   if (exitCode === EXIT.notMounted) {
     throw new CastleError("volume/not-mounted", {
       message: `The data disk of ${node} is not mounted at ${DISK_PATH}`,
@@ -172,9 +216,13 @@ function interpretResult(
   };
 }
 
-function unreachableError(node: string, reason: string): CastleError {
+function namePlace({ node, via }: Pick<MoverCommand, "node" | "via">): string {
+  return via === undefined ? `data disk of ${node}` : `volume on ${node}`;
+}
+
+function unreachableError({ node, via }: MoverCommand, reason: string): CastleError {
   return new CastleError("volume/unreachable", {
-    message: `The data disk of ${node} cannot be reached: ${reason}`,
+    message: `The ${namePlace({ node, via })} cannot be reached: ${reason}`,
     hint: "castle status shows which machines are on, and castle up starts what is missing",
     details: { node },
   });

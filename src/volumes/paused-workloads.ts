@@ -2,9 +2,11 @@ import { createHash } from "node:crypto";
 import { z } from "zod";
 import { EtcdHistory } from "../backup/snapshot/history.ts";
 import { extractDatabase } from "../backup/snapshot/integrity.ts";
+import { Message } from "../backup/snapshot/protobuf.ts";
+import { Leases } from "../kubernetes/model/core.ts";
 import type { ResourceKind } from "../kubernetes/model/kind.ts";
-import { type Api, find } from "../kubernetes/model/read.ts";
-import { NODE_STATE_PATH, STORAGE_NAMESPACE } from "./layout.ts";
+import { type Api, find, remove } from "../kubernetes/model/read.ts";
+import { formatClaim, NODE_STATE_PATH, STORAGE_NAMESPACE } from "./layout.ts";
 import { SETTINGS_FOLDER } from "./schedule/settings.ts";
 
 /*
@@ -24,18 +26,67 @@ const WORKLOADS = new RegExp(
   `^/registry/(?:pods|replicasets|deployments|jobs|cronjobs)/${STORAGE_NAMESPACE}/`,
 );
 
-/** A copy of the snapshot in which both are paused until castle applies them again. */
-export function pauseWorkloads(snapshot: Buffer): Buffer {
+/**
+ * A copy of the snapshot in which both are paused until castle applies them again.
+ * @param claims no pod starts with one of these, and no new pod is scheduled, until `resumeScheduler`
+ */
+export function pauseWorkloads(snapshot: Buffer, claims: readonly string[] = []): Buffer {
   const copy = Buffer.from(snapshot);
   const database = extractDatabase(copy, "the backup");
   // The values are views of the database.
   for (const [key, { value }] of new EtcdHistory(database).keysAt()) {
+    if (claims.length > 0 && key === `/registry/leases/${formatClaim(SCHEDULER)}`) pauseScheduler(value);
+    if (key.startsWith("/registry/pods/")) hideClaims(value, key.split("/")[3], claims);
     if (!WORKLOADS.test(key)) continue;
     for (const [path, paused] of PAUSES)
       for (let at = value.indexOf(path); at !== -1; at = value.indexOf(path, at + 1)) value.write(paused, at);
   }
   createHash("sha256").update(database).digest().copy(copy, database.byteLength);
   return copy;
+}
+
+function readSpec(value: Buffer): Message | undefined {
+  return value.toString("latin1", 0, 4) === "k8s\0"
+    ? new Message(value.subarray(4)).message(2).message(2)
+    : undefined;
+}
+
+/** No claim has capital letters in its name, so the kubelet does not start the pod. */
+function hideClaims(pod: Buffer, namespace: string | undefined, claims: readonly string[]): void {
+  const volumes = claims.length === 0 ? [] : (readSpec(pod)?.messages(1) ?? []);
+  for (const name of volumes.flatMap((volume) => volume.message(2).message(10).list(1))) {
+    if (claims.includes(`${namespace}/${name.toString()}`)) name.write(name.toString().toUpperCase());
+  }
+}
+
+const SCHEDULER = { namespace: "kube-system", name: "kube-scheduler" };
+const HOLDER = "castle-restore";
+/** The field leaseDurationSeconds with 2^21, which is 24 days. */
+const LONG_DURATION = Buffer.of(0x10, 0x80, 0x80, 0x80, 0x01);
+
+/** Gives the scheduler's Lease to a holder that does not exist. Its shorter name makes room for the longer duration. */
+function pauseScheduler(lease: Buffer): void {
+  const spec = readSpec(lease);
+  const [holder] = spec?.list(1) ?? [];
+  // Both numbers must take one byte.
+  if (
+    holder === undefined ||
+    holder.length < HOLDER.length + 3 ||
+    holder.length > 127 ||
+    Number(spec?.number(2)) > 127
+  )
+    return;
+  const name = Buffer.from(HOLDER.padEnd(holder.length - 3, "-"));
+  Buffer.concat([Buffer.of(name.length), name, LONG_DURATION]).copy(
+    lease,
+    holder.byteOffset - lease.byteOffset - 1,
+  );
+}
+
+export async function resumeScheduler(api: Api, signal: AbortSignal): Promise<void> {
+  const key = { ...SCHEDULER, signal };
+  if ((await find(api, Leases, key))?.spec.holderIdentity.startsWith(HOLDER) === true)
+    await remove(api, Leases, key);
 }
 
 const specShape = z.object({ spec: z.unknown() });

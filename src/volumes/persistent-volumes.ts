@@ -1,6 +1,4 @@
 import { randomUUID } from "node:crypto";
-import { z } from "zod";
-import { CastleError } from "../errors/castle-error.ts";
 import type { ApiCall } from "../kubernetes/api.ts";
 import { listPath, objectPath } from "../kubernetes/model/kind.ts";
 import { hasFinished, listClaimNames, Pods } from "../kubernetes/model/pod.ts";
@@ -10,7 +8,8 @@ import {
   PersistentVolumeClaims,
   PersistentVolumes,
 } from "../kubernetes/model/storage.ts";
-import { changeIfExists, unexpectedResponseError } from "../kubernetes/read-resource.ts";
+import { assertAccepted, MANAGER_QUERY } from "../kubernetes/model/write.ts";
+import { changeIfExists } from "../kubernetes/read-resource.ts";
 import {
   areaPath,
   type Claim,
@@ -29,8 +28,6 @@ export const DELETABLE = "castle.dev/deletable";
 export const HOSTNAME = "kubernetes.io/hostname";
 
 const VOLUMES = listPath(PersistentVolumes);
-/** Flux would take over, and then remove, the fields of a manager whose name starts with "castle". */
-const FIELD_MANAGER = "volume-binder";
 
 export interface PersistentVolume extends VolumeLocation {
   readonly name: string;
@@ -241,13 +238,7 @@ async function write(api: Api, { method = "PATCH", path, ...call }: ApiCall): Pr
     ...call,
     method,
     contentType,
-    path: `${path}?fieldManager=${FIELD_MANAGER}`,
+    path: path + MANAGER_QUERY,
   });
-  const { status, body } = response;
-  if (status < 300 || (status === 404 && method !== "POST")) return;
-  if (status !== 400 && status !== 422) throw unexpectedResponseError(path, response);
-  const reason = z.object({ message: z.string() }).safeParse(body).data?.message ?? `status ${status}`;
-  throw new CastleError("kubernetes/rejected", {
-    message: `The Kubernetes API rejected the change to ${path}: ${reason}`,
-  });
+  if (response.status !== 404 || method === "POST") assertAccepted(path, response);
 }

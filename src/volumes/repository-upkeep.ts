@@ -1,10 +1,12 @@
 import { z } from "zod";
+import { parseBackupName } from "../backup/file-name.ts";
+import { isSameOrigin, type Origin } from "../backup/origin.ts";
 import { readBackups } from "../backup/stored-backups.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { LockedDisks } from "./backup-lock.ts";
 import { MOVER } from "./layout.ts";
-import { listMovers } from "./mover.ts";
+import { listMovers, type TemporaryMover } from "./mover.ts";
 import {
   damagedRepositoryError,
   describeRepository,
@@ -12,16 +14,16 @@ import {
   listIds,
   type VolumeRepository,
 } from "./repository.ts";
-import { removePartialUploads } from "./restic-folder.ts";
 import { type ResticCommand, runRestic } from "./restic.ts";
-import { parseBackupName } from "../backup/file-name.ts";
-import { isSameOrigin, type Origin } from "../backup/origin.ts";
+import { removePartialUploads } from "./restic-folder.ts";
 
 /** A repository that no other backup is using. */
 export interface RepositorySession {
   readonly api: KubernetesApi;
   readonly repository: VolumeRepository;
   readonly disks: LockedDisks["disks"];
+  /** Without data disks, the mover that works on the repository. */
+  readonly via?: TemporaryMover | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -33,11 +35,11 @@ export async function runLocking(
   session: RepositorySession,
   command: Omit<ResticCommand, "repository" | "signal">,
 ): Promise<readonly unknown[]> {
-  const { api, repository, signal } = session;
+  const { api, repository, via, signal } = session;
   const seen = new Set<unknown>();
   for (;;) {
     try {
-      return await runRestic(api, { ...command, repository, signal });
+      return await runRestic(api, { via, ...command, repository, signal });
     } catch (error) {
       if (!isFailure(error) || error.code !== "backup/locked" || seen.has(error.details["lock"])) throw error;
       seen.add(error.details["lock"]);
@@ -48,7 +50,7 @@ export async function runLocking(
 
 /** restic removes a recent lock only on the host that took it, and a mover that is replaced gets another name. */
 async function removeIfStale(
-  { api, repository, disks, signal }: RepositorySession,
+  { api, repository, disks, via, signal }: RepositorySession,
   host: string,
   lock: string,
 ): Promise<void> {
@@ -56,14 +58,14 @@ async function removeIfStale(
     for (const id of await listIds(repository, "locks"))
       if (id.startsWith(lock)) await repository.storage.remove(`${repository.castle}.volumes/locks/${id}`);
   } else {
-    for (const { node } of disks)
-      await runRestic(api, { repository, node, args: ["unlock"], signal }).catch(ignoreFailure);
+    for (const { node } of via === undefined ? disks : [{ node: via.pod }])
+      await runRestic(api, { repository, node, via, args: ["unlock"], signal }).catch(ignoreFailure);
   }
 }
 
 /** Creates the repository on first use, and removes what a killed backup left in it. */
 export async function prepareRepository(
-  { api, repository, signal }: RepositorySession,
+  { api, repository, via, signal }: RepositorySession,
   node: string,
 ): Promise<void> {
   const { storage, castle } = repository;
@@ -73,7 +75,7 @@ export async function prepareRepository(
   if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its config file is missing");
   // An interrupted `init` leaves an unused key, which makes the next `init` fail.
   for (const id of await listIds(repository, "keys")) await storage.remove(`${castle}.volumes/keys/${id}`);
-  await runRestic(api, { repository, node, args: ["init"], signal });
+  await runRestic(api, { repository, node, via, args: ["init"], signal });
 }
 
 const snapshotsShape = z.array(z.object({ id: z.string(), tags: z.array(z.string()).default([]) }));
@@ -84,7 +86,7 @@ const LONGEST_BACKUP_MS = 7 * 24 * 60 * 60 * 1000;
 
 /** The snapshots of backups that were deleted or never finished. Snapshots that castle did not take are left out. */
 export async function findUnusedSnapshots(
-  { api, repository, signal }: RepositorySession,
+  { api, repository, via, signal }: RepositorySession,
   node: string,
   writer: Origin,
   now: Date,
@@ -92,7 +94,7 @@ export async function findUnusedSnapshots(
   const backups = await readBackups(repository.storage, repository.castle);
   const used = new Set(backups.flatMap(({ volumes }) => volumes?.held ?? []).map(({ snapshot }) => snapshot));
   if ((await listIds(repository, "snapshots")).every((id) => used.has(id))) return [];
-  const [listed] = await runRestic(api, { repository, node, args: ["snapshots", "--no-lock"], signal });
+  const [listed] = await runRestic(api, { repository, node, via, args: ["snapshots", "--no-lock"], signal });
   // The tag decides, because the list next to a backup may be missing.
   const existing = new Set(backups.map(({ name }) => `${BACKUP_TAG}${name}`));
   const isShared = backups.some(({ origin }) => !isSameOrigin(origin, writer));

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { parseJson } from "../support/json.ts";
+import { areaPath } from "./layout.ts";
 import {
   damagedRepositoryError,
   describeRepository,
@@ -43,7 +44,15 @@ export function resticError(
       details: { ...LOCK.exec(lines.join("\n"))?.groups },
     });
   }
-  const [damage, backend, full] = [DAMAGED, BACKEND, /no space left on device/].map(findLine);
+  const unread =
+    exitCode === RESTIC_EXIT.unreadFiles
+      ? findLine(/\/var\/mnt\//)
+      : findLine(/^(?:the folder .* is missing|it is not mounted)$/);
+  if (unread !== undefined) {
+    const message = `It cannot be read completely: ${unread.replaceAll(`${areaPath("volumes")}/`, "")}`;
+    return new CastleError("command/failed", { message, hint: "fix the cause, then run the command again" });
+  }
+  const [damage, backend, full] = [DAMAGED, BACKEND, /no space left on device/i].map(findLine);
   if (damage !== undefined) return damagedRepositoryError(repository, damage);
   if (backend !== undefined) {
     return new CastleError("backup/place", {

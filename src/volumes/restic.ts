@@ -3,14 +3,18 @@ import { createInterface } from "node:readline";
 import { Duplex, PassThrough } from "node:stream";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
+import { getAt } from "../spec/config-tree.ts";
 import { parseJson } from "../support/json.ts";
 import { type MoverCommand, openInMover } from "./mover.ts";
 import { describeRepository, resticEnvironment, type VolumeRepository } from "./repository.ts";
 import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
 import { serveFolder } from "./restic-folder.ts";
 
-export interface ResticCommand extends Pick<MoverCommand, "node" | "lock" | "signal"> {
+export interface ResticCommand extends Pick<MoverCommand, "node" | "via" | "lock" | "signal"> {
+  /** restic prints a tar archive, which is extracted in this folder. */
+  readonly unpackTo?: string | undefined;
   readonly repository: VolumeRepository;
   readonly args: readonly string[];
   readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
@@ -22,19 +26,28 @@ export interface ResticCommand extends Pick<MoverCommand, "node" | "lock" | "sig
  * it would keep the claim locked for another minute.
  */
 const SCRIPT = `
-export RESTIC_CACHE_DIR=/tmp/restic-cache RESTIC_PROGRESS_FPS=2
+TMPDIR=\${TMPDIR:-/tmp}
+export RESTIC_CACHE_DIR=$TMPDIR/restic-cache RESTIC_PROGRESS_FPS=2
 unset SSL_CERT_FILE
 if [ $AUTHORITY_BYTES != 0 ]; then
-  export SSL_CERT_DIR=/tmp/authorities
+  export SSL_CERT_DIR=$TMPDIR/authorities
   mkdir -p $SSL_CERT_DIR
-  head -c $AUTHORITY_BYTES >/tmp/authority-$$
-  mv /tmp/authority-$$ $SSL_CERT_DIR/s3.pem
+  head -c $AUTHORITY_BYTES >$TMPDIR/authority-$$
+  mv $TMPDIR/authority-$$ $SSL_CERT_DIR/s3.pem
+fi
+exec 5>&2
+if [ -n "$UNPACK_TO" ]; then
+  mkfifo $TMPDIR/tar-$$
+  { tar -x -C "$UNPACK_TO" && cat >/dev/null; } <$TMPDIR/tar-$$ >&2 & tar=$!
+  exec 5>$TMPDIR/tar-$$; rm $TMPDIR/tar-$$
 fi
 exec 3<&0 4>&1
 restic --json --cleanup-cache --stuck-request-timeout 1m \\
-  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" >&2 </dev/null &
+  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" >&5 5>&- </dev/null &
+exec 5>&-
 trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
-wait $!`;
+wait $!
+[ -z "$UNPACK_TO" ] || wait $tar`;
 
 /**
  * How long requests may keep failing: before restic has read any data, and afterward. Its own limit is 15 minutes.
@@ -72,6 +85,7 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
       ...resticEnvironment(repository, repository.podEndpoint),
       ...(isFolder ? { RESTIC_REPOSITORY: "rclone:folder" } : {}),
       AUTHORITY_BYTES: String(authorities.length),
+      UNPACK_TO: command.unpackTo ?? "",
     },
     onStderr: output.write,
     signal: AbortSignal.any([command.signal, failure.signal]),
@@ -87,6 +101,12 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
     const isHarmless =
       exitCode === RESTIC_EXIT.unreadFiles && command.args[0] === "backup" && !output.hasFileErrors();
     if (exitCode === 0 || isHarmless) return output.messages;
+    // restic saves a snapshot without the files that it could not read.
+    const partial = getAt(output.messages.at(-1), "snapshot_id");
+    if (typeof partial === "string" && /^[\da-f]{64}$/.test(partial))
+      await repository.storage
+        .remove(`${repository.castle}.volumes/snapshots/${partial}`)
+        .catch(ignoreFailure);
     throw output.toError(exitCode);
   } catch (error) {
     failure.signal.throwIfAborted();

@@ -1,6 +1,7 @@
 import { type Api, list } from "../kubernetes/model/read.ts";
 import { type PersistentVolumeClaim, PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
 import type { VolumeSelection } from "../spec/castle.ts";
+import { getAt } from "../spec/config-tree.ts";
 import { type ForeignVolume, isOnDataDisk, listAllVolumes, type VolumeObject } from "./foreign.ts";
 import { formatClaim } from "./layout.ts";
 
@@ -41,6 +42,10 @@ export async function surveyClaims(
       : chooseVolume(volume, selection);
     return [{ ...volume, ...choice, request, database: findDatabase(metadata) }];
   });
+  if (claims.some(needsHold) && (await lacksHolds(api, signal))) {
+    const reason = "castle can restore it only on Kubernetes 1.30 or later";
+    return claims.map((one) => (needsHold(one) ? { ...one, choice: "unprotected", reason } : one));
+  }
   // Any instance can become the primary, so one claim selects the whole database.
   const databases = new Set(claims.flatMap((one) => (one.choice === "included" && one.database) || []));
   return claims.map((one) => {
@@ -103,4 +108,14 @@ export function isFileShare(spec: VolumeObject["spec"]): boolean {
   if (spec.csi === undefined) return ["nfs", "cephfs", "glusterfs", "azureFile"].some((key) => key in spec);
   const { protocol = "", node_attach_driver: attachment = "" } = spec.csi.volumeAttributes ?? {};
   return [spec.csi.driver, protocol, attachment].some((name) => SHARE_DRIVER.test(name));
+}
+
+function needsHold(claim: SurveyedClaim): boolean {
+  return claim.choice === "included" && !isOnDataDisk(claim);
+}
+
+/** A hold is a ValidatingAdmissionPolicy, which Kubernetes has from 1.30 on. */
+export async function lacksHolds(api: Api, signal: AbortSignal): Promise<boolean> {
+  const version = getAt((await api.call({ path: "/version", signal })).body, "gitVersion");
+  return typeof version === "string" && /^v1\.2\d\./.test(version);
 }

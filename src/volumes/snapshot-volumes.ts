@@ -1,23 +1,30 @@
 import { z } from "zod";
 import type { BackupVolumes, HeldVolume } from "../backup/contents.ts";
 import { isFailure } from "../errors/failure.ts";
+import type { Report } from "../journal/step.ts";
 import { formatBytes } from "../support/format.ts";
-import { groupByHooks, listHooks, withHooks } from "./backup-hooks.ts";
+import { mapLimit } from "../support/map-limit.ts";
+import { groupByHooks, type HookGroup, listHooks, withHooks } from "./backup-hooks.ts";
+import { BACKUP_COMMAND } from "./holds.ts";
 import { type Inventory, readInventory, type VolumeFolder } from "./inventory.ts";
 import { formatClaim, type VolumeLocation, volumePath } from "./layout.ts";
+import type { TemporaryMover } from "./mover.ts";
 import { listPersistentVolumes } from "./persistent-volumes.ts";
 import { BACKUP_TAG, prepareRepository, type RepositorySession, runLocking } from "./repository-upkeep.ts";
-import type { Report } from "../journal/step.ts";
+import { parseHeldClaim } from "./restore-plan.ts";
+import { withWorkloadsStopped } from "./stop-workloads.ts";
 
-interface SnapshotRun extends RepositorySession {
+export interface SnapshotRun extends RepositorySession {
   /** The name of the backup's file. */
   readonly backup: string;
   readonly unreachable: Readonly<BackupVolumes["missing"]>;
   readonly onProgress: (message: string) => void;
   readonly report: Report;
+  /** Whether the folder of this claim is left out. */
+  readonly skips: (claim: string) => boolean;
 }
 
-type Snapshots = Pick<BackupVolumes, "held" | "missing">;
+export type Snapshots = Pick<BackupVolumes, "held" | "missing">;
 
 /**
  * Takes a snapshot of each volume, all nodes at once. A node, hook or volume that fails is listed as missing.
@@ -27,11 +34,13 @@ export async function snapshotVolumes(run: SnapshotRun): Promise<Snapshots> {
   const { api, disks, unreachable, signal } = run;
   if (disks.length === 0) return { held: [], missing: [...unreachable] };
   const bound = await listPersistentVolumes(api, signal);
-  const { sources, missing } = selectSources(
+  const found = selectSources(
     await readInventory(api, { nodes: disks.map(({ node }) => node), measure: true, signal }),
     bound,
     unreachable,
   );
+  const sources = found.sources.filter(({ claim }) => !run.skips(formatClaim(claim)));
+  const missing = found.missing.filter(({ claim }) => claim === undefined || !run.skips(claim));
   if (sources[0] !== undefined) await prepareRepository(run, sources[0].node);
   const result: Snapshots = { held: [], missing };
   // Waits for every node, so that each hook has ended before an error is reported.
@@ -46,7 +55,7 @@ export async function snapshotVolumes(run: SnapshotRun): Promise<Snapshots> {
     ),
   );
   for (const node of nodes) if (node.status === "rejected") throw node.reason;
-  return { held: result.held.toSorted((one, other) => one.claim.localeCompare(other.claim)), missing };
+  return result;
 }
 
 /** One folder for each claim, and what has to be left out. @param bound where the PersistentVolumes point */
@@ -93,33 +102,70 @@ async function snapshotDisk(
   sources: readonly VolumeFolder[],
   { held, missing }: Snapshots,
 ): Promise<void> {
-  const { api, signal } = run;
-  const names = sources.map(({ claim }) => formatClaim(claim));
+  const copy = async (source: VolumeFolder) => ({
+    ...(await takeSnapshot(run, source, [volumePath(source.claim)])),
+    disk,
+    diskBytes: source.bytes,
+  });
+  for (const group of await listGroups(
+    run,
+    node,
+    sources.map(({ claim }) => formatClaim(claim)),
+  )) {
+    const own = sources.filter(({ claim }) => group.claims.includes(formatClaim(claim)));
+    try {
+      held.push(...(await withGroupStopped(run, group, () => snapshotBetweenHooks(run, group, own, copy))));
+    } catch (error) {
+      missing.push(...group.claims.map((claim) => ({ node, claim, reason: explainMissing(error) })));
+    }
+  }
+}
+
+/** Groups the claims by their hooks, and warns of databases that have none. */
+export async function listGroups(
+  run: SnapshotRun,
+  node: string | undefined,
+  names: readonly string[],
+): Promise<readonly HookGroup[]> {
   const warn = (pod: string, claims: readonly string[]) => {
     if (!claims.some((claim) => names.includes(claim))) return;
     run.report({
       type: "warning",
       message: `The database in pod ${pod} is copied while it runs, so the copy may not be consistent`,
-      hint: 'add a backup command: see "Back up databases consistently" in docs/storage.md',
+      hint: 'add a backup command, or have the pod stopped: see "Back up databases consistently" in docs/volume-backups.md',
     });
   };
-  for (const { claims, hooks } of groupByHooks(names, await listHooks(api, node, signal, warn))) {
-    const snapshotGroup = async () => {
-      const taken = [];
-      for (const source of sources.filter(({ claim }) => claims.includes(formatClaim(claim)))) {
-        taken.push({ ...(await takeSnapshot(run, source)), node, disk, hook: hooks.length > 0 });
-      }
-      return taken;
-    };
-    try {
-      for (const { namespace, pod } of hooks)
-        run.onProgress(`running the command of pod ${namespace}/${pod}`);
-      held.push(...(await withHooks(api, { hooks, signal }, snapshotGroup)));
-    } catch (error) {
-      missing.push(...claims.map((claim) => ({ node, claim, reason: explainMissing(error) })));
-    }
-  }
+  return groupByHooks(names, await listHooks(run.api, node, run.signal, warn));
 }
+
+function isStopped({ hooks }: HookGroup): boolean {
+  return hooks.some(({ stops }) => stops === true);
+}
+
+export function withGroupStopped<T>(run: SnapshotRun, group: HookGroup, work: () => Promise<T>): Promise<T> {
+  if (!isStopped(group)) return work();
+  run.onProgress(`stopping the pods of ${group.claims.join(", ")}`);
+  // Groups run in parallel, so they get no steps of their own.
+  const report: Report = (event) => void (event.type === "warning" && run.report(event));
+  const claims = group.claims.map((claim) => parseHeldClaim({ claim }));
+  return withWorkloadsStopped({ ...run, report }, { claims, command: BACKUP_COMMAND }, work);
+}
+
+export function snapshotBetweenHooks<T>(
+  run: SnapshotRun,
+  group: HookGroup,
+  sources: readonly T[],
+  copy: (source: T) => Promise<HeldVolume>,
+): Promise<readonly HeldVolume[]> {
+  const hooks = isStopped(group) ? [] : group.hooks;
+  const marks = isStopped(group) ? { stopped: true } : { hook: hooks.length > 0 };
+  for (const { namespace, pod } of hooks) run.onProgress(`running the command of pod ${namespace}/${pod}`);
+  return withHooks(run.api, { hooks, signal: run.signal }, () =>
+    mapLimit(sources, 1, async (source) => ({ ...(await copy(source)), ...marks })),
+  );
+}
+
+const LARGE_COPY_BYTES = 100 * 1024 ** 3;
 
 const summaryShape = z.object({
   snapshot_id: z.string(),
@@ -127,8 +173,29 @@ const summaryShape = z.object({
   total_files_processed: z.int(),
 });
 
-async function takeSnapshot(run: SnapshotRun, { claim, node, bytes }: VolumeFolder) {
+/** @param args what restic reads */
+export async function takeSnapshot(
+  run: SnapshotRun,
+  {
+    claim,
+    node,
+    via,
+    isFirst = false,
+  }: VolumeLocation & { readonly via?: TemporaryMover; readonly isFirst?: boolean },
+  args: readonly string[],
+) {
   const name = formatClaim(claim);
+  let isAnnounced = !isFirst;
+  const onProgress = (done: number, total: number) => {
+    run.onProgress(`${name}: ${formatBytes(done)} of ${formatBytes(total)}`);
+    if (isAnnounced || total < LARGE_COPY_BYTES) return;
+    isAnnounced = true;
+    run.report({
+      type: "warning",
+      message: `The first backup of ${name} copies more than ${formatBytes(LARGE_COPY_BYTES)} to ${run.repository.storage.description}`,
+      hint: "to leave it out, interrupt this backup and add the claim to backup.volumes.exclude",
+    });
+  };
   // restic finds the previous snapshot by host and path, which do not depend on the node.
   const labels = [
     "--host",
@@ -141,21 +208,23 @@ async function takeSnapshot(run: SnapshotRun, { claim, node, bytes }: VolumeFold
   const messages = await runLocking(run, {
     node,
     lock: claim,
-    args: ["backup", ...labels, volumePath(claim)],
-    onProgress: (done, total) => run.onProgress(`${name}: ${formatBytes(done)} of ${formatBytes(total)}`),
+    via,
+    args: ["backup", ...labels, ...args],
+    onProgress,
   });
   const summary = summaryShape.parse(messages.at(-1));
   return {
     claim: name,
     snapshot: summary.snapshot_id,
     bytes: summary.total_bytes_processed,
-    diskBytes: bytes,
+    node,
+    hook: false,
     files: summary.total_files_processed,
   };
 }
 
 /** @throws errors of the repository, which every other volume would meet too */
-function explainMissing(error: unknown): string {
+export function explainMissing(error: unknown): string {
   if (isFailure(error) && (error.code === "backup/hook" || !error.code.startsWith("backup/")))
     return error.message;
   throw error;

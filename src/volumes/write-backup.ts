@@ -1,25 +1,39 @@
 import { type BackupDraft, sealBackup } from "../backup/archive.ts";
 import type { BackupVolumes } from "../backup/contents.ts";
 import { backupFileName } from "../backup/file-name.ts";
+import type { Origin } from "../backup/origin.ts";
 import { keepsAll, planRetention, type Retention } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { formatSidecars, readBackups, removeBackup, storeVerified } from "../backup/stored-backups.ts";
-import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import { type Report, runStep } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
+import { Namespaces } from "../kubernetes/model/core.ts";
+import { find } from "../kubernetes/model/read.ts";
+import { createObject } from "../kubernetes/model/write.ts";
+import type { VolumeSelection } from "../spec/castle.ts";
 import { formatBytes } from "../support/format.ts";
-import { abortAfter } from "../support/abort-after.ts";
-import { lockDisks } from "./backup-lock.ts";
-import { listForeignVolumes } from "./foreign.ts";
-import { findUnusedSnapshots, pruneSnapshots, type RepositorySession } from "./repository-upkeep.ts";
-import { damagedRepositoryError, listIds, type VolumeRepository } from "./repository.ts";
-import { snapshotVolumes } from "./snapshot-volumes.ts";
-import type { Origin } from "../backup/origin.ts";
-import { createSnapshotApi } from "../backup/snapshot/objects.ts";
-import { EtcdHistory } from "../backup/snapshot/history.ts";
-import { extractDatabase } from "../backup/snapshot/integrity.ts";
 import type { Secret } from "../support/secret.ts";
+import { type LockedDisks, lockDisks } from "./backup-lock.ts";
+import { RESTORED } from "./claims/definitions.ts";
+import { withBackupLease } from "./claims/lease.ts";
+import { type ClaimPlan, snapshotClaims } from "./claims/snapshot-claims.ts";
+import { type BackupSurvey, NO_CLAIMS, surveyBackup } from "./claims/survey-backup.ts";
+import { TemporaryPods } from "./claims/temporary-pods.ts";
+import { releaseBackupHolds } from "./holds.ts";
+import { STORAGE_CLASS, STORAGE_NAMESPACE } from "./layout.ts";
+import type { TemporaryMover } from "./mover.ts";
+import { damagedRepositoryError, listIds, type VolumeRepository } from "./repository.ts";
+import {
+  findUnusedSnapshots,
+  prepareRepository,
+  pruneSnapshots,
+  type RepositorySession,
+} from "./repository-upkeep.ts";
+import { rereadData } from "./reread.ts";
+import { isExcluded } from "./selection.ts";
+import { type SnapshotRun, snapshotVolumes } from "./snapshot-volumes.ts";
+import { NAMESPACE_OBJECT } from "./storage-class.ts";
 
 interface BackupTarget {
   readonly storage: BackupStorage;
@@ -38,8 +52,11 @@ interface Cluster {
   readonly api: KubernetesApi;
   /** The nodes with a data disk. */
   readonly nodes: readonly string[];
-  /** Undefined if there are none. */
+  readonly selection?: VolumeSelection | undefined;
+  /** Undefined if there are no data disks and no selection. */
   readonly repository?: VolumeRepository | undefined;
+  /** Also checks a part of the data that is stored already. */
+  readonly rereads?: boolean;
 }
 
 export interface WrittenBackup {
@@ -60,86 +77,83 @@ export interface WrittenBackup {
 export async function writeBackup(target: BackupTarget, draft: BackupDraft): Promise<WrittenBackup> {
   const { cluster, signal } = target;
   const name = backupFileName({ castle: draft.manifest.castle, taken: new Date(draft.manifest.taken) });
-  const foreign = await findForeign(target, draft);
-  if (cluster?.repository === undefined) {
-    return commit(
-      target,
-      draft,
-      name,
-      foreign.length === 0 ? undefined : { held: [], missing: [], disks: [], foreign },
-    );
+  const survey = cluster && (await surveyBackup({ ...target, ...cluster }, draft.snapshot));
+  const { foreign = [], plan = NO_CLAIMS } = survey ?? {};
+  const usesPods = plan.files.length + plan.databases.length > 0;
+  if (cluster?.repository === undefined || (cluster.nodes.length === 0 && !usesPods)) {
+    const volumes = { held: [], missing: plan.missing, disks: [], foreign };
+    return commit(target, draft, name, foreign.length + plan.missing.length === 0 ? undefined : volumes);
   }
-  const { api, nodes, repository } = cluster;
+  const { api, nodes, repository, selection } = cluster;
   const locked = await lockDisks(api, nodes, signal);
-  try {
-    const session = { api, repository, disks: locked.disks, signal };
-    const { volumes } = await backUpVolumes(target.report, session, name, locked.unreachable);
-    const written = await commit(target, draft, name, { ...volumes, foreign });
-    await pruneRepository(target, session, draft.manifest.cluster);
+  const write = async (pods?: TemporaryPods) => {
+    const { node, via } = await chooseMover(locked, pods, survey);
+    const session = { api, repository, disks: locked.disks, via, signal };
+    if (survey?.responds === true && node !== undefined) await releaseBackupHolds(api, signal);
+    if (pods !== undefined && node !== undefined) await prepareRepository(session, node);
+    const skips = (claim: string) =>
+      plan.names.includes(claim) || isExcluded({ claim, storageClass: STORAGE_CLASS }, selection);
+    const run = { ...session, backup: name, unreachable: locked.unreachable, report: target.report, skips };
+    const { volumes } = await backUpVolumes(run, plan, pods);
+    const manifest = { ...draft.manifest, claims: survey?.saved };
+    const written = await commit(target, { ...draft, manifest }, name, { ...volumes, foreign });
+    if (node === undefined) return written;
+    await pruneRepository(target, session, node, draft.manifest.cluster);
+    if (cluster.rereads === true) await rereadData(session, node, target);
     return written;
+  };
+  try {
+    if (!usesPods) return await write();
+    if ((await find(api, Namespaces, { name: STORAGE_NAMESPACE, signal })) === undefined)
+      await createObject(api, Namespaces, NAMESPACE_OBJECT, signal);
+    const pods = new TemporaryPods({ api, signal }, "backup");
+    return await withBackupLease(api, signal, () => pods.during(() => write(pods)));
   } finally {
     locked.release();
   }
 }
 
-/** A cluster without quorum can be backed up, although its API does not respond. */
-const FOREIGN_TIMEOUT_MS = 5_000;
-
-async function findForeign(
-  { cluster, report, signal }: BackupTarget,
-  { snapshot }: BackupDraft,
-): Promise<BackupVolumes["foreign"]> {
-  if (cluster === undefined) return [];
-  try {
-    const found = await listForeignVolumes(cluster.api, abortAfter(signal, FOREIGN_TIMEOUT_MS));
-    return found.map(({ claim, storageClass }) => ({ claim, storageClass }));
-  } catch (error) {
-    if (!(error instanceof CastleError) || signal.aborted) throw error;
-    const recorded = await listForeignInSnapshot(snapshot, signal);
-    if (recorded !== undefined) return recorded;
-    report({
-      type: "warning",
-      message:
-        "The Kubernetes API failed to list the volumes of other storage classes; the backup includes none of them",
-    });
-    return [];
+/** The mover for work on the repository itself. If none starts, each claim fails with that reason, and etcd is still backed up. */
+async function chooseMover(
+  { disks }: LockedDisks,
+  pods: TemporaryPods | undefined,
+  survey: BackupSurvey | undefined,
+): Promise<{ readonly node?: string | undefined; readonly via?: TemporaryMover }> {
+  if (disks.length > 0 || pods === undefined) return { node: disks[0]?.node };
+  for (const node of survey?.nodes ?? []) {
+    const pod = await pods.provideMover(node).catch(ignoreFailure);
+    if (pod !== undefined) return { node, via: { pod } };
   }
-}
-
-/** The volumes of other storage classes in an etcd snapshot; undefined if they cannot be read there. */
-export async function listForeignInSnapshot(
-  snapshot: Buffer,
-  signal: AbortSignal,
-): Promise<BackupVolumes["foreign"] | undefined> {
-  try {
-    const api = createSnapshotApi(new EtcdHistory(extractDatabase(snapshot, "the backup")).keysAt());
-    return (await listForeignVolumes(api, signal)).map(({ claim, storageClass }) => ({
-      claim,
-      storageClass,
-    }));
-  } catch (error) {
-    return ignoreFailure(error);
-  }
+  return {};
 }
 
 function backUpVolumes(
-  report: Report,
-  session: RepositorySession,
-  backup: string,
-  unreachable: Readonly<BackupVolumes["missing"]>,
+  session: Omit<SnapshotRun, "onProgress">,
+  plan: ClaimPlan,
+  pods: TemporaryPods | undefined,
 ) {
-  const id = "backup-volumes";
-  const onProgress = (message: string) => report({ type: "progress", id, message });
+  const [id, { report }] = ["backup-volumes", session];
+  const run = { ...session, onProgress: (message: string) => report({ type: "progress", id, message }) };
   return runStep(report, { id, title: "Volumes backed up" }, async () => {
-    const { held, missing } = await snapshotVolumes({ ...session, backup, unreachable, onProgress, report });
+    const folders = await snapshotVolumes(run);
+    const claims =
+      pods === undefined ? { held: [], missing: plan.missing } : await snapshotClaims(run, pods, plan);
+    const held = [...folders.held, ...claims.held].toSorted((one, other) =>
+      one.claim.localeCompare(other.claim),
+    );
+    const missing = [...folders.missing, ...claims.missing];
     const stored = await listIds(session.repository, "snapshots");
     const lost = held.find(({ snapshot }) => !stored.includes(snapshot));
     if (lost !== undefined)
       throw damagedRepositoryError(session.repository, `it lacks the new snapshot of ${lost.claim}`);
-    const complete = session.disks.filter(({ node }) => missing.every((one) => one.node !== node));
-    const disks = complete.map(({ disk }) => disk);
+    const complete = session.disks.filter(({ node }) => folders.missing.every((one) => one.node !== node));
+    const disks = [...complete, ...claims.held].map(({ disk }) => disk);
+    const restored = [
+      ...complete.flatMap((disk) => disk.restored),
+      ...plan.files.flatMap(({ request }) => request.metadata.annotations[RESTORED] ?? []),
+    ];
     return {
-      volumes: { held, missing, disks, restored: complete.flatMap(({ restored }) => restored) },
+      volumes: { held, missing, disks, restored },
       detail: summarizeVolumes({ held, missing }),
       incomplete: missing.length > 0,
     };
@@ -153,7 +167,7 @@ export function summarizeVolumes({ held, missing }: Pick<BackupVolumes, "held" |
 }
 
 export function describeMissing({ node, claim, reason }: BackupVolumes["missing"][number]): string {
-  return `${claim ?? "the volumes"} on ${node}: ${reason}`;
+  return `${claim ?? "the volumes"}${node === "" ? "" : ` on ${node}`}: ${reason}`;
 }
 
 async function commit(
@@ -229,10 +243,10 @@ async function applyRetention(
 async function pruneRepository(
   { report, retention, hypervisor, now }: BackupTarget,
   session: RepositorySession,
+  node: string,
   cluster: string,
 ): Promise<void> {
-  const node = session.disks[0]?.node;
-  if (node === undefined || keepsAll(retention)) return;
+  if (keepsAll(retention)) return;
   await runStep(report, { id: "prune-volumes", title: "Unused volume snapshots deleted" }, async () => {
     try {
       const unused = await findUnusedSnapshots(session, node, { cluster, hypervisor }, now());

@@ -13,7 +13,7 @@ import { openLocalMover } from "../fixtures/local-mover.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 
 // There are no pods here.
-vi.mock("../../src/lifecycle/volumes/stop-workloads.ts", () => ({
+vi.mock("../../src/volumes/stop-workloads.ts", () => ({
   withWorkloadsStopped: (_access: unknown, _request: unknown, work: () => Promise<void>) => work(),
 }));
 

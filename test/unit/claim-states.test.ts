@@ -171,7 +171,7 @@ it("reports a hold once, with its command", async () => {
 
 it("says that a recovery hold waits for data", () => {
   expect(
-    describeHold({ claim: { namespace: "shop", name: "data" }, command: "", isRecovery: true }),
+    describeHold({ claim: { namespace: "shop", name: "data" }, command: "", recovery: {} as never }),
   ).toMatchObject({ message: expect.stringContaining("until its data is restored"), fix: "castle up" });
 });
 

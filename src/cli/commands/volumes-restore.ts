@@ -5,7 +5,7 @@ export const volumesRestoreCommand = buildCommand({
   docs: {
     brief: "Restore one volume from a backup",
     fullDescription:
-      "Writes the backup's data next to the current data, stops the volume's pods, swaps the two, and restarts the pods. Asks for confirmation before replacing data, and deletes the old data last. Run the command again to resume after an interruption.",
+      "Writes the backup's data next to the current data, and swaps the two while the volume's pods are stopped. A claim of a CloudNativePG cluster restores the whole database. Asks for confirmation before replacing data, and deletes the old data last. Run the command again to resume after an interruption.",
   },
   parameters: {
     flags: {
@@ -14,6 +14,20 @@ export const volumesRestoreCommand = buildCommand({
         parse: String,
         brief: "A name from castle backups, a file or s3://BUCKET/KEY (default: the newest with this volume)",
         placeholder: "BACKUP",
+        optional: true,
+      },
+      as: {
+        kind: "parsed",
+        parse: String,
+        brief: "Restore to this claim, which is created if it does not exist",
+        placeholder: "[NAMESPACE/]CLAIM",
+        optional: true,
+      },
+      class: {
+        kind: "parsed",
+        parse: String,
+        brief: "Restore to a new volume of this storage class, and keep the former volume",
+        placeholder: "CLASS",
         optional: true,
       },
       ...fileFlag,

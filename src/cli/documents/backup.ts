@@ -143,7 +143,7 @@ export const backupDocuments = {
       backup: name,
       taken,
       dryRun: z.boolean().meta({ description: "Nothing was changed" }),
-      replaced: z.boolean().meta({ description: "The disk had data for the claim" }),
+      replaced: z.boolean().meta({ description: "The claim may have had data" }),
       pods: keys.meta({ description: "Stopped for the restore" }),
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
     })

@@ -14,12 +14,12 @@ export const volumeHolds: Check = {
     "silent" in volumes ? { unknown: volumes.silent } : volumes.holds.map(describeHold),
 };
 
-export function describeHold({ claim, command, isRecovery }: Hold): Finding & { readonly fix: string } {
+export function describeHold({ claim, command, recovery }: Hold): Finding & { readonly fix: string } {
   return {
     severity: "critical",
     // Not named as the claim, because the doctor would omit it for a diagnosis of the pending claim.
     object: `Volume ${formatClaim(claim)}`,
-    message: isRecovery
+    message: recovery
       ? "its pods cannot start until its data is restored"
       : "its pods are stopped for a command that is running or was interrupted",
     fix: command || "castle up",

@@ -11,5 +11,6 @@ export const volumeErrors = {
   "volume/node-has-data": { exit: 1, meaning: "A node that would be removed holds volumes." },
   "volume/not-found": { exit: 1, meaning: "The volume does not exist." },
   "volume/not-mounted": { exit: 1, meaning: "A node's data disk is not mounted." },
+  "volume/not-restored": { exit: 1, meaning: "A claim is still waiting for its data." },
   "volume/unreachable": { exit: 4, meaning: "A node's data disk cannot be reached." },
 } as const satisfies Record<string, CatalogueEntry>;

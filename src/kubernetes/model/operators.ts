@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { defineKind } from "./kind.ts";
-import { conditions, count, listOf, text, timestamp } from "./meta.ts";
+import { conditions, count, listOf, optionalText, text, timestamp } from "./meta.ts";
 
 /* The kinds of Rook, Longhorn and CloudNativePG, which keep copies of data on several nodes. */
 
@@ -63,5 +63,5 @@ export const LonghornNodes = defineKind(LONGHORN, "Node", {
 
 export const PostgresClusters = defineKind("postgresql.cnpg.io/v1", "Cluster", {
   spec: z.object({ instances: count }).prefault({}),
-  status: z.object({ readyInstances: count }).prefault({}),
+  status: z.object({ readyInstances: count, targetPrimary: optionalText }).prefault({}),
 });

@@ -2,7 +2,13 @@ import { z } from "zod";
 import { defineKind, type ObjectOf } from "./kind.ts";
 import { conditions, count, flag, listOf, optionalText, strings, text, timestamp } from "./meta.ts";
 
+const securityContext = z
+  .object({ runAsUser: z.number(), runAsGroup: z.number(), fsGroup: z.number() })
+  .partial()
+  .optional();
+
 const containerShape = z.object({
+  securityContext,
   name: text,
   image: text,
   args: listOf(z.string()),
@@ -23,6 +29,7 @@ export const podSpecShape = z
       z.object({ key: text, operator: z.string().default("Equal"), value: text, effect: text }),
     ),
     hostNetwork: flag,
+    securityContext,
     restartPolicy: z.string().default("Always"),
     terminationGracePeriodSeconds: z.number().default(30),
     serviceAccountName: optionalText,

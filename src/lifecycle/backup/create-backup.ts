@@ -1,31 +1,32 @@
-import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { type Retention, keepsAll, planRetention } from "../../backup/retention.ts";
-import { listFileBytes } from "../../spec/values.ts";
-import type { Secret } from "../../support/secret.ts";
-import type { CastleRun } from "../castle-run.ts";
 import type { BackupDraft } from "../../backup/archive.ts";
+import { completeBackups } from "../../backup/complete-backups.ts";
+import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
+import { keepsAll, planRetention, type Retention } from "../../backup/retention.ts";
+import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
+import { KubernetesApi } from "../../kubernetes/api.ts";
 import { PROGRESS_PREFIX, readAllSecrets, type SecretStore } from "../../secrets/store.ts";
+import { listLocked } from "../../spec/locked-files.ts";
+import { listFileBytes } from "../../spec/values.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { decodeText } from "../../support/decode-text.ts";
+import type { Secret } from "../../support/secret.ts";
+import { activeConfig } from "../../talos/active-config.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
+import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
-import { readInterruptedRestore, resumeCommand } from "../infrastructure/ledger/unfinished.ts";
-import { NodeClients } from "../infrastructure/node-clients.ts";
-import { KubernetesApi } from "../../kubernetes/api.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { backsUpVolumes } from "../../volumes/claims/copies.ts";
 import { ensureVolumesKey } from "../../volumes/repository.ts";
 import { type WrittenBackup, writeBackup } from "../../volumes/write-backup.ts";
+import type { CastleRun } from "../castle-run.ts";
 import { localKubeconfig } from "../infrastructure/client-config.ts";
+import { readInterruptedRestore, resumeCommand } from "../infrastructure/ledger/unfinished.ts";
+import { NodeClients } from "../infrastructure/node-clients.ts";
 import { openVolumeRepository } from "../volumes/open-repository.ts";
 import { assertEtcdReadable, type EtcdReading, readEtcd } from "./read-etcd.ts";
-import { listLocked } from "../../spec/locked-files.ts";
-import { decodeText } from "../../support/decode-text.ts";
-import { completeBackups } from "../../backup/complete-backups.ts";
-import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
-import { activeConfig } from "../../talos/active-config.ts";
-import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 
 /** What a backup needs. */
 export interface BackupRun
@@ -84,7 +85,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         };
       },
     );
-    if (listStorageNodes(castle).length > 0)
+    if (backsUpVolumes(castle))
       secrets.set(
         "volumes-key",
         await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
@@ -153,9 +154,14 @@ async function writeWithVolumes(
     });
   }
   const repository =
-    nodes.length === 0 || key === undefined ? undefined : await openVolumeRepository(run, run.storage, key);
+    !backsUpVolumes(castle) || key === undefined
+      ? undefined
+      : await openVolumeRepository(run, run.storage, key);
   const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
-  return writeBackup({ ...target, cluster: { api, nodes, repository } }, draft).finally(() => api.close());
+  return writeBackup(
+    { ...target, cluster: { api, nodes, repository, selection: castle.backup?.volumes } },
+    draft,
+  ).finally(() => api.close());
 }
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */

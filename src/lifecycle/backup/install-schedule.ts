@@ -1,34 +1,34 @@
 import { sealConfiguration } from "../../backup/archive.ts";
-import { Nodes, Secrets } from "../../kubernetes/model/core.ts";
-import { find, list } from "../../kubernetes/model/read.ts";
-import { listFileBytes } from "../../spec/values.ts";
-import { buildMetrics, buildSchedule } from "../../volumes/schedule/manifests.ts";
-import { CronJobs } from "../../kubernetes/model/workload.ts";
-import { isPaused } from "../../volumes/paused-workloads.ts";
-import { FILES, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
-import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
+import { nameHypervisor } from "../../backup/origin.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
 import { OWN_LABELS } from "../../kubernetes/castle-secrets.ts";
+import { Nodes, Secrets } from "../../kubernetes/model/core.ts";
+import { find, list } from "../../kubernetes/model/read.ts";
+import { CronJobs } from "../../kubernetes/model/workload.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
+import { listFileBytes } from "../../spec/values.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
-import { Secret } from "../../support/secret.ts";
+import type { Secret } from "../../support/secret.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { createSnapshotCredentials } from "../../talos/etcd-credentials.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { isPaused } from "../../volumes/paused-workloads.ts";
+import { buildMetrics, buildSchedule } from "../../volumes/schedule/manifests.ts";
+import { FILES, type S3Access, type ScheduleSettings } from "../../volumes/schedule/settings.ts";
+import { CRON_JOB_PATH, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
 import { readSecrets } from "./create-backup.ts";
-import { nameHypervisor } from "../../backup/origin.ts";
-import { listFormerRecipients, type Protection, saveProtection, SCHEDULE_SECRET } from "./protection.ts";
+import { listFormerRecipients, type Protection, SCHEDULE_SECRET, saveProtection } from "./protection.ts";
 
 interface ScheduleInputs {
   /** The text of castle.yaml. */
@@ -95,6 +95,7 @@ export async function planProtection(
   const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
   return {
     place,
+    selection: castle.backup?.volumes,
     s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
     retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
   };

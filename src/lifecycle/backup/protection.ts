@@ -1,18 +1,18 @@
+import type { z } from "zod";
 import { keepsAll } from "../../backup/retention.ts";
-import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Secrets } from "../../kubernetes/model/core.ts";
 import { find } from "../../kubernetes/model/read.ts";
 import { deriveRecipient } from "../../secrets/age.ts";
 import { joinKeys, readFormerKeys } from "../../secrets/former-keys.ts";
+import { formatRecipients, RECIPIENTS } from "../../secrets/recipients.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import { FILES, type S3Access, settingsShape } from "../../volumes/schedule/settings.ts";
 import { SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
-import { formatRecipients, RECIPIENTS } from "../../secrets/recipients.ts";
 
 export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 
@@ -20,6 +20,7 @@ const protectionShape = settingsShape.pick({
   place: true,
   s3: true,
   retention: true,
+  selection: true,
   recipient: true,
   formerRecipients: true,
 });
@@ -99,7 +100,13 @@ export function describeWeakening(
 ): readonly string[] {
   const [from, to] = [before, after].map(({ place, s3 }) => `${place} at ${s3.endpoint}`);
   const isShorter = (key: "count" | "days") => (after.retention[key] ?? 0) < (before.retention[key] ?? 0);
+  const { include = [], exclude = [] } = after.selection ?? {};
+  const dropped = [
+    ...(before.selection?.include ?? []).filter((entry) => !include.includes(entry)),
+    ...exclude.filter((entry) => before.selection?.exclude?.includes(entry) !== true),
+  ];
   return [
+    dropped.length > 0 && `no longer select ${dropped.join(", ")} for scheduled backups`,
     from !== to && `send scheduled backups to ${to} instead of ${from}`,
     (before.s3.accessKey !== after.s3.accessKey || before.s3.secretKey !== after.s3.secretKey) &&
       `give the cluster the S3 key ${abbreviate(after)} instead of ${abbreviate(before)}`,

@@ -1,27 +1,27 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { Nodes } from "../../kubernetes/model/core.ts";
-import { objectPath } from "../../kubernetes/model/kind.ts";
-import { isTerminating } from "../../kubernetes/model/meta.ts";
-import { Pods } from "../../kubernetes/model/pod.ts";
-import { get, list, readServerVersion } from "../../kubernetes/model/read.ts";
-import { FILES, type ScheduleSettings, settingsShape } from "../../volumes/schedule/settings.ts";
 import { createS3Storage, parseS3Address } from "../../backup/storage/s3/s3.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
+import { isTerminating } from "../../kubernetes/model/meta.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { get, list, readServerVersion } from "../../kubernetes/model/read.ts";
 import { parseJson } from "../../support/json.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { Secret } from "../../support/secret.ts";
+import { waitForMovers } from "../../volumes/backup-lock.ts";
+import { FILES, type ScheduleSettings, settingsShape } from "../../volumes/schedule/settings.ts";
 import { SCHEDULED } from "../../volumes/schedule/status.ts";
 import { type WrittenBackup, writeBackup } from "../../volumes/write-backup.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { readEtcdFrom } from "./read-etcd.ts";
-import { waitForMovers } from "../../volumes/backup-lock.ts";
 
 interface ScheduledRun extends Pick<CastleRun, "report" | "now" | "signal"> {
   readonly api: KubernetesApi;
@@ -94,7 +94,16 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
   const repository =
     volumesKey === undefined ? undefined : { storage, castle: manifest.castle, key: new Secret(volumesKey) };
   return writeBackup(
-    { storage, retention, recipient, hypervisor, report, now, signal, cluster: { api, nodes, repository } },
+    {
+      storage,
+      retention,
+      recipient,
+      hypervisor,
+      report,
+      now,
+      signal,
+      cluster: { api, nodes, repository, selection: settings.selection, rereads: true },
+    },
     { manifest, snapshot, configuration: await readFile(join(folder, FILES.configuration)) },
   );
 }

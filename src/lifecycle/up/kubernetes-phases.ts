@@ -2,7 +2,7 @@ import { runStep, warnOnFailure } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { describeApiAddress } from "../../spec/control-planes.ts";
-import { Secret } from "../../support/secret.ts";
+import type { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { unmarkMaintenance } from "../drain/cordon.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
@@ -10,7 +10,8 @@ import { markCompleted } from "../infrastructure/ledger/unfinished.ts";
 import { FluxWatcher } from "../platform/flux/flux-wait.ts";
 import { warnOfUnreadyApps } from "../platform/flux/unready-apps.ts";
 import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
-import { saveExternalVolumes } from "../volumes/external-volumes.ts";
+import { restoreExternalVolumes, saveExternalVolumes } from "../volumes/external-volumes.ts";
+import { recreateClaims, saveClaims } from "../volumes/saved-claims.ts";
 import { uncordonLeftovers } from "./change-node.ts";
 import { waitUntilHealthy } from "./health.ts";
 import { installManifests } from "./install-manifests.ts";
@@ -160,7 +161,7 @@ export async function finishCluster(
     });
   await markCompleted(run);
   await Promise.all([
-    withApiRetry(run, () => saveExternalVolumes(run, api)),
+    withApiRetry(run, () => saveExternalVolumes(run, api).then(() => saveClaims(run, api))),
     castle.gitops === undefined || isRestore ? undefined : warnOfUnreadyApps(run, api),
   ]);
 }
@@ -169,4 +170,11 @@ export async function finishCluster(
 async function withRoots({ infrastructure, platform }: CastleRun): Promise<CastleRun["infrastructure"]> {
   const roots = platform === undefined ? undefined : (await infrastructure.platform()).acme?.roots;
   return roots === undefined ? infrastructure : { ...infrastructure, roots };
+}
+
+/** Runs before anything creates claims or their pods. */
+export async function prepareClaims(run: CastleRun, { api, isEmpty }: OpenCluster): Promise<void> {
+  await withApiRetry(run, async () => run.recovery?.hold?.(api));
+  await restoreExternalVolumes(run, api);
+  await withApiRetry(run, () => recreateClaims(run, api, isEmpty));
 }

@@ -1,7 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
-import { KubernetesApi } from "../../kubernetes/api.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
 import { get, list } from "../../kubernetes/model/read.ts";
 import { countPods, isObserved, isRolledOut } from "../../kubernetes/model/rollout.ts";
@@ -14,18 +14,23 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { poll } from "../../support/poll.ts";
 import { planAdoption } from "../../volumes/adoption.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { readClusterUid } from "../../volumes/foreign.ts";
 import { listHolds, releaseHolds } from "../../volumes/holds.ts";
 import { type Disk, readDisks } from "../../volumes/inventory.ts";
 import {
   adoptedMarker,
   formatClaim,
-  parseClaim,
   MOVER,
   NODE_STATE_PATH,
+  parseClaim,
   STORAGE_CLASS,
   STORAGE_NAMESPACE,
+  type VolumeLocation,
 } from "../../volumes/layout.ts";
+import { runInMover } from "../../volumes/mover.ts";
+import { isSameClaim } from "../../volumes/names.ts";
 import { isPaused } from "../../volumes/paused-workloads.ts";
+import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
 import {
   buildStorageObjects,
   DEFAULT_CLASS,
@@ -33,12 +38,9 @@ import {
   PROVISIONER,
   PROVISIONER_NAME,
 } from "../../volumes/storage-class.ts";
-import { runInMover } from "../../volumes/mover.ts";
-import { bindVolume, listPersistentVolumes } from "../../volumes/persistent-volumes.ts";
+import { requireAgreement } from "../agreement.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { requireAgreement } from "../agreement.ts";
-import { readClusterUid } from "../volumes/external-volumes.ts";
 
 type StorageRun = Pick<
   CastleRun,
@@ -94,10 +96,18 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
   const markers = await runOnAll(`ls ${marker} ${NODE_STATE_PATH}/adopted 2>/dev/null || true`);
   if (markers.every((found) => found.trim() === "")) await reserveBackedUpVolumes(run, api, disks);
   await withApiRetry(run, async () => {
-    const { unbound, warnings } = planAdoption(disks, await listPersistentVolumes(api, signal));
+    const holds = await listHolds(api, signal);
+    const isRecovered = (volume: VolumeLocation) =>
+      holds.some(({ claim, recovery }) => recovery !== undefined && isSameClaim(claim, volume.claim));
+    const bound = (await listPersistentVolumes(api, signal)).filter((volume) => !isRecovered(volume));
+    const { unbound, warnings } = planAdoption(disks, bound);
     for (const location of unbound) await bindVolume(api, location, signal);
     // Left by an interrupted move or restore, or by a backup that was taken during one.
-    await releaseHolds(api, await listHolds(api, signal), signal);
+    await releaseHolds(
+      api,
+      holds.filter(({ recovery }) => recovery === undefined),
+      signal,
+    );
     for (const warning of warnings) report({ type: "warning", ...warning });
   });
   await runOnAll(

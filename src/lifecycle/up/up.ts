@@ -1,22 +1,25 @@
 import { saveValues } from "../../secrets/values.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
-import { type PlatformResult, installPlatform } from "../platform/install-platform.ts";
-import { omitMissingImages } from "../platform/missing-images.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertUpMayResume } from "../infrastructure/ledger/unfinished.ts";
 import { MachineStartup } from "../infrastructure/machine-startup.ts";
+import { installPlatform, type PlatformResult } from "../platform/install-platform.ts";
+import { omitMissingImages } from "../platform/missing-images.ts";
+import { recoverClaims } from "../volumes/recover-claims.ts";
 import { NodeConfiguration } from "./configure-all.ts";
+import { failFast } from "./fail-fast.ts";
 import {
   finishCluster,
   openAccess,
+  prepareClaims,
   raiseApi,
   raiseBootstrap,
   raiseNodes,
   startPreparation,
 } from "./kubernetes-phases.ts";
+import { pushImages } from "./own-images.ts";
 import { assertSecretsExist } from "./preconditions.ts";
-import { failFast } from "./fail-fast.ts";
 import { reconcileStorage } from "./storage.ts";
 import {
   bootstrapEarly,
@@ -27,8 +30,6 @@ import {
   saveTalosconfig,
 } from "./talos-phases.ts";
 import { watchConsoles } from "./watch-consoles.ts";
-import { pushImages } from "./own-images.ts";
-import { restoreExternalVolumes } from "../volumes/external-volumes.ts";
 
 /** Milliseconds from the start of `up` to each milestone. */
 export interface UpResult {
@@ -84,8 +85,8 @@ async function raise(original: CastleRun): Promise<UpResult> {
   const api = after([access], (cluster) => raiseApi(run, cluster, elapsed));
 
   // Workloads. Before nodes are admitted, more work for a new API server delays its controllers, which give up after 10 s.
-  const external = after([access, admitted], (cluster) => restoreExternalVolumes(run, cluster.api));
-  const storage = after([access, nodes], (cluster) => reconcileStorage(run, cluster.api));
+  const external = after([access, admitted], (cluster) => prepareClaims(run, cluster));
+  const storage = after([access, nodes, external], (cluster) => reconcileStorage(run, cluster.api));
   // Restoring volumes may take hours, and workloads wait for them.
   const runnable = run.restoreVolumes === undefined ? nodes : storage;
   const listed = after([access, external], (cluster) =>
@@ -96,9 +97,13 @@ async function raise(original: CastleRun): Promise<UpResult> {
     (cluster) => prepared && installPlatform(run, prepared, { api: cluster.api, nodes: runnable }, elapsed),
   );
 
+  // Beside the installations, which bring the drivers and may wait for applications. If one fails, transfers go on.
+  const recovered = after([access, storage], (cluster) =>
+    recoverClaims(original, cluster.api, Promise.allSettled([platform])),
+  );
   // A machine that was waiting for its first configuration may differ from the spec too.
   const updated = after(
-    [identity, machines, configured, voters, api, storage, platform],
+    [identity, machines, configured, voters, api, recovered, platform],
     (own, created, added) =>
       talos.roll(
         own,

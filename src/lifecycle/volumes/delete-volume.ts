@@ -3,10 +3,10 @@ import { runStep } from "../../journal/step.ts";
 import { releaseHolds } from "../../volumes/holds.ts";
 import type { VolumeFolder } from "../../volumes/inventory.ts";
 import { formatClaim } from "../../volumes/layout.ts";
-import { type Overview, type Volume, findVolume, listFolders } from "../../volumes/overview.ts";
+import { findVolume, listFolders, type Overview, type Volume } from "../../volumes/overview.ts";
 import { deleteClaim, unbindVolume } from "../../volumes/persistent-volumes.ts";
+import { type VolumeAccess, withWorkloadsStopped } from "../../volumes/stop-workloads.ts";
 import { deleteData } from "../../volumes/swap.ts";
-import { type VolumeAccess, withWorkloadsStopped } from "./stop-workloads.ts";
 
 export interface Deletion {
   readonly volume: Volume;

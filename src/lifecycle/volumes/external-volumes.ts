@@ -1,10 +1,9 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { KubernetesApi } from "../../kubernetes/api.ts";
-import { Namespaces } from "../../kubernetes/model/core.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { listPath } from "../../kubernetes/model/kind.ts";
-import { get, list, remove } from "../../kubernetes/model/read.ts";
+import { list, remove } from "../../kubernetes/model/read.ts";
 import { PersistentVolumes, VolumeAttachments } from "../../kubernetes/model/storage.ts";
 import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
@@ -13,12 +12,15 @@ import {
   formatClaimRef,
   listForeignVolumes,
   PROXMOX_DRIVER,
+  readClusterUid,
   selectExternal,
+  toPortable,
   type VolumeObject,
   volumeShape,
 } from "../../volumes/foreign.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { queryRunningCluster, withApiRetry } from "../infrastructure/cluster-access.ts";
+import { saveClaims } from "./saved-claims.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
@@ -50,12 +52,14 @@ export async function saveExternalVolumes(run: StoreRun, api: KubernetesApi): Pr
 
 /** Saves them for the next cluster, which has this one's UID if it is restored from a backup. */
 export async function saveVolumesBeforeWipe(
-  run: StoreRun & Pick<CastleRun, "infrastructure" | "report">,
+  run: StoreRun & Pick<CastleRun, "castle" | "infrastructure" | "now" | "report">,
   mayAnswer = true,
 ): Promise<void> {
   const answer = mayAnswer
     ? await queryRunningCluster(run, (api, signal) => saveExternalVolumes({ ...run, signal }, api))
     : undefined;
+  if (answer !== undefined)
+    await queryRunningCluster(run, (api, signal) => saveClaims({ ...run, signal }, api, run.now()));
   const { cluster, volumes } = await readSaved(run);
   if (cluster === undefined || volumes.length === 0) return;
   await runStep(run.report, { id: "save-external-volumes", title: "External volumes saved" }, async () => {
@@ -108,26 +112,8 @@ async function createMissing(
   }
 }
 
-/** The volume for another cluster, where its claim has another UID. Undefined: its driver is deleting it. */
-function toPortable({ metadata, spec, status }: VolumeObject): VolumeObject | undefined {
-  if (spec.claimRef === undefined) return { metadata, spec };
-  const { uid, ...claimRef } = spec.claimRef;
-  if (uid !== undefined && status?.phase !== "Bound") {
-    // With the UID it stays Released, and does not compete with the claim's current volume.
-    if (spec.persistentVolumeReclaimPolicy === "Retain") return { metadata, spec };
-    if (status?.phase === "Released" || status?.phase === "Failed") return undefined;
-  }
-  // Kubernetes may undo a binding that has this annotation.
-  const { "pv.kubernetes.io/bound-by-controller": _, ...annotations } = metadata.annotations ?? {};
-  return { metadata: { ...metadata, annotations }, spec: { ...spec, claimRef } };
-}
-
 function describeVolumes(volumes: readonly VolumeObject[]): string {
   return volumes.map((volume) => formatClaimRef(volume) ?? volume.metadata.name).join(", ");
-}
-
-export async function readClusterUid(api: KubernetesApi, signal: AbortSignal): Promise<string> {
-  return (await get(api, Namespaces, { name: "kube-system", signal })).metadata.uid;
 }
 
 async function readSaved({ store }: StoreRun): Promise<Saved> {

@@ -10,10 +10,11 @@ import { Secret } from "../../support/secret.ts";
 import type { VolumeFolder } from "../../volumes/inventory.ts";
 import { formatClaim, volumePath } from "../../volumes/layout.ts";
 import { diskFullError } from "../../volumes/mover.ts";
-import { type Overview, type Volume, findVolume } from "../../volumes/overview.ts";
+import { findVolume, type Overview, type Volume } from "../../volumes/overview.ts";
 import { bindVolume } from "../../volumes/persistent-volumes.ts";
 import { runRestic } from "../../volumes/restic.ts";
 import { buildRestoreArguments } from "../../volumes/restore-source.ts";
+import { type VolumeAccess, withWorkloadsStopped } from "../../volumes/stop-workloads.ts";
 import {
   discardIncoming,
   dropReplaced,
@@ -22,7 +23,6 @@ import {
   retireData,
   swapIncoming,
 } from "../../volumes/swap.ts";
-import { type VolumeAccess, withWorkloadsStopped } from "./stop-workloads.ts";
 
 export interface Move {
   readonly volume: Volume;

@@ -1,8 +1,8 @@
 import { Nodes } from "../../kubernetes/model/core.ts";
 import { get } from "../../kubernetes/model/read.ts";
-import { type VolumeLocation, formatClaim } from "../../volumes/layout.ts";
-import { type Overview, listVolumes } from "../../volumes/overview.ts";
-import { type VolumeAccess, listStoppablePods } from "./stop-workloads.ts";
+import { formatClaim, type VolumeLocation } from "../../volumes/layout.ts";
+import { listVolumes, type Overview } from "../../volumes/overview.ts";
+import { listStoppablePods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 
 /**
  * Warns of the usual reasons why a pod cannot follow its volume to a node.

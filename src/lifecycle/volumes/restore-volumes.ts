@@ -14,6 +14,7 @@ import type { VolumeRepository } from "../../volumes/repository.ts";
 import { runRestic } from "../../volumes/restic.ts";
 import { planRestore, type VolumeRestore } from "../../volumes/restore-plan.ts";
 import { buildRestoreArguments } from "../../volumes/restore-source.ts";
+import { type VolumeAccess, withWorkloadsStopped } from "../../volumes/stop-workloads.ts";
 import {
   discardIncoming,
   dropReplaced,
@@ -21,7 +22,6 @@ import {
   reinstateReplaced,
   swapIncoming,
 } from "../../volumes/swap.ts";
-import { type VolumeAccess, withWorkloadsStopped } from "./stop-workloads.ts";
 
 export interface RestoreSession extends VolumeAccess {
   readonly repository: VolumeRepository;

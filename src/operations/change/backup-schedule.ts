@@ -13,25 +13,25 @@ import {
   assertCurrentIdentity,
   describeWeakening,
   listFormerRecipients,
+  listRecorded,
   type Protection,
   readProtection,
   readSavedProtection,
-  listRecorded,
   replaceRecipients,
 } from "../../lifecycle/backup/protection.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { hasEffect } from "../../lifecycle/effects.ts";
 import {
+  requireApi,
   withApiRetry,
   withClusterAccess,
-  requireApi,
 } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { deriveRecipient, findKeysFor } from "../../secrets/age.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { hasLabServices } from "../../spec/lab.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import type { Secret } from "../../support/secret.ts";
+import { backsUpVolumes } from "../../volumes/claims/copies.ts";
 import { ensureVolumesKey } from "../../volumes/repository.ts";
 import { readStoredAccess, type S3Access } from "../../volumes/schedule/settings.ts";
 import { isIdentityLasting, resolveRecipients } from "../backup/recipients.ts";
@@ -101,10 +101,9 @@ async function updateSchedule(
       const access = await agreeOnAccess(edited, before, checked ?? (await resolveAccess(context, store)));
       const identity = await loadUserIdentity(context);
       const storage = openBackupStorage(addAccess(context, access));
-      const volumesKey =
-        listStorageNodes(castle).length === 0
-          ? undefined
-          : await ensureVolumesKey(store, { storage, castle: name }, identity);
+      const volumesKey = backsUpVolumes(castle)
+        ? await ensureVolumesKey(store, { storage, castle: name }, identity)
+        : undefined;
       const recipient = await (before === undefined
         ? resolveRecipients(context, store, storage)
         : agreeOnRecipients(context, run, before, identity));

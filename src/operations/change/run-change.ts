@@ -1,10 +1,11 @@
 import type { CastleContext } from "../../context/context.ts";
+import { assertSecretsCurrent, fetchSecrets } from "../../context/current-secrets.ts";
 import { findInfrastructure } from "../../context/infrastructure.ts";
 import { labNotRunningError } from "../../context/lab.ts";
 import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { hasEffect, type Effect } from "../../lifecycle/effects.ts";
+import { type Effect, hasEffect } from "../../lifecycle/effects.ts";
 import { withScratchLedger } from "../../lifecycle/home.ts";
 import { saveOwnKeys } from "../../lifecycle/platform/sops-secret.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
@@ -12,12 +13,12 @@ import { readGivenKeys } from "../../secrets/own-keys.ts";
 import { createAgreement, subtractEffects } from "./agreement.ts";
 import { checkScheduleAccess, updateScheduleAfter } from "./backup-schedule.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
+import { assertClaimsRestored, createRecovery, holdLostClaims } from "./claim-recovery.ts";
 import { assertPlannable } from "./guards.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
+import { checkStore, withSavedSecrets } from "./secrets.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { recordVolumes } from "./volume-record.ts";
-import { assertSecretsCurrent, fetchSecrets } from "../../context/current-secrets.ts";
-import { checkStore, withSavedSecrets } from "./secrets.ts";
 
 export interface ChangeFlags {
   readonly dryRun: boolean;
@@ -117,17 +118,20 @@ export async function runChange<P extends ChangePlan, T>(
       effects.push(...subtractEffects(found.effects, effects));
       context.showPlan?.({ ...review, effects, refusals: found.refusals });
       await agree(found);
+      await holdLostClaims({ ...locked, effects }, found.effects);
     };
-    const run = { ...locked, effects, extendPlan };
+    const run = { ...locked, effects, extendPlan, recovery: createRecovery(context, locked) };
     await saveOwnKeys(run, keys);
     await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
+    await holdLostClaims(run, effects);
     const apply = () => change.apply(run, plan);
     const result = await (urgency === undefined ? withSavedSecrets(context, run, change, apply) : apply());
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
       hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
     ]);
+    assertClaimsRestored(run.recovery);
     return { plan, review, done: true, result };
   };
   return urgency === undefined

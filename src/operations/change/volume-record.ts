@@ -7,15 +7,16 @@ import { openSecretStore } from "../../context/secret-store.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { homeOf } from "../../lifecycle/home.ts";
-import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
+import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
+import { STORAGE_CLASS } from "../../volumes/layout.ts";
 import {
+  type LocatedVolume,
   locatedVolumeShape,
   locateVolumes,
-  type LocatedVolume,
   type VolumeList,
 } from "../../volumes/locations.ts";
 
@@ -75,7 +76,6 @@ async function readNewestList(context: CastleContext): Promise<VolumeList | unde
 
 /** A backup does not say where the volumes of other classes are, so any node may have them. */
 export function listBackupVolumes(taken: string, { held, foreign, missing }: BackupVolumes): VolumeList {
-const locate = (claim: string, storageClass: string): LocatedVolume => ({ claim, storageClass, place: storageClass === STORAGE_CLASS ? "data-disk" : "nodes" });
   return {
     source: "backup",
     at: taken,
@@ -83,13 +83,12 @@ const locate = (claim: string, storageClass: string): LocatedVolume => ({ claim,
       ...held.flatMap(({ claim, node, source, covers = [] }): LocatedVolume[] =>
         source === undefined
           ? [{ claim, place: "data-disk", copies: [[node]] }]
-          : [claim, ...covers].map((one) => ({
-              claim: one,
-              storageClass: source.storageClass,
-              place: "nodes",
-            })),
+          : [claim, ...covers].map((name) => locate(name, source.storageClass)),
       ),
-      ...foreign.map(({ claim, storageClass }): LocatedVolume => ({ claim, storageClass, place: "nodes" })),
+      ...foreign.map(({ claim, storageClass }) => locate(claim, storageClass)),
+      ...missing.flatMap(({ claim, storageClass }) =>
+        claim === undefined || storageClass === undefined ? [] : locate(claim, storageClass),
+      ),
     ],
   };
 }
@@ -106,4 +105,12 @@ export function mergeVolumeLists(lists: readonly VolumeList[]): readonly Located
     return same?.isProvisioned !== true || others.length > 0 ? volume : { ...same, copies: undefined };
   };
   return [...newer.map(complete), ...older.filter(({ claim }) => newer.every((one) => one.claim !== claim))];
+}
+
+function locate(claim: string, storageClass: string): LocatedVolume {
+  return {
+    claim,
+    storageClass,
+    place: storageClass === STORAGE_CLASS ? "data-disk" : "nodes",
+  };
 }

@@ -14,9 +14,11 @@ import {
 import { up } from "../../lifecycle/up/up.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
+import { listClaimsOf } from "../../volumes/claims/copies.ts";
 import { pauseWorkloads } from "../../volumes/paused-workloads.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { formatEmptyClaims } from "./empty-claims.ts";
+import { holdRestoredClaims } from "./hold-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
 import { removeEtcd } from "./remove-etcd.ts";
 import { restoreDisks } from "./restore-disks.ts";
@@ -34,12 +36,17 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
     contents: { secrets },
     volumes,
   } = source;
-  const snapshot = pauseWorkloads(source.contents.snapshot);
+  const snapshot = pauseWorkloads(source.contents.snapshot, volumes?.claims);
   const command = `castle restore ${source.repeat}`;
-  const reachable = volumes && {
-    ...volumes,
-    repository: await openVolumeRepository(run, volumes.repository.storage, volumes.repository.key),
-  };
+  const held = volumes?.held.filter((volume) => volume.source === undefined) ?? [];
+  const reachable =
+    volumes?.repository === undefined || held.length === 0
+      ? undefined
+      : {
+          ...volumes,
+          held,
+          repository: await openVolumeRepository(run, volumes.repository.storage, volumes.repository.key),
+        };
   await runStep(report, { id: "secrets", title: "Secrets from the backup" }, async () => {
     const names = await restoreSecrets(run, secrets);
     return {
@@ -47,7 +54,9 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
     };
   });
   const clients = await openNodeClients(run, secrets);
-  const { nodes, emptyClaims } = await removeEtcd(run, clients, source, plan).finally(() => clients.close());
+  const { nodes, lost, emptyClaims } = await removeEtcd(run, clients, source, plan).finally(() =>
+    clients.close(),
+  );
   let results: readonly VolumeRestore[] = [];
   // If another step of `up` fails, the transfers must not outlive the cluster's lock.
   const ended = new AbortController();
@@ -58,11 +67,28 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
       results = await restoreDisks({ ...run, signal }, api, reachable, command);
       await markRestoreProgress(run, "volumes");
     });
-  await up({ ...run, snapshot, isRestore: true, restoreVolumes, absentNodes: skipUnreachable(run, nodes) })
+  const hold = async (api: KubernetesApi) => {
+    await holdRestoredClaims(run, api, source, lost);
+    // From here on, the holds let any `castle up` finish the claims.
+    if (restoreVolumes === undefined) await markRestoreProgress(run, "volumes");
+  };
+  const recovery = run.recovery && { ...run.recovery, hold };
+  await up({
+    ...run,
+    snapshot,
+    recovery,
+    isRestore: true,
+    restoreVolumes,
+    absentNodes: skipUnreachable(run, nodes),
+  })
     .finally(() => ended.abort())
     .catch((error: unknown) => explainDeadWorker(run, error, command));
   await dropFormerAuthorities(run);
-  return { volumes: results, emptyClaims };
+  const all = [...results, ...(recovery?.results ?? [])].toSorted((one, other) =>
+    one.source.claim.localeCompare(other.source.claim),
+  );
+  const filled = listClaimsOf({ held: all.map((result) => result.source), missing: [] });
+  return { volumes: all, emptyClaims: emptyClaims.filter((claim) => !filled.includes(claim)) };
 }
 
 /** The workers that `up` does not wait for. It needs those with a data disk, and one node that runs pods. */

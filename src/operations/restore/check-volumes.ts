@@ -4,12 +4,14 @@ import type { BackupLocation } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import type { VolumesToRestore } from "./restore-disks.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
+import { listClaimsOf } from "../../volumes/claims/copies.ts";
+import { STORAGE_CLASS } from "../../volumes/layout.ts";
 import { sumBytes } from "../../volumes/restore-plan.ts";
 import { findFullerCopies, openRestoreSource } from "../../volumes/restore-source.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
+import type { VolumesToRestore } from "./restore-disks.ts";
 
 export interface VolumeFlags {
   readonly overwriteVolumes: boolean;
@@ -36,28 +38,34 @@ export async function checkVolumes(
   for (const gap of missing)
     warn(
       `This backup is missing ${describeMissing(gap)}`,
-      `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
+      gap.storageClass === undefined
+        ? `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`
+        : "if its volume has no data, an earlier backup is used",
     );
   for (const { message, hint } of findFullerCopies(await readBackups(storage, castle.name), name))
     warn(message, hint);
-  if (held.length === 0) return undefined;
+  const volumes = {
+    held,
+    claims: listClaimsOf({ held, missing }),
+    backup: `${storage.description}/${name}`,
+    overwrite: overwriteVolumes,
+  };
+  if (held.length === 0)
+    return volumes.claims.length === 0 ? undefined : { ...volumes, repository: undefined };
+  const onDisks = held.filter(({ source }) => (source?.storageClass ?? STORAGE_CLASS) === STORAGE_CLASS);
   const capacity = listStorageNodes(castle).reduce((sum, node) => sum + (node.storage?.size ?? 0) * GIB, 0);
-  const size = `${name} contains ${formatBytes(sumBytes(held))} of volumes`;
-  if (capacity === 0) {
+  const size = `${name} contains ${formatBytes(sumBytes(onDisks))} of volumes`;
+  if (capacity === 0 && onDisks.length > 0) {
     throw new CastleError("volume/no-storage", {
       message: `${size}, but cluster ${castle.name} has no data disks; nothing was changed`,
       hint: `add storage to castle.yaml; ${SKIP_HINT}`,
     });
   }
   // Sparse files and hard links may still fit.
-  if (sumBytes(held) > capacity)
+  if (sumBytes(onDisks) > capacity)
     warn(`${size}, but the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
   try {
-    return {
-      held,
-      repository: await openRestoreSource(storage, contents, held),
-      overwrite: overwriteVolumes,
-    };
+    return { ...volumes, repository: await openRestoreSource(storage, contents, held) };
   } catch (error) {
     if (!isFailure(error)) throw error;
     throw new CastleError(error.code, {
@@ -69,11 +77,20 @@ export async function checkVolumes(
 }
 
 export function formatVolumePlan(volumes: VolumesToRestore | undefined): readonly string[] {
-  if (volumes === undefined) return [];
+  if (volumes === undefined || volumes.held.length === 0) return [];
   return [
     `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
     volumes.overwrite
       ? "They replace the data on the disks: everything written to them since the backup is lost."
-      : "Volumes missing from the data disks are restored. The others keep their data, unless you add --overwrite-volumes.",
+      : "Volumes that have lost their data are restored. The others keep their data, unless you add --overwrite-volumes.",
   ];
+}
+
+/** Those of the claims without data that the backup cannot fill. */
+export function omitRestored(
+  claims: readonly string[],
+  volumes: VolumesToRestore | undefined,
+): readonly string[] {
+  const restored = listClaimsOf({ held: [...(volumes?.held ?? [])], missing: [] });
+  return claims.filter((claim) => !restored.includes(claim));
 }

@@ -7,11 +7,10 @@ import { list } from "../../kubernetes/model/read.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { readInterruptedRestore } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
-import { getAt } from "../../spec/config-tree.ts";
 import type { TalosClient } from "../../talos/client.ts";
 import { listNodeFolder, readNodeFile } from "../../talos/files.ts";
 import { getService } from "../../talos/services.ts";
-import { listForeignVolumes } from "../../volumes/foreign.ts";
+import { findFolder, listForeignVolumes } from "../../volumes/foreign.ts";
 import { isLostWith, type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
 import { listBackupVolumes } from "../change/volume-record.ts";
 import { type RestoreTargets, selectByState } from "./survey-nodes.ts";
@@ -44,12 +43,9 @@ export async function readLayout(
     volumes:
       located ?? (manifest.volumes && listBackupVolumes(manifest.taken, manifest.volumes).volumes) ?? [],
     folders: new Map(
-      foreign.map(({ name, object: { spec } }) => [
+      foreign.map(({ name, object }) => [
         name,
-        {
-          path: spec.local?.path ?? getAt(spec, "hostPath.path"),
-          hasAffinity: spec.nodeAffinity !== undefined,
-        },
+        { path: findFolder(object), hasAffinity: object.spec.nodeAffinity !== undefined },
       ]),
     ),
     machineIds: new Map(nodes.map(({ metadata, status }) => [metadata.name, status.nodeInfo.machineID])),

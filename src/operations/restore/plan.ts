@@ -1,5 +1,6 @@
 import type { BackupContents } from "../../backup/contents.ts";
 import type { CastleContext } from "../../context/context.ts";
+import { collectProblems } from "../../context/preflight.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { affectNodes, type Effect, listWipes, type Partition } from "../../lifecycle/effects.ts";
@@ -12,20 +13,20 @@ import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
+import { omitRestored } from "./check-volumes.ts";
 import { assertEtcdClearable } from "./clear-etcd.ts";
 import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import {
-  refuseUnreachable,
   type RestoreTargets,
-  selectByState,
+  refuseUnreachable,
   type SurveyedNode,
+  selectByState,
   surveyNodes,
   surveyStoppedLab,
 } from "./survey-nodes.ts";
 import { hasEtcdPartition, listEtcdPartitions, type Wipes } from "./wipe-partition.ts";
-import { collectProblems } from "../../context/preflight.ts";
 
 /** A backup that has been checked. */
 export interface RestoreSource {
@@ -84,7 +85,9 @@ export async function planClusterRestore(
         () => assertSameNetwork(run),
         ...cleared.map((node) => async () => assertEtcdClearable(run, await clients.trusted(node))),
       ),
-      findEmptyClaims(run, clients, source.layout, { nodes, wipes }),
+      findEmptyClaims(run, clients, source.layout, { nodes, wipes }).then((lost) =>
+        omitRestored(lost, source.volumes),
+      ),
       readInterruptedRestore(run),
     ]);
     const alternative = interrupted === undefined ? offerStart(nodes) : undefined;
@@ -118,7 +121,7 @@ export async function planWithoutLab(
   const nodes = await surveyStoppedLab(context);
   const wiped = selectByState(nodes, "off").filter(({ name }) => flags.wipe?.includes(name));
   const wipes = new Map(wiped.map((node) => [node.name, listEtcdPartitions(castle, node, false)]));
-  const emptyClaims = listOrphanedClaims(source.layout, { nodes, wipes });
+  const emptyClaims = omitRestored(listOrphanedClaims(source.layout, { nodes, wipes }), source.volumes);
   return {
     ...buildPlan(castle, source, flags, { nodes, wipes }),
     emptyClaims,

@@ -12,6 +12,7 @@ import { saveCertificates } from "../../lifecycle/platform/certificates/saved-ce
 import { saveClusterKeys } from "../../lifecycle/platform/sops-secret.ts";
 import { saveVolumesBeforeWipe } from "../../lifecycle/volumes/external-volumes.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { omitRestored } from "./check-volumes.ts";
 import { clearEtcd, prepareClearing } from "./clear-etcd.ts";
 import { findEmptyClaims } from "./empty-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
@@ -36,7 +37,8 @@ export async function removeEtcd(
     { id: "found", title: "Nodes ready for the restore" },
     () => prepareNodes(run, clients, wipes),
   );
-  const emptyClaims = await findEmptyClaims(run, clients, source.layout, { nodes, wipes });
+  const lost = await findEmptyClaims(run, clients, source.layout, { nodes, wipes });
+  const emptyClaims = omitRestored(lost, source.volumes);
   await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
   await saveVolumesBeforeWipe(run, restarts.length > 0);
   await runStep(report, { id: "wipe", title: "etcd's data removed" }, async () => {
@@ -65,7 +67,7 @@ export async function removeEtcd(
   // The owner of an empty physical machine may give it another address.
   const empty = listPhysical({ nodes: selectByState(nodes, "empty") });
   await changeLedger(home, (ledger) => releaseLeases(clearLedger(ledger), empty));
-  return { nodes, emptyClaims };
+  return { nodes, lost, emptyClaims };
 }
 
 async function prepareNodes(run: CastleRun, clients: NodeClients, wipes: Wipes) {

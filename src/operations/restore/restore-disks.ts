@@ -5,20 +5,24 @@ import { asSubsteps } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
+import { remove } from "../../kubernetes/model/read.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { restoreAllVolumes } from "../../lifecycle/volumes/restore-volumes.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
 import { readDisks } from "../../volumes/inventory.ts";
 import { selectByClaim } from "../../volumes/persistent-volumes.ts";
 import type { VolumeRepository } from "../../volumes/repository.ts";
 import { planRestore, type VolumeRestore } from "../../volumes/restore-plan.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { restoreAllVolumes } from "../../lifecycle/volumes/restore-volumes.ts";
-import { remove } from "../../kubernetes/model/read.ts";
 
 export interface VolumesToRestore {
   readonly held: readonly HeldVolume[];
-  readonly repository: VolumeRepository;
+  /** The claims that are restored under a hold, and the backup's path or address for that. */
+  readonly claims: readonly string[];
+  readonly backup: string;
+  /** Undefined if the backup has no volume. */
+  readonly repository: VolumeRepository | undefined;
   readonly overwrite: boolean;
 }
 
@@ -26,7 +30,7 @@ export interface VolumesToRestore {
 export async function restoreDisks(
   run: CastleRun,
   api: KubernetesApi,
-  { held, repository, overwrite }: VolumesToRestore,
+  { held, repository, overwrite }: VolumesToRestore & { readonly repository: VolumeRepository },
   command: string,
 ): Promise<readonly VolumeRestore[]> {
   const { castle, signal } = run;

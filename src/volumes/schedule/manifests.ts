@@ -1,7 +1,7 @@
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Agent, UNPRIVILEGED } from "../agent-bundle.ts";
+import { backsUpVolumes } from "../claims/copies.ts";
 import { STORAGE_NAMESPACE } from "../layout.ts";
 import { buildAccount } from "../storage-class.ts";
 import { FILES, SETTINGS_FOLDER } from "./settings.ts";
@@ -12,11 +12,27 @@ const DEADLINE_SECONDS = 24 * 60 * 60;
 
 const RULES = [
   { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
-  { apiGroups: [""], resources: ["persistentvolumes", "services"], verbs: ["list"] },
+  {
+    apiGroups: [""],
+    resources: ["persistentvolumes", "persistentvolumeclaims", "services"],
+    verbs: ["list"],
+  },
 ];
-/** For the movers, and for backup hooks in any namespace. */
+/** For the movers, and to mount claims, run hooks and stop pods in any namespace. */
 const VOLUME_RULES = [
-  { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
+  { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "create", "delete"] },
+  {
+    apiGroups: [""],
+    resources: ["events", "namespaces", "nodes", "persistentvolumes"],
+    verbs: ["get", "list"],
+  },
+  { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get", "patch"] },
+  { apiGroups: ["apps"], resources: ["daemonsets", "replicasets", "statefulsets"], verbs: ["list", "patch"] },
+  {
+    apiGroups: ["admissionregistration.k8s.io"],
+    resources: ["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
+    verbs: ["list", "create", "patch", "delete"],
+  },
   { apiGroups: [""], resources: ["pods/exec"], verbs: ["get", "create"] },
 ];
 
@@ -67,8 +83,15 @@ export function buildSchedule(castle: Castle, agent: Agent): readonly Kubernetes
     },
   };
   const account = buildAccount(SCHEDULE_NAME, {
-    cluster: listStorageNodes(castle).length === 0 ? RULES : [...RULES, ...VOLUME_RULES],
-    local: [{ apiGroups: [""], resources: ["pods"], verbs: ["list", "delete"] }],
+    cluster: backsUpVolumes(castle) ? [...RULES, ...VOLUME_RULES] : RULES,
+    local: [
+      { apiGroups: [""], resources: ["pods"], verbs: ["list", "delete"] },
+      {
+        apiGroups: ["coordination.k8s.io"],
+        resources: ["leases"],
+        verbs: ["get", "create", "patch", "delete"],
+      },
+    ],
   });
   return [...account, agent.configMap, cronJob];
 }

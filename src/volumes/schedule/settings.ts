@@ -38,6 +38,10 @@ export const settingsShape = z.object({
   formerRecipients: z.array(z.string()).optional(),
   hypervisor: z.string().default(""),
   volumesKey: z.string().optional(),
+  selection: z
+    .object({ include: z.array(z.string()).readonly(), exclude: z.array(z.string()).readonly() })
+    .partial()
+    .optional(),
   controlPlanes: z.array(z.object({ name: z.string(), address: z.string() })),
   storageNodes: z.array(z.string()),
   /** A new or wiped node has another machine ID, so a copy of these settings in another cluster fits no node. */

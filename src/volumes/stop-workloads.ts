@@ -1,13 +1,13 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { type Report, runStep } from "../../journal/step.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { Pods } from "../../kubernetes/model/pod.ts";
-import { remove } from "../../kubernetes/model/read.ts";
-import { poll } from "../../support/poll.ts";
-import { type Consumer, listConsumers } from "../../volumes/consumers.ts";
-import { placeHolds, releaseHolds } from "../../volumes/holds.ts";
-import { type Claim, formatClaim } from "../../volumes/layout.ts";
-import { isSameClaim } from "../../volumes/names.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { type Report, runStep } from "../journal/step.ts";
+import type { KubernetesApi } from "../kubernetes/api.ts";
+import { Pods } from "../kubernetes/model/pod.ts";
+import { remove } from "../kubernetes/model/read.ts";
+import { poll } from "../support/poll.ts";
+import { type Consumer, listConsumers } from "./consumers.ts";
+import { placeHolds, releaseHolds } from "./holds.ts";
+import { type Claim, formatClaim } from "./layout.ts";
+import { isSameClaim } from "./names.ts";
 
 export interface VolumeAccess {
   readonly api: KubernetesApi;
@@ -44,7 +44,7 @@ export async function withWorkloadsStopped<T>(
   try {
     await runStep(report, { id: "volume-stop", title: "Pods stopped" }, async () => {
       await placeHolds(api, holds, signal);
-      await deletePods(access, claims, Math.max(0, ...pods.map(({ graceSeconds }) => graceSeconds)));
+      await stopPods(access, claims);
       return { detail: formatPods(pods) || "none running" };
     });
     result = await work();
@@ -81,13 +81,12 @@ export async function listStoppablePods(
   });
 }
 
-async function deletePods(
-  access: VolumeAccess,
-  claims: readonly Claim[],
-  graceSeconds: number,
-): Promise<void> {
+/** Deletes the pods of claims that have a hold, and waits for them. @throws CastleError volume/in-use */
+export async function stopPods(access: VolumeAccess, claims: readonly Claim[]): Promise<void> {
   const { api, report, signal } = access;
-  let left: readonly Consumer[] = [];
+  let left = await listStoppablePods(access, claims);
+  if (left.length === 0) return;
+  const graceSeconds = Math.max(...left.map((pod) => pod.graceSeconds));
   await poll(
     async () => {
       left = await listStoppablePods(access, claims);

@@ -1,0 +1,226 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { PostgresClusters } from "../../kubernetes/model/operators.ts";
+import { find, list } from "../../kubernetes/model/read.ts";
+import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
+import { patchObject } from "../../kubernetes/model/write.ts";
+import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "../../volumes/claims/base-backup.ts";
+import { isDeselected } from "../../volumes/claims/copies.ts";
+import { dropClaim, RESTORED } from "../../volumes/claims/definitions.ts";
+import { type Copy, clearContent, writeContent } from "../../volumes/claims/volume-content.ts";
+import type { RecoveryHold } from "../../volumes/holds.ts";
+import { type Claim, formatClaim } from "../../volumes/layout.ts";
+import { parseHeldClaim, type VolumeRestore } from "../../volumes/restore-plan.ts";
+import { stopPods } from "../../volumes/stop-workloads.ts";
+import type { Member, RecoverySession } from "./recover-group.ts";
+/** Restores each claim that has no data, or that the user has asked to overwrite. */
+export async function fillMembers(
+  session: RecoverySession,
+  members: readonly Member[],
+): Promise<readonly VolumeRestore[]> {
+  const results: VolumeRestore[] = [];
+  for (const member of members) {
+    const { claim, hasData, recovery, mounted } = member;
+    const isKept = hasData && recovery.overwrites !== true;
+    const copy = await (isKept
+      ? session.findCopy(recovery).catch(ignoreFailure)
+      : session.findCopy(recovery));
+    if (copy !== undefined)
+      results.push(
+        isKept
+          ? { claim, node: mounted.node, source: copy, action: "kept" }
+          : await fill(session, member, copy),
+      );
+    else if (!hasData) warnOfEmpty(session, formatClaim(claim));
+  }
+  return results;
+}
+
+function warnOfEmpty({ report }: RecoverySession, name: string): void {
+  report({
+    type: "warning",
+    message: `${name} starts empty: its volume has no data, and it is excluded or in no backup`,
+  });
+}
+
+async function fill(
+  session: RecoverySession,
+  { claim, mounted, hasData }: Member,
+  copy: Copy,
+): Promise<VolumeRestore> {
+  const { api, signal, onSwap = () => undefined } = session;
+  await stopPods(session, [claim]);
+  await writeContent(session, mounted, copy, onSwap);
+  const annotations = { [RESTORED]: copy.snapshot };
+  if (copy.claim === formatClaim(claim))
+    await patchObject(api, PersistentVolumeClaims, { ...claim, signal }, { metadata: { annotations } });
+  return { claim, node: mounted.node, source: copy, action: hasData ? "replaced" : "restored" };
+}
+
+interface DatabaseClaims {
+  readonly holds: readonly RecoveryHold[];
+  readonly members: readonly Member[];
+  /** Why the other held claims could not be read. */
+  readonly errors: readonly unknown[];
+}
+
+/** One instance of a CloudNativePG cluster, all of whose held claims were read. */
+interface Instance {
+  readonly name: string;
+  readonly members: readonly Member[];
+  readonly data: Member | undefined;
+  readonly isComplete: boolean;
+}
+
+/**
+ * CloudNativePG never starts an instance on an empty claim, but clones one whose claims are gone. So an instance that has
+ * survived, or else the backup, becomes the primary, and the claims without data are deleted.
+ */
+export async function recoverDatabase(
+  session: RecoverySession,
+  database: string,
+  claims: DatabaseClaims,
+): Promise<readonly VolumeRestore[]> {
+  const { holds, members, errors } = claims;
+  const cluster = parseHeldClaim({ claim: database });
+  const instances = listInstances(claims);
+  const overwrites = holds.some(({ recovery }) => recovery.overwrites === true);
+  const others = overwrites ? [] : await listOtherInstances(session, cluster, holds);
+  const survivors = instances.filter(({ isComplete }) => isComplete && !overwrites);
+  if (survivors.length + others.length === 0) {
+    if (errors.length > 0) throw errors[0];
+    return restoreDatabase(session, cluster, instances);
+  }
+  for (const error of errors) {
+    if (!isFailure(error)) throw error;
+    session.report({
+      type: "warning",
+      message: `An instance of the database ${database} was not checked. ${error.message}`,
+    });
+  }
+  const lost = instances.filter((instance) => !survivors.includes(instance));
+  await dropInstances(session, lost);
+  const writers = survivors.filter(({ data }) => data?.isStandby === false);
+  const [primary] = [...writers, ...survivors];
+  // Otherwise the operator knows better.
+  if (primary !== undefined && others.length + errors.length === 0 && writers.length <= 1)
+    await setPrimary(session, cluster, primary.name, members);
+  return fillMembers(session, primary?.data === undefined ? [] : [primary.data]);
+}
+
+function readLabel({ recovery }: RecoveryHold, key: string): string {
+  return recovery.saved.claim.metadata.labels[key] ?? "";
+}
+
+function listInstances({ holds, members: all }: DatabaseClaims): readonly Instance[] {
+  return [...new Set(holds.map((hold) => readLabel(hold, INSTANCE)))].toSorted().flatMap((name) => {
+    const isOwn = (hold: RecoveryHold) => readLabel(hold, INSTANCE) === name;
+    const members = all.filter(isOwn);
+    if (members.length < holds.filter(isOwn).length) return [];
+    const data = members.find((member) => readLabel(member, CLAIM_ROLE) === "PG_DATA");
+    // After a restore, the instance moves its write-ahead log to its own volume when it starts.
+    const isOptional = (member: Member) =>
+      readLabel(member, CLAIM_ROLE) === "PG_WAL" && data?.needsWal === false;
+    return {
+      name,
+      members,
+      data,
+      isComplete: members.every((member) => member.hasData || isOptional(member)),
+    };
+  });
+}
+
+/** The instances without a hold, such as those on the nodes that were not replaced. */
+async function listOtherInstances(
+  { api, signal }: RecoverySession,
+  { namespace, name }: Claim,
+  holds: readonly RecoveryHold[],
+) {
+  const labelSelector = `cnpg.io/cluster=${name},${CLAIM_ROLE}=PG_DATA`;
+  return (await list(api, PersistentVolumeClaims, { namespace, labelSelector, signal })).filter(
+    ({ metadata }) =>
+      metadata.annotations["cnpg.io/pvcStatus"] === "ready" &&
+      holds.every((hold) => readLabel(hold, INSTANCE) !== metadata.name),
+  );
+}
+
+async function restoreDatabase(
+  session: RecoverySession,
+  cluster: Claim,
+  instances: readonly Instance[],
+): Promise<readonly VolumeRestore[]> {
+  const members = instances.flatMap((instance) => instance.members);
+  const copy = (await Promise.all(members.map(({ recovery }) => session.findCopy(recovery)))).find(
+    (one) => one !== undefined,
+  );
+  const partial = members.find(
+    ({ hasData, recovery }) => hasData && (recovery.overwrites !== true || copy === undefined),
+  );
+  if (partial !== undefined) {
+    if (members.some(({ recovery }) => isDeselected(session.castle, recovery.saved))) return [];
+    throw new CastleError("volume/not-restored", {
+      message: `${formatClaim(partial.claim)} has data, but another volume of the same instance is empty`,
+      hint: `bring that volume back, or replace the database with its backup: castle volumes restore ${formatClaim(partial.claim)}`,
+    });
+  }
+  if (copy === undefined) return startEmpty(session, cluster, instances);
+  if (copy.source?.method !== "base-backup") return fillMembers(session, members);
+  const target = instances.find(({ name }) => name === parseHeldClaim(copy).name) ?? instances[0];
+  if (target?.data === undefined)
+    throw new CastleError("volume/not-found", { message: "The database has no claim for its data" });
+  const result = await fill(session, target.data, copy);
+  for (const member of members)
+    if (member !== target.data && member.hasData) await clearContent(session, member.mounted);
+  await dropInstances(
+    session,
+    instances.filter((instance) => instance !== target),
+  );
+  await setPrimary(session, cluster, target.name, target.members);
+  return [result];
+}
+
+/** The operator may have adopted the claims by now. Without its status, it follows the Cluster's `bootstrap` again. */
+async function startEmpty(
+  session: RecoverySession,
+  cluster: Claim,
+  instances: readonly Instance[],
+): Promise<readonly VolumeRestore[]> {
+  const { api, signal } = session;
+  await dropInstances(session, instances);
+  await patchObject(api, PostgresClusters, { ...cluster, signal }, { status: null });
+  warnOfEmpty(session, `The database ${formatClaim(cluster)}`);
+  return [];
+}
+
+async function dropInstances(session: RecoverySession, instances: readonly Instance[]): Promise<void> {
+  for (const { claim, mounted, hasData, recovery } of instances.flatMap(({ members }) => members)) {
+    await mounted.release();
+    await stopPods(session, [claim]);
+    await dropClaim(session, claim, hasData && recovery.overwrites !== true);
+  }
+}
+
+/** The labels decide if the Cluster does not exist yet. */
+async function setPrimary(
+  { api, signal }: RecoverySession,
+  cluster: Claim,
+  name: string,
+  members: readonly Member[],
+): Promise<void> {
+  for (const member of members) {
+    const role = readLabel(member, INSTANCE) === name ? "primary" : "replica";
+    const metadata = {
+      labels: { role, [INSTANCE_ROLE]: role },
+      annotations: role === "primary" ? { "cnpg.io/pvcStatus": "ready" } : {},
+    };
+    await patchObject(api, PersistentVolumeClaims, { ...member.claim, signal }, { metadata });
+  }
+  const current = (await find(api, PostgresClusters, { ...cluster, signal }))?.status.targetPrimary;
+  if (current !== undefined && current !== name)
+    await patchObject(
+      api,
+      PostgresClusters,
+      { ...cluster, signal },
+      { status: { currentPrimary: name, targetPrimary: name } },
+    );
+}

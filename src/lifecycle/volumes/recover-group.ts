@@ -1,0 +1,194 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { Pods } from "../../kubernetes/model/pod.ts";
+import { find, list } from "../../kubernetes/model/read.ts";
+import { matchesAffinity, PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
+import { createObject } from "../../kubernetes/model/write.ts";
+import { isDeselected } from "../../volumes/claims/copies.ts";
+import { createClaim, dropClaim, renewDefinition } from "../../volumes/claims/definitions.ts";
+import { listMounts, type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
+import { HOST, type TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
+import {
+  type Content,
+  type Copy,
+  chooseWriter,
+  inspectContent,
+} from "../../volumes/claims/volume-content.ts";
+import type { VolumeObject } from "../../volumes/foreign.ts";
+import { placeRecoveries, type Recovery, type RecoveryHold, releaseHolds } from "../../volumes/holds.ts";
+import { DISK_PATH, formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
+import { runInMover } from "../../volumes/mover.ts";
+import type { VolumeRestore } from "../../volumes/restore-plan.ts";
+import { findDatabase } from "../../volumes/selection.ts";
+import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { fillMembers, recoverDatabase } from "./fill-claims.ts";
+export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "timeout"> {
+  readonly pods: TemporaryPods;
+  readonly findCopy: (recovery: Recovery) => Promise<Copy | undefined>;
+  /** The timeout for a mount begins then. */
+  readonly startAfter?: Promise<unknown>;
+  /** A claim of these classes has timed out, so the others are not given as long. */
+  readonly stuckClasses: Set<string>;
+  /** Called once the pods can no longer start with the data that they had. Only `volumes restore` has it. */
+  readonly onSwap?: () => void;
+}
+
+/** A held claim whose volume is mounted. */
+export interface Member extends RecoveryHold, Content {
+  readonly mounted: Mounted;
+}
+
+/** Recovers one claim, or those of one database, and releases their holds. After an error, the holds stay. */
+export async function recoverGroup(
+  session: RecoverySession,
+  holds: readonly RecoveryHold[],
+): Promise<readonly VolumeRestore[]> {
+  const { api, castle, signal } = session;
+  const opened = await Promise.allSettled(holds.map((hold) => openMember(session, hold)));
+  const members = opened.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+  const errors = opened.flatMap((one): unknown[] => (one.status === "rejected" ? [one.reason] : []));
+  const database = holds[0] && findDatabase(holds[0].recovery.saved.claim.metadata);
+  const isAbandoned =
+    holds.some(({ recovery }) => isDeselected(castle, recovery.saved)) && session.onSwap === undefined;
+  let results: readonly VolumeRestore[] = [];
+  try {
+    if (errors.length > 0 && isAbandoned) errors.forEach(ignoreFailure);
+    else if (database !== undefined)
+      results = await recoverDatabase(session, database, { holds, members, errors });
+    else if (errors.length > 0) throw errors[0];
+    else results = await fillMembers(session, members);
+  } finally {
+    for (const { mounted } of members) await mounted.release();
+  }
+  await releaseHolds(api, holds, signal);
+  for (const pod of holds.flatMap(({ recovery }) => recovery.pods ?? [])) {
+    await createObject(api, Pods, pod, signal).catch((error: unknown) => {
+      // The hold of its last claim creates it.
+      if (!isFailure(error)) throw error;
+      if (!error.message.includes("castle-recovery-"))
+        session.report({ type: "warning", message: error.message });
+    });
+  }
+  return results;
+}
+
+const STUCK_TIMEOUT_MS = 30_000;
+/** A CSI driver's answer for a volume that it does not have. While it starts, it may not know the node either. */
+const NOT_FOUND = /code = NotFound desc = (?!.*\bnode\b)/i;
+
+async function openMember(session: RecoverySession, given: RecoveryHold): Promise<Member> {
+  const { api, pods, report, signal, startAfter, stuckClasses, timeout } = session;
+  // Data that has survived needs no backup.
+  const copy = await session.findCopy(given.recovery).catch(ignoreFailure);
+  const hold = await provideClaim(session, given);
+  const { claim, recovery } = hold;
+  const storageClass = recovery.saved.claim.spec.storageClassName ?? "";
+  if (recovery.overwrites === true) await stopPods(session, [claim]);
+  report({ type: "progress", id: "recover-claims", message: `mounting ${formatClaim(claim)}` });
+  let mounted: Mounted;
+  try {
+    mounted = await mountClaim(pods, {
+      claim,
+      node: recovery.saved.node ?? copy?.node,
+      isWritable: true,
+      // The driver's images are pulled first.
+      timeout: stuckClasses.has(storageClass) ? STUCK_TIMEOUT_MS : 2 * timeout,
+      startAfter,
+      isHopeless: (reason) => recovery.isLost === true && NOT_FOUND.test(reason),
+      prepareFolder: (node, path) => createFolder(session, { node, path, disk: findDisk(hold, copy) }),
+    });
+  } catch (error) {
+    if (!isFailure(error) || error.details["reason"] === undefined) throw error;
+    const lost = NOT_FOUND.test(error.message) ? await readBoundVolume({ api, signal }, claim) : undefined;
+    if (lost !== undefined && copy !== undefined && recovery.replaces === undefined)
+      return openMember(session, await planNewVolume(session, hold, lost));
+    stuckClasses.add(storageClass);
+    throw error;
+  }
+  const writer = await chooseWriter(session, mounted, copy?.source?.user);
+  const content = await inspectContent(session, writer);
+  if (!content.hasData) session.onSwap?.();
+  return { ...hold, ...content, mounted: writer };
+}
+
+/** Creates the claim if it is missing, or again if it needs another volume. */
+async function provideClaim(session: RecoverySession, hold: RecoveryHold): Promise<RecoveryHold> {
+  const { api, signal } = session;
+  const {
+    claim,
+    recovery: { saved, replaces },
+  } = hold;
+  const isOutdated = async () => {
+    const spec = (await find(api, PersistentVolumeClaims, { ...claim, signal }))?.spec;
+    return (
+      spec !== undefined &&
+      (spec.volumeName === replaces || spec.storageClassName !== saved.claim.spec.storageClassName)
+    );
+  };
+  if (replaces !== undefined && (await isOutdated())) {
+    await stopPods(session, [claim]);
+    session.onSwap?.();
+    await dropClaim(session, claim, true);
+  }
+  await createClaim(api, saved, signal);
+  if (replaces !== undefined) {
+    if (!(await isOutdated())) return hold;
+    throw new CastleError("volume/busy", { message: "A finalizer or a controller keeps its former claim" });
+  }
+  const volume = await readBoundVolume(session, claim);
+  return volume !== undefined && (await isStranded(session, volume))
+    ? provideClaim(session, await planNewVolume(session, hold, volume))
+    : hold;
+}
+
+/** Whether the volume is bound to a node that the cluster no longer has. */
+async function isStranded({ api, signal }: RecoverySession, { spec }: VolumeObject): Promise<boolean> {
+  if (spec.nodeAffinity === undefined || spec.csi !== undefined || spec.storageClassName === STORAGE_CLASS)
+    return false;
+  return !(await list(api, Nodes, { signal })).some((node) => matchesAffinity(spec, node));
+}
+
+/** The hold has the claim's definition, so a run that is killed after the claim's deletion loses nothing. */
+async function planNewVolume(
+  { api, signal }: RecoverySession,
+  hold: RecoveryHold,
+  { metadata }: VolumeObject,
+): Promise<RecoveryHold> {
+  const recovery = {
+    ...hold.recovery,
+    saved: renewDefinition(hold.recovery.saved),
+    replaces: metadata.name,
+    isLost: false,
+  };
+  await placeRecoveries(api, [recovery], signal);
+  return { ...hold, recovery };
+}
+
+/** Without its disk, the folder would look empty, and the disk would later hide the restored data. */
+async function createFolder(
+  { api, pods, signal }: RecoverySession,
+  { node, path, disk }: { readonly node: string; readonly path: string; readonly disk: string | undefined },
+): Promise<void> {
+  const needed = [DISK_PATH, disk].find(
+    (one) => one !== undefined && one !== "/var" && `${path}/`.startsWith(`${one}/`),
+  );
+  if (needed !== undefined && !(await listMounts(pods, node)).includes(needed))
+    throw new CastleError("volume/not-mounted", { message: `${needed} is not mounted on ${node}` });
+  const via = { pod: await pods.provideMover(node) };
+  await runInMover(api, {
+    node,
+    via,
+    script: '[ -e "$1" ] || mkdir -p -m 0777 "$1"',
+    args: [HOST + path],
+    signal,
+  });
+}
+
+/** The mount point that the folder had at the backup. A restore that the user has asked for goes to any disk. */
+function findDisk({ claim, recovery }: RecoveryHold, copy: Copy | undefined): string | undefined {
+  return recovery.source === undefined && copy?.claim === formatClaim(claim)
+    ? copy.source?.mountPoint
+    : undefined;
+}

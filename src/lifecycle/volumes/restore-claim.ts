@@ -1,0 +1,179 @@
+import type { HeldVolume, SavedClaim } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { type Api, list } from "../../kubernetes/model/read.ts";
+import { StorageClasses } from "../../kubernetes/model/storage.ts";
+import { findCopy } from "../../volumes/claims/copies.ts";
+import { nameSaved, readDefinitions, renewDefinition } from "../../volumes/claims/definitions.ts";
+import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
+import type { Copy } from "../../volumes/claims/volume-content.ts";
+import { listRecoveries, placeRecoveries, type Recovery, releaseHolds } from "../../volumes/holds.ts";
+import { type Claim, formatClaim, parseClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
+import { isSameClaim } from "../../volumes/names.ts";
+import { parseHeldClaim, type VolumeRestore } from "../../volumes/restore-plan.ts";
+import { findDatabase } from "../../volumes/selection.ts";
+import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { notRestoredError } from "./recover-claims.ts";
+import { recoverGroup } from "./recover-group.ts";
+export interface ClaimRequest {
+  readonly source: HeldVolume;
+  /** The backup's path or address, and the claims that it has saved. */
+  readonly backup: string;
+  readonly definitions: readonly SavedClaim[];
+  /** NAMESPACE/CLAIM, or CLAIM in the same namespace. */
+  readonly as?: string | undefined;
+  readonly class?: string | undefined;
+}
+
+export interface ClaimRestore {
+  readonly claim: Claim;
+  /** For a database, one for each of its claims. */
+  readonly recoveries: readonly Recovery[];
+  /** The claim exists, and may have data. */
+  readonly replaced: boolean;
+}
+
+/** Plans a restore through the claim, for a volume of any class. @throws CastleError command/usage, volume/not-found */
+export async function planClaimRestore(
+  { api, signal }: VolumeAccess,
+  request: ClaimRequest,
+): Promise<ClaimRestore> {
+  const { source, backup, definitions, class: storageClass } = request;
+  const claim = parseTarget(request);
+  await assertClassExists(api, storageClass, signal);
+  const live = await readDefinitions(api, signal);
+  const select = (all: readonly SavedClaim[]) =>
+    all.filter((one) =>
+      formatClaim(claim) === source.claim
+        ? findCopy([source], one) !== undefined
+        : nameSaved(one) === formatClaim(claim),
+    );
+  const existing = select(live);
+  const [first] = existing;
+  if (
+    first !== undefined &&
+    formatClaim(claim) !== source.claim &&
+    findDatabase(first.claim.metadata) !== undefined
+  )
+    throw new CastleError("command/usage", {
+      message: `--as ${formatClaim(claim)}: that claim belongs to a CloudNativePG cluster`,
+      hint: "choose another name",
+    });
+  const original = [...live, ...definitions].find((one) => nameSaved(one) === source.claim);
+  const targets = [existing, select(definitions)].find(({ length }) => length > 0) ?? [
+    defineCopy(claim, source, original),
+  ];
+  const recoveries = targets.map((saved): Recovery => {
+    const common = { backup, source: source.claim, overwrites: existing.length > 0, isLost: true };
+    // The class castle finds a volume by the claim's name, so it has no other one to offer.
+    if (storageClass === undefined || (storageClass === STORAGE_CLASS && saved.place === "data-disk"))
+      return { ...common, saved };
+    return {
+      ...common,
+      saved: renewDefinition(saved, storageClass),
+      replaces: saved.claim.spec.volumeName ?? "",
+    };
+  });
+  for (const { saved } of recoveries) {
+    if (saved.claim.spec.volumeName === undefined)
+      await assertClassExists(api, saved.claim.spec.storageClassName ?? "", signal);
+  }
+  return { claim, recoveries, replaced: existing.length > 0 };
+}
+
+function parseTarget({ source, as: name = source.claim }: ClaimRequest): Claim {
+  const claim = parseClaim(name.includes("/") ? name : `${parseHeldClaim(source).namespace}/${name}`);
+  if (claim !== undefined) return claim;
+  throw new CastleError("command/usage", {
+    message: `--as ${JSON.stringify(name)} is not the name of a claim`,
+    hint: "use NAMESPACE/CLAIM or CLAIM, with lowercase letters, digits and hyphens",
+  });
+}
+
+async function assertClassExists(api: Api, name: string | undefined, signal: AbortSignal): Promise<void> {
+  const names = (await list(api, StorageClasses, { signal })).map(({ metadata }) => metadata.name);
+  if (name === undefined || names.includes(name)) return;
+  throw new CastleError("volume/not-found", {
+    message:
+      name === ""
+        ? "The claim has no storage class that could create a volume"
+        : `The cluster has no storage class ${JSON.stringify(name)}`,
+    hint:
+      names.length === 0
+        ? "install a storage driver, or add storage to castle.yaml"
+        : `--class accepts ${names.join(", ")}`,
+  });
+}
+
+const GIB = 1024 ** 3;
+
+/** Without the original's labels, with which Helm, Flux or an operator would take it for their own. */
+function defineCopy(claim: Claim, source: HeldVolume, original: SavedClaim | undefined): SavedClaim {
+  const spec = original?.claim.spec;
+  // The size that a folder's claim declares is not enforced.
+  const isEnforced = spec !== undefined && original?.volume === undefined && original?.place === undefined;
+  const resources = isEnforced
+    ? spec["resources"]
+    : { requests: { storage: `${Math.ceil((1.25 * source.bytes + 1) / GIB)}Gi` } };
+  const storageClassName = spec?.storageClassName ?? source.source?.storageClass ?? STORAGE_CLASS;
+  const none = { labels: {}, annotations: {} };
+  return {
+    namespace: none,
+    claim: {
+      metadata: { ...claim, ...none },
+      spec: { storageClassName, resources, accessModes: ["ReadWriteOnce"] },
+    },
+  };
+}
+
+const CLEANUP_TIMEOUT_MS = 15_000;
+
+/** If this fails before it has changed a volume, the pods start again. Otherwise they wait for the next run, or `castle up`. */
+export async function restoreClaim(
+  run: CastleRun,
+  api: KubernetesApi,
+  plan: ClaimRestore,
+  copy: Copy,
+): Promise<VolumeRestore> {
+  const { signal } = run;
+  const earlier = await listRecoveries(api, signal);
+  const findEarlier = ({ saved }: Recovery) =>
+    earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery;
+  const holds = await placeRecoveries(
+    api,
+    plan.recoveries.map((one) => ({ ...one, pods: findEarlier(one)?.pods })),
+    signal,
+  );
+  let isUntouched = plan.replaced && plan.recoveries.every((one) => findEarlier(one) === undefined);
+  const pods = new TemporaryPods({ api, signal }, "restore");
+  const onSwap = () => void (isUntouched = false);
+  const session = {
+    ...run,
+    api,
+    pods,
+    findCopy: () => Promise.resolve(copy),
+    stuckClasses: new Set<string>(),
+    onSwap,
+  };
+  const [result] = await pods
+    .during(() => recoverGroup(session, holds))
+    .catch(async (error: unknown) => {
+      if (!isUntouched) throw isFailure(error) ? notRestoredError(holds, error) : error;
+      await releaseHolds(api, holds, AbortSignal.timeout(CLEANUP_TIMEOUT_MS));
+      if (!isFailure(error)) throw error;
+      throw new CastleError(error.code, {
+        message: `${formatClaim(plan.claim)} keeps its data. ${error.message}`,
+        hint:
+          error.hint ??
+          `fix the cause, or use a new volume: castle volumes restore ${copy.claim} --class CLASS`,
+        cause: error,
+      });
+    });
+  if (result !== undefined && result.action !== "kept") return result;
+  throw new CastleError("volume/in-use", {
+    message: `${formatClaim(plan.claim)} was created, but its volume already has data, which was kept`,
+    hint: "to replace that data, run the same command again",
+  });
+}

@@ -1,0 +1,162 @@
+import { z } from "zod";
+import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { Namespaces } from "../../kubernetes/model/core.ts";
+import { formatId } from "../../kubernetes/model/meta.ts";
+import { type Api, find, list } from "../../kubernetes/model/read.ts";
+import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
+import { patchObject } from "../../kubernetes/model/write.ts";
+import { parseJson } from "../../support/json.ts";
+import { Secret } from "../../support/secret.ts";
+import { backsUpVolumes, findCopy, isDeselected } from "../../volumes/claims/copies.ts";
+import {
+  createClaim,
+  detachDefinition,
+  nameSaved,
+  readDefinitions,
+} from "../../volumes/claims/definitions.ts";
+import { isOnDataDisk, readClusterUid } from "../../volumes/foreign.ts";
+import { listRecoveries, placeRecoveries } from "../../volumes/holds.ts";
+import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import { findDatabase, lacksHolds, surveyClaims } from "../../volumes/selection.ts";
+import { requireAgreement } from "../agreement.ts";
+import type { CastleRun } from "../castle-run.ts";
+
+const savedShape = z.object({
+  /** The UID of the cluster that has these claims. */
+  cluster: z.string().optional(),
+  /** Set if they were read just before a wipe. A claim that only an older backup has was deleted on purpose. */
+  wiped: z.string().optional(),
+  claims: z.array(savedClaimShape),
+});
+type Saved = z.infer<typeof savedShape>;
+type StoreRun = Pick<CastleRun, "castle" | "store" | "signal">;
+
+/** On castle's namespace, for checkouts whose store does not know yet that this cluster has its claims. */
+const RECREATED = "castle.dev/claims-recreated";
+
+/** Its data may outlive the cluster, but a claim that an operator or a provisioner creates would not find it. */
+function maySurvive({ claim, place }: SavedClaim): boolean {
+  return place === "user-volume" || (place !== undefined && findDatabase(claim.metadata) !== undefined);
+}
+
+/** Saves the claims that a new cluster needs before its applications. @param wiped the time, if a wipe follows */
+export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date): Promise<void> {
+  const { castle, signal } = run;
+  const [saved, definitions] = await Promise.all([readSaved(run), readDefinitions(api, signal)]);
+  // That there were no claims matters too, if the next cluster cannot read the backups.
+  const isNeeded =
+    saved.cluster !== undefined ||
+    (wiped !== undefined && (await run.store.get("volumes-key")) !== undefined);
+  if ((definitions.length === 0 && !isNeeded) || (await lacksHolds(api, signal))) return;
+  const selected = new Set(
+    (await surveyClaims(api, castle.backup?.volumes, signal)).flatMap((one) =>
+      one.choice === "included" && !isOnDataDisk(one) ? one.claim : [],
+    ),
+  );
+  const claims = mergeClaims(
+    (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved),
+    definitions.filter((one) => maySurvive(one) || selected.has(nameSaved(one))),
+  ).map(detachDefinition);
+  if (claims.length === 0 && !isNeeded) return;
+  const cluster = await readClusterUid(api, signal);
+  const isWaiting = (saved.cluster ?? cluster) !== cluster && !(await hasClaims(api, signal));
+  // Without a selection, this checkout may not know of all claims that the backups have.
+  const complete = castle.backup?.volumes && wiped?.toISOString();
+  await writeSaved(
+    run,
+    isWaiting
+      ? { ...saved, claims: mergeClaims(claims, saved.claims) }
+      : { cluster, wiped: complete, claims },
+  );
+}
+
+/** The first list wins. */
+function mergeClaims(first: readonly SavedClaim[], second: readonly SavedClaim[]): SavedClaim[] {
+  return [...new Map([...second, ...first].map((one) => [nameSaved(one), one])).values()];
+}
+
+async function hasClaims(api: Api, signal: AbortSignal): Promise<boolean> {
+  return (
+    (await find(api, Namespaces, { name: STORAGE_NAMESPACE, signal }))?.metadata.annotations[RECREATED] !==
+    undefined
+  );
+}
+
+/** In a new etcd, creates the saved claims with holds. Has to run before anything else creates claims or pods. */
+export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty: boolean): Promise<void> {
+  const { castle, report, signal } = run;
+  const saved = await readSaved(run);
+  if (run.recovery === undefined || (saved.claims.length === 0 && !backsUpVolumes(castle))) return;
+  const cluster = await readClusterUid(api, signal);
+  if (saved.cluster === cluster) return;
+  const pending = { cluster: "unknown", ...saved };
+  const isNew = run.snapshot === undefined && !(await hasClaims(api, signal));
+  const claims = isNew ? await listDueClaims(run, api, isEmpty ? pending : saved, cluster) : [];
+  if (claims.length > 0) {
+    await runStep(report, { id: "claims", title: "Claims created before their applications" }, async () => {
+      await writeSaved(run, { ...pending, claims: mergeClaims(claims, saved.claims) });
+      // The data of a database on a storage server is there, and castle has no copy that it could check it for.
+      const held = claims.filter(({ place }) => place !== "external" || backsUpVolumes(castle));
+      await placeRecoveries(
+        api,
+        held.map((one) => ({ saved: one })),
+        signal,
+      );
+      for (const one of claims) await createClaim(api, one, signal);
+      const marker = { metadata: { annotations: { [RECREATED]: "true" } } };
+      await patchObject(api, Namespaces, { name: STORAGE_NAMESPACE, signal }, marker);
+      return { detail: claims.map(nameSaved).join(", ") };
+    });
+  }
+  if (claims.length > 0 || (await readSaved(run)).cluster !== undefined)
+    await writeSaved(run, { cluster, claims: mergeClaims(claims, saved.claims) });
+}
+
+async function listDueClaims(
+  run: CastleRun,
+  api: Api,
+  saved: Saved,
+  cluster: string,
+): Promise<readonly SavedClaim[]> {
+  const { castle, signal } = run;
+  const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);
+  if (saved.cluster === undefined && present.length > 0) return [];
+  let isUnknown = false;
+  const backup = await run.recovery?.openCopies().catch(async (error: unknown) => {
+    if (!isFailure(error)) throw error;
+    isUnknown = true;
+    const what = `start applications without knowing which claims have their data in a backup: ${error.message}`;
+    if (saved.wiped === undefined && castle.backup?.volumes !== undefined && saved.cluster !== undefined) {
+      // The next run has to ask again, although it finds etcd running.
+      await writeSaved(run, saved);
+      await requireAgreement(run, what, error.hint ?? "castle backups");
+    }
+    return undefined;
+  });
+  if (backup?.cluster === cluster) return [];
+  const isComplete = backup === undefined || (saved.wiped ?? "") > backup.taken;
+  const known = isComplete ? saved.claims : mergeClaims(backup.definitions, saved.claims);
+  const hasCopy = (one: SavedClaim) =>
+    !isDeselected(castle, one) && (isUnknown || findCopy(backup?.copies ?? [], one) !== undefined);
+  return known.filter((one) => !present.includes(nameSaved(one)) && (maySurvive(one) || hasCopy(one)));
+}
+
+async function readSaved({ store }: StoreRun): Promise<Saved> {
+  const secret = await store.get("saved-claims");
+  const saved = secret === undefined ? { claims: [] } : savedShape.safeParse(parseJson(secret.reveal())).data;
+  if (saved !== undefined) return saved;
+  throw new CastleError("secrets/unreadable", {
+    message: `saved-claims in ${store.description} is not a list of claims`,
+    hint: "restore its previous value, or delete it there",
+  });
+}
+
+async function writeSaved({ store }: StoreRun, saved: Saved): Promise<void> {
+  const text = JSON.stringify(savedShape.parse(saved));
+  if ((await store.get("saved-claims"))?.reveal() !== text)
+    await store.put({ "saved-claims": new Secret(text) });
+}

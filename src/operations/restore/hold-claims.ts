@@ -1,0 +1,84 @@
+import { type SavedClaim, savedPodShape } from "../../backup/contents.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import {
+  findOwner,
+  hasFinished,
+  listClaimNames,
+  type Pod,
+  Pods,
+  UNFINISHED,
+} from "../../kubernetes/model/pod.ts";
+import { type Api, get, list, remove } from "../../kubernetes/model/read.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { findCopy } from "../../volumes/claims/copies.ts";
+import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
+import { listRecoveries, placeRecoveries, type Recovery } from "../../volumes/holds.ts";
+import { TEMPORARY_LABEL } from "../../volumes/layout.ts";
+import { resumeScheduler } from "../../volumes/paused-workloads.ts";
+import type { RestoreSource } from "./plan.ts";
+
+const WholePods = { ...Pods, shape: savedPodShape };
+
+/**
+ * In a restored etcd, replaces the pauses of `pauseWorkloads` with holds.
+ * @param lost the claims whose nodes are new or wiped
+ */
+export async function holdRestoredClaims(
+  { signal }: CastleRun,
+  api: KubernetesApi,
+  { contents, volumes }: RestoreSource,
+  lost: readonly string[],
+): Promise<void> {
+  const names = volumes?.claims ?? [];
+  const earlier = (await listRecoveries(api, signal)).map(({ recovery }) => recovery);
+  if (names.length + earlier.length === 0) return;
+  const pods = await list(api, Pods, { signal });
+  const paused = pods.filter(({ spec }) => listClaimNames(spec).some((name) => name !== name.toLowerCase()));
+  const definitions = [
+    ...(contents.manifest.claims?.definitions ?? []),
+    ...(await readDefinitions(api, signal)),
+  ].filter((one) => names.includes(nameSaved(one)));
+  const recoveries: Recovery[] = [];
+  for (const [name, saved] of new Map(
+    [...earlier.map((one) => one.saved), ...definitions].map((one) => [nameSaved(one), one]),
+  )) {
+    const isInBackup = findCopy(volumes?.held ?? [], saved) !== undefined;
+    const bare =
+      earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
+      (await readBarePods(api, paused, saved, signal));
+    recoveries.push({
+      saved,
+      backup: volumes?.backup,
+      overwrites: isInBackup && volumes?.overwrite,
+      isLost: lost.includes(name),
+      pods: bare,
+    });
+  }
+  await placeRecoveries(api, recoveries, signal);
+  // Controllers may have created further pods, which the scheduler has not placed yet.
+  for (const pod of await list(api, Pods, { fieldSelector: UNFINISHED, signal })) {
+    const { metadata, spec } = pod;
+    if (listClaimNames(spec).some((name) => names.includes(`${metadata.namespace}/${name.toLowerCase()}`)))
+      await remove(api, Pods, { ...metadata, signal });
+  }
+  await resumeScheduler(api, signal);
+}
+
+/** The claim's pods that no controller would create again. */
+async function readBarePods(api: Api, paused: readonly Pod[], { claim }: SavedClaim, signal: AbortSignal) {
+  const bare = paused.filter(
+    (pod) =>
+      findOwner(pod) === undefined &&
+      !hasFinished(pod) &&
+      !(TEMPORARY_LABEL in pod.metadata.labels) &&
+      pod.metadata.namespace === claim.metadata.namespace &&
+      listClaimNames(pod.spec).includes(claim.metadata.name.toUpperCase()),
+  );
+  const objects = await Promise.all(bare.map(({ metadata }) => get(api, WholePods, { ...metadata, signal })));
+  return objects.map((object) => savedPodShape.parse(JSON.parse(JSON.stringify(object, revert))));
+}
+
+function revert(key: string, value: unknown) {
+  if (key === "nodeName" || key === "ephemeralContainers") return undefined;
+  return key === "claimName" && typeof value === "string" ? value.toLowerCase() : value;
+}

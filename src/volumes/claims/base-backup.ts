@@ -1,0 +1,149 @@
+import { createInterface } from "node:readline";
+import type { HeldVolume } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { formatId, isReady } from "../../kubernetes/model/meta.ts";
+import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
+import { list } from "../../kubernetes/model/read.ts";
+import { openExec } from "../../kubernetes/pod-exec.ts";
+import { quoteMessage } from "../../support/quote.ts";
+import { listHooks } from "../backup-hooks.ts";
+import { isOnDataDisk } from "../foreign.ts";
+import { volumePath } from "../layout.ts";
+import type { SurveyedClaim } from "../selection.ts";
+import { type SnapshotRun, takeSnapshot } from "../snapshot-volumes.ts";
+import { podFolder } from "./mounts.ts";
+import { HOST, type TemporaryPods } from "./temporary-pods.ts";
+import { BASE_BACKUP } from "./volume-content.ts";
+/* CloudNativePG's labels on its claims and pods. */
+export const INSTANCE = "cnpg.io/instanceName";
+export const INSTANCE_ROLE = "cnpg.io/instanceRole";
+export const CLAIM_ROLE = "cnpg.io/pvcRole";
+
+export interface Database {
+  readonly claims: readonly SurveyedClaim[];
+  readonly primary: Pod | undefined;
+}
+
+/** The CloudNativePG clusters that need a base backup. One without pods, or with hooks, is copied as files. */
+export async function listDatabases(
+  api: KubernetesApi,
+  selected: readonly SurveyedClaim[],
+  signal: AbortSignal,
+): Promise<readonly Database[]> {
+  const names = new Set(selected.flatMap(({ database }) => database ?? []));
+  if (names.size === 0) return [];
+  const all = await list(api, Pods, { labelSelector: "cnpg.io/podRole=instance", signal });
+  const hooked = new Set((await listHooks(api, undefined, signal)).flatMap(({ claims }) => claims));
+  return [...names].flatMap((name) => {
+    const claims = selected.filter(({ database }) => database === name);
+    const pods = all.filter(
+      ({ metadata }) => `${metadata.namespace}/${metadata.labels["cnpg.io/cluster"]}` === name,
+    );
+    if (pods.length === 0 || claims.some(({ claim }) => hooked.has(claim))) return [];
+    if (claims.some(isTablespace) && claims.every(isOnDataDisk)) return [];
+    return {
+      claims,
+      primary: pods.find((pod) => pod.metadata.labels[INSTANCE_ROLE] === "primary" && isReady(pod)),
+    };
+  });
+}
+
+function isTablespace({ request }: SurveyedClaim): boolean {
+  return request.metadata.labels[CLAIM_ROLE] === "PG_TABLESPACE";
+}
+
+/**
+ * Writes to a pipe in the pod's scratch volume, so that the data stays on the node. The temporary slot keeps the
+ * write-ahead log until the backup has fetched it. The socket refuses replication, so this connects as a replica does.
+ */
+const WRITE = String.raw`
+cd /controller; rm -rf castle-backup; mkdir castle-backup; cd castle-backup; mkfifo -m 600 tar
+system=$(psql -U postgres -XAtc 'select system_identifier from pg_control_system()')
+exec 4<&0
+{ cat <&4; kill -TERM -$$; } >/dev/null 2>&1 &
+echo "$(id -u):$(id -g) $system"
+exec 3>tar >/dev/null
+keys=/controller/certificates
+export SOURCE="host=localhost user=streaming_replica sslmode=verify-ca sslrootcert=$keys/server-ca.crt sslcert=$keys/streaming_replica.crt sslkey=$keys/streaming_replica.key"
+psql -U postgres -X -v ON_ERROR_STOP=1 \
+  -c "select pg_create_physical_replication_slot('castle_backup_' || pg_backend_pid(), true, true)" \
+  -c '\! pg_basebackup -d "$SOURCE" -w -D - -Ft -X fetch -c fast >&3 && : >complete'`;
+/** If this fails, restic saves no snapshot. */
+const READ = 'cd "$VOLUME/castle-backup" && cat tar && test -e complete';
+
+const KEEPALIVE_INTERVAL_MS = 30_000;
+const EXIT_TIMEOUT_MS = 5_000;
+
+/** Stores the primary's base backup under the name of its claim. @throws CastleError volume/failed */
+export async function takeBaseBackup(
+  run: SnapshotRun,
+  pods: TemporaryPods,
+  { claims, primary }: Database,
+): Promise<HeldVolume> {
+  const { api, signal } = run;
+  const own = claims.find(({ claim }) => primary !== undefined && claim === formatId(primary));
+  const node = primary?.spec.nodeName;
+  if (primary === undefined || own === undefined || node === undefined)
+    throw failedError("it has no ready primary");
+  if (claims.some(isTablespace))
+    throw failedError(
+      'it has tablespaces; annotate its pods with castle.dev/backup-stop: "true" to copy its files',
+    );
+  const { namespace, name } = primary.metadata;
+  const [claim, mover] = [{ namespace, name }, await pods.provideMover(node)];
+  const exec = await openExec(api, {
+    namespace,
+    pod: name,
+    container: "postgres",
+    command: ["sh", "-ec", WRITE],
+    signal,
+  });
+  const keepalive = setInterval(() => exec.stdin.write("\n"), KEEPALIVE_INTERVAL_MS);
+  // restic would wait forever for a writer that ended before it opened the pipe.
+  const gone = new AbortController();
+  exec.finished.then(
+    ({ exitCode }) => exitCode === 0 || gone.abort(),
+    () => gone.abort(),
+  );
+  try {
+    const line = await createInterface({ input: exec.stdout })[Symbol.asyncIterator]().next();
+    if (line.done === true) throw failedError("psql failed");
+    const [user = "", system] = line.value.split(" ");
+    const source = `${HOST}${podFolder(primary)}/kubernetes.io~empty-dir/scratch-data`;
+    const taken = await takeSnapshot(
+      { ...run, signal: AbortSignal.any([signal, gone.signal]) },
+      { claim, node, via: { pod: mover, bind: { source, target: volumePath(claim), user } } },
+      [
+        "--stdin-from-command",
+        `--stdin-filename=${volumePath(claim)}/${BASE_BACKUP}`,
+        "--",
+        "sh",
+        "-c",
+        READ,
+      ],
+    );
+    const covers = claims.flatMap((one) => (one === own ? [] : one.claim));
+    return {
+      ...taken,
+      disk: `postgres-${system}`,
+      covers,
+      source: { storageClass: own.storageClass, method: "base-backup", user },
+    };
+  } catch (error) {
+    if (signal.aborted || !(error instanceof CastleError) || error.code.startsWith("backup/")) throw error;
+    setTimeout(() => exec.close(), EXIT_TIMEOUT_MS).unref();
+    const output = (await exec.finished.catch(ignoreFailure))?.stderr ?? "";
+    throw failedError(
+      quoteMessage(output) || (gone.signal.aborted ? `it was cut off in pod ${name}` : error.message),
+    );
+  } finally {
+    clearInterval(keepalive);
+    exec.close();
+  }
+}
+
+function failedError(reason: string): CastleError {
+  return new CastleError("volume/failed", { message: `The base backup of its database failed: ${reason}` });
+}

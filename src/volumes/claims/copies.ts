@@ -1,0 +1,42 @@
+import type { BackupVolumes, HeldVolume, SavedClaim } from "../../backup/contents.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { findDatabase, isExcluded } from "../selection.ts";
+import { nameSaved } from "./definitions.ts";
+import type { Copy } from "./volume-content.ts";
+/** The newest copy of each claim up to one backup, and the claims as that backup has saved them. */
+export interface Copies {
+  readonly copies: readonly Copy[];
+  readonly definitions: readonly SavedClaim[];
+  /** The UID of the cluster that had the claims. */
+  readonly cluster: string | undefined;
+  readonly taken: string;
+}
+
+/** A base backup serves every claim of its database, also one that was created later. */
+export function findCopy<T extends HeldVolume>(copies: readonly T[], saved: SavedClaim): T | undefined {
+  const database = findDatabase(saved.claim.metadata);
+  return copies.find(({ claim, source }) =>
+    source?.method === "base-backup" ? claim.replace(/-\d+$/, "") === database : claim === nameSaved(saved),
+  );
+}
+
+/** The claims that a backup has read through temporary movers, or has failed to read. */
+export function listClaimsOf({ held, missing }: Pick<BackupVolumes, "held" | "missing">): readonly string[] {
+  return [
+    ...held.flatMap(({ claim, source, covers = [] }) => (source === undefined ? [] : [claim, ...covers])),
+    ...missing.flatMap(({ claim, storageClass }) => (storageClass === undefined ? [] : (claim ?? []))),
+  ];
+}
+
+export function isDeselected({ backup }: Pick<Castle, "backup">, saved: SavedClaim): boolean {
+  return isExcluded(
+    { claim: nameSaved(saved), storageClass: saved.claim.spec.storageClassName ?? "" },
+    backup?.volumes,
+  );
+}
+
+/** Whether backups need the repository for volumes. */
+export function backsUpVolumes(castle: Castle): boolean {
+  return listStorageNodes(castle).length > 0 || (castle.backup?.volumes?.include?.length ?? 0) > 0;
+}

@@ -1,0 +1,134 @@
+import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
+import { Namespaces } from "../../kubernetes/model/core.ts";
+import { listClaimNames, Pods } from "../../kubernetes/model/pod.ts";
+import { type Api, find, list } from "../../kubernetes/model/read.ts";
+import { PersistentVolumeClaims, PersistentVolumes } from "../../kubernetes/model/storage.ts";
+import { createObject, patchObject } from "../../kubernetes/model/write.ts";
+import {
+  findFolder,
+  isOnDataDisk,
+  listAllVolumes,
+  selectExternal,
+  toPortable,
+  volumeShape,
+} from "../foreign.ts";
+import { type Claim, formatClaim } from "../layout.ts";
+import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
+import type { VolumeAccess } from "../stop-workloads.ts";
+/** On a claim: the ID of the snapshot that was restored to it. */
+export const RESTORED = "castle.dev/restored";
+
+const Claims = { ...PersistentVolumeClaims, shape: savedClaimShape.shape.claim };
+/** The annotations that describe a claim's binding to one volume. */
+const BINDING =
+  /^(?:(?:pv|volume)\.kubernetes\.io\/|volume\.beta\.kubernetes\.io\/storage-provisioner|castle\.dev\/(?:new-volume|deletable|restored))/;
+
+export function nameSaved({ claim }: SavedClaim): string {
+  return formatClaim(claim.metadata);
+}
+
+/** What is needed to create each claim again, with the volume that it has now. */
+export async function readDefinitions(api: Api, signal: AbortSignal): Promise<readonly SavedClaim[]> {
+  const claims = await list(api, Claims, { signal });
+  if (claims.length === 0) return [];
+  const [volumes, namespaces, pods] = await Promise.all([
+    listAllVolumes(api, signal),
+    list(api, Namespaces, { signal }),
+    list(api, Pods, { signal }),
+  ]);
+  const external = await selectExternal(api, volumes, signal);
+  return claims.map(({ metadata, spec }): SavedClaim => {
+    const { labels = {}, annotations = {} } =
+      namespaces.find((one) => one.metadata.name === metadata.namespace)?.metadata ?? {};
+    const volume = volumes.find(({ name }) => name === spec.volumeName);
+    const own = Object.fromEntries(
+      Object.entries(metadata.annotations).filter(([key]) => !BINDING.test(key)),
+    );
+    const saved = {
+      claim: { metadata: { ...metadata, annotations: own }, spec },
+      namespace: { labels, annotations },
+    };
+    if (volume === undefined) return saved;
+    if (isOnDataDisk(volume)) return { ...saved, place: "data-disk" };
+    if (external.includes(volume)) return { ...saved, place: "external", volume: toPortable(volume.object) };
+    const pod = pods.find(
+      (one) =>
+        one.metadata.namespace === metadata.namespace && listClaimNames(one.spec).includes(metadata.name),
+    );
+    const folder = findFolder(volume.object);
+    if (folder === undefined) return saved;
+    return {
+      ...saved,
+      place: folder.startsWith("/var/mnt/") ? "user-volume" : undefined,
+      node: pod?.spec.nodeName,
+      volume: toPortable(volume.object),
+    };
+  });
+}
+
+/** The same claim for another etcd, which has neither its owners nor the volumes of the cluster's own drivers. */
+export function detachDefinition(saved: SavedClaim): SavedClaim {
+  const { metadata, spec } = saved.claim;
+  const volumeName = saved.volume === undefined ? undefined : spec.volumeName;
+  return {
+    ...saved,
+    claim: { metadata: { ...metadata, ownerReferences: undefined }, spec: { ...spec, volumeName } },
+  };
+}
+
+/** The same claim with a new, empty volume. */
+export function renewDefinition(
+  { claim: { metadata, spec }, namespace, node }: SavedClaim,
+  storageClassName = spec.storageClassName,
+): SavedClaim {
+  const origin =
+    storageClassName === spec.storageClassName ? {} : { dataSource: undefined, dataSourceRef: undefined };
+  return {
+    namespace,
+    node,
+    claim: {
+      metadata,
+      spec: { ...spec, ...origin, storageClassName, volumeName: undefined, selector: undefined },
+    },
+  };
+}
+
+/** Creates what is missing of the namespace, the volume and the claim. */
+export async function createClaim(
+  api: Api,
+  { claim, namespace, volume }: SavedClaim,
+  signal: AbortSignal,
+): Promise<void> {
+  if ((await find(api, Claims, { ...claim.metadata, signal })) !== undefined) return;
+  await createObject(api, Namespaces, { metadata: { name: claim.metadata.namespace, ...namespace } }, signal);
+  if (volume !== undefined) await createObject(api, PersistentVolumes, volumeShape.parse(volume), signal);
+  await createObject(api, PersistentVolumeClaims, claim, signal);
+}
+
+/** Deletes a claim that has a hold. @param retains its volume stays, whatever its reclaim policy is */
+export async function dropClaim(
+  { api, report, signal }: VolumeAccess,
+  claim: Claim,
+  retains: boolean,
+): Promise<void> {
+  const name = (await find(api, Claims, { ...claim, signal }))?.spec.volumeName;
+  if (retains && name !== undefined) {
+    await patchObject(
+      api,
+      PersistentVolumes,
+      { name, signal },
+      { spec: { persistentVolumeReclaimPolicy: "Retain" } },
+    );
+    report({
+      type: "warning",
+      message: `${formatClaim(claim)} gets a new volume. Its former PersistentVolume ${name} is kept until you delete it`,
+    });
+  }
+  await patchObject(
+    api,
+    Claims,
+    { ...claim, signal },
+    { metadata: { annotations: { [DELETABLE]: "true" } } },
+  );
+  await deleteClaim(api, claim, signal);
+}

@@ -1,0 +1,150 @@
+import type { HeldVolume } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { formatBytes } from "../../support/format.ts";
+import { formatClaim, volumePath } from "../layout.ts";
+import type { VolumeRepository } from "../repository.ts";
+import { runRestic } from "../restic.ts";
+import { parseHeldClaim } from "../restore-plan.ts";
+import { buildRestoreArguments } from "../restore-source.ts";
+import { isFileShare } from "../selection.ts";
+import type { VolumeAccess } from "../stop-workloads.ts";
+import { asUser, findShareUser, type Mounted, runOnVolume, whileResponding } from "./mounts.ts";
+/** The entries of a volume's top folder that are not the application's. */
+export const RESERVED = [
+  "lost+found",
+  ".castle-incoming",
+  ".castle-complete",
+  ".castle-placing",
+  ".castle-replaced",
+];
+/** A file server shows its snapshots in these, also in an empty share. */
+const SERVER_FOLDERS = [".zfs", ".snapshot", "#snapshot", "#recycle", "@eaDir"];
+
+export const BASE_BACKUP = "base.tar";
+
+/**
+ * A volume's top folder cannot be renamed, so its entries are swapped. The name of the folder with the new data shows
+ * how far that has come, and `settle` continues from there.
+ */
+export const PRELUDE = `
+cd "$VOLUME"
+entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${[...RESERVED, ...SERVER_FOLDERS].map((name) => `! -name '${name}'`).join(" ")} "$@"; }
+has_entries() { found=$(entries "$1") || exit; [ -n "$found" ]; }
+move() { while has_entries "$1"; do entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} +; done; sync -f .; }
+discard() { rm -rf "$1" 2>/dev/null || { chmod -R u+rwx "$1"; rm -rf "$1"; }; }
+settle() {
+  if [ -d .castle-complete ]; then
+    mkdir -p .castle-replaced; move . .castle-replaced; mv .castle-complete .castle-placing; sync -f .
+  fi
+  if [ -d .castle-placing ]; then
+    move .castle-placing .
+    { chown $(stat -c %u:%g .castle-placing) . && chmod $(stat -c %a .castle-placing) .; } || [ $(id -u) != 0 ]
+    discard .castle-placing; sync -f .
+  fi
+  discard .castle-replaced; discard .castle-incoming
+}
+`;
+
+const INSPECT = `
+if has_entries .; then echo data; fi
+if [ -L pgdata/pg_wal ]; then echo wal; fi
+if [ -e pgdata/standby.signal ]; then echo standby; fi`;
+
+export interface Content {
+  readonly hasData: boolean;
+  /** For PostgreSQL: its write-ahead log is on another volume. */
+  readonly needsWal: boolean;
+  readonly isStandby: boolean;
+}
+
+/** In a writable volume, this first completes or removes what an interrupted restore has left. */
+export async function inspectContent(access: VolumeAccess, mounted: Mounted): Promise<Content> {
+  const found = await runOnVolume(
+    access,
+    mounted,
+    `${PRELUDE}${mounted.via.bind.isWritable ? "settle" : ""}${INSPECT}`,
+  );
+  return {
+    hasData: found.includes("data"),
+    needsWal: found.includes("wal"),
+    isStandby: found.includes("standby"),
+  };
+}
+
+const TRUSTS_ROOT = `cd "$VOLUME" && mkdir -p .castle-incoming || exit 0
+if chown 0 .castle-incoming; then echo yes; fi; rmdir .castle-incoming || true`;
+
+/** Root restores every owner, unless the file server squashes it. */
+export async function chooseWriter(
+  access: VolumeAccess,
+  mounted: Mounted,
+  recorded: string | undefined,
+): Promise<Mounted> {
+  if (!isFileShare(mounted.volume.spec) || (await runOnVolume(access, mounted, TRUSTS_ROOT)) !== "")
+    return mounted;
+  return asUser(mounted, await findShareUser(access, mounted, recorded));
+}
+
+export async function clearContent(access: VolumeAccess, mounted: Mounted): Promise<void> {
+  await runOnVolume(access, mounted, `${PRELUDE}mkdir -p .castle-replaced; move . .castle-replaced; settle`);
+}
+
+/** A volume of a backup, with what is needed to read it. */
+export interface Copy extends HeldVolume {
+  readonly repository: VolumeRepository;
+  /** ISO 8601. */
+  readonly taken: string;
+}
+
+const PREPARE_DATABASE = `mkdir -p ".castle-incoming/$1/pgdata"; chmod $(stat -c %a .) ".castle-incoming/$1"`;
+const FINISH_DATABASE = `chown -R "$2" ".castle-incoming/$1"; chmod 700 ".castle-incoming/$1/pgdata"`;
+
+/**
+ * Replaces the volume's content with the copy. The old content stays until the new one is complete.
+ * @param onSwap is called before the old content is touched
+ */
+export async function writeContent(
+  access: VolumeAccess,
+  mounted: Mounted,
+  copy: Copy,
+  onSwap: () => void,
+): Promise<void> {
+  const { api, report } = access;
+  const { node, via, claim } = mounted;
+  const { repository, source, snapshot } = copy;
+  const original = parseHeldClaim(copy);
+  const isDatabase = source?.method === "base-backup";
+  const change = (script: string) =>
+    runOnVolume(access, mounted, PRELUDE + script, [original.name, source?.user ?? ""]);
+  const incoming = `${via.bind.target}/.castle-incoming`;
+  const transfer = isDatabase
+    ? {
+        args: ["dump", "--no-lock", snapshot, `${volumePath(original)}/${BASE_BACKUP}`],
+        unpackTo: `${incoming}/${original.name}/pgdata`,
+      }
+    : { args: buildRestoreArguments(copy, incoming) };
+  const id = `volume-restore-${formatClaim(claim)}`;
+  const onProgress = (done: number, total: number) =>
+    report({ type: "progress", id, message: `${formatBytes(done)} of ${formatBytes(total)}` });
+  await runStep(report, { id, title: `${formatClaim(claim)} written on ${node}` }, async () => {
+    if (isDatabase) await change(PREPARE_DATABASE);
+    await whileResponding(access, mounted, (signal) =>
+      runRestic(api, { ...transfer, repository, node, via, onProgress, signal }),
+    ).catch(async (error: unknown) => {
+      if (!isFailure(error) || error.code === "volume/unreachable") throw error;
+      await change("settle").catch(ignoreFailure);
+      if (error.code !== "command/disk-full") throw error;
+      throw new CastleError("volume/disk-full", {
+        message: `Its volume has no room for the backup (${formatBytes(copy.bytes)}) next to its current data`,
+        hint: `enlarge the claim, or restore into a new volume: castle volumes restore ${copy.claim} --class CLASS`,
+      });
+    });
+    onSwap();
+    await change(
+      `${isDatabase ? FINISH_DATABASE : ""}\nsync -f .; mv ".castle-incoming/$1" .castle-complete; settle`,
+    );
+    return { detail: `${formatBytes(copy.bytes)} from ${copy.taken}` };
+  });
+}
