@@ -61,3 +61,20 @@ it("a 429 response is not retried if Retry-After is missing or exceeds the timeo
   server?.close();
   expect(await callBusyApi(5_000, refusal(429, "a disruption budget"))).toEqual({ status: 429, requests: 1 });
 });
+
+it("a stream sends its bytes as they are, because masking them slows down a restore", async () => {
+  server = await StubApi.open(() => undefined);
+  let received = "";
+  server.onUpgrade((_url, _socket, connection) =>
+    connection.prependListener("data", (chunk: Buffer) => (received += chunk.toString("latin1"))),
+  );
+  const socket = await server.api.upgrade({
+    path: "/",
+    protocol: "test",
+    signal: new AbortController().signal,
+  });
+  socket.send("content");
+  await expect.poll(() => received).not.toBe("");
+  socket.terminate();
+  expect(received).toContain("content");
+});

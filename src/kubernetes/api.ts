@@ -175,6 +175,8 @@ export class KubernetesApi {
       const socket = new Client(new URL(path, server), protocol, {
         ...this.#route(signal),
         perMessageDeflate: false,
+        // ws masks byte by byte, unless the mask is zero. Masks protect plaintext proxies from scripts in a browser.
+        generateMask: (mask) => mask.fill(0),
         headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       });
       socket.on("error", reject);
