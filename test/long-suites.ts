@@ -43,8 +43,10 @@ export const longSuites: readonly Suite[] = [
       "src/{parts/vm-*,talos/{block-devices,install-config,physical-config,volumes},machines/proxmox/{image,virtual-machine}}.ts",
       "src/lifecycle/infrastructure/physical/**",
       "src/{lifecycle/reset/wipe-node,operations/upgrade/{talos-installer,upgrade-talos,undo-upgrade}}.ts",
+      "src/volumes/claims/{mounts,snapshot-claims,volume-content}.ts",
     ],
     sets: [...BARE, "storage"],
+    tools: [{ name: "ganesha.nfsd", package: "nfs-ganesha-vfs" }],
   },
   {
     name: "long-up",

@@ -9,7 +9,7 @@ target=/tmp/rootfs/lib/modules/$release
 # Debian's kernel has these as modules, and that of Talos has them built in. They are loaded before Talos starts.
 early='loop squashfs overlay configfs efivarfs virtio_net virtio_scsi virtio_blk virtio_console sd_mod sr_mod ata_piix ahci
   isofs xfs vfat nls_cp437 nls_ascii nls_utf8 dm_crypt aesni_intel button evdev br_netfilter nf_tables nf_conntrack'
-late='ext4 veth vxlan dummy tun 8021q bonding wireguard algif_skcipher algif_hash xts sch_ingress cls_bpf'
+late='ext4 veth vxlan dummy tun 8021q bonding wireguard algif_skcipher algif_hash xts sch_ingress cls_bpf nfs nfsv4'
 filters=$(find "$source"/kernel/net -path '*/netfilter/*.ko.xz' | sed 's,.*/,,; s,\..*,,')
 
 # Prints the files of modules and of their dependencies, in the order in which they load.
