@@ -35,13 +35,22 @@ export function document(answers: readonly Answer[]): unknown {
 
 /** For people: medians, and behind them every value. */
 export function table(answers: readonly Answer[]): string {
-  return answers.flatMap(({ section, measured }) => [section.title, ...measured.flatMap(lines)]).join("\n");
+  return answers
+    .flatMap(({ section, measured }) => [section.title, ...measured.flatMap(formatMeasurement)])
+    .join("\n");
 }
 
-function lines({ what, unit, values, byHand, against, wanted = "" }: Measurement): string[] {
+export function formatMeasurement({
+  what,
+  unit,
+  values,
+  byHand,
+  against,
+  wanted = "",
+}: Measurement): string[] {
   const all = (list: readonly number[]) => list.map((value) => shown(value, unit)).join(", ");
   const line = (who: string, list: readonly number[], note: string) =>
-    `  ${who.padEnd(24)}${`${shown(median(list), unit)} ${unit}`.padStart(10)}  ${note.padEnd(30)}  (${all(list)})`;
+    `  ${who.padEnd(36)}${`${shown(median(list), unit)} ${unit}`.padStart(10)}  ${note.padEnd(30)}  (${all(list)})`;
   const baseline = against?.values ?? byHand;
   if (baseline === undefined) return [line(what, values, wanted)];
   const times = `${ratio(values, baseline)} times${wanted === "" ? "" : `; ${wanted}`}`;

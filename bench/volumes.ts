@@ -1,110 +1,186 @@
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { execa } from "execa";
-import { z } from "zod";
-import { formatBytes } from "../src/support/format.ts";
-import { MOVER, STORAGE_NAMESPACE, volumePath } from "../src/volumes/layout.ts";
+import { documents } from "../src/cli/documents.ts";
+import { machineNames } from "../src/lab/machine/names.ts";
+import { vmId } from "../src/spec/identity.ts";
 import { CastleCommand } from "../test/e2e/castle-command.ts";
-import { startS3Server } from "../test/fixtures/s3-server.ts";
+import { type S3Server, startS3Server } from "../test/fixtures/s3-server.ts";
+import { buildStaticClaim, describeNodeFolder } from "../test/fixtures/static-claims.ts";
 import { withCleanup } from "./ending.ts";
+import { formatMeasurement } from "./report.ts";
 import type { Bench, Measurement, Section } from "./section.ts";
 
-const SIZES_MIB = [200, 2048];
-const STEPS = ["first backup", "unchanged", "restore"];
-const CLAIM = { namespace: "default", name: "bench" };
-/** Fills the folder $1 with $2 MiB of random files. */
-const FILL =
-  'mkdir -p "$1"; i=0; while [ $i -lt $2 ]; do head -c 8388608 /dev/urandom >"$1/$i"; i=$((i + 8)); done; sync -f "$1"';
+/** Each claim has `folders` folders, each with `files` files of `bytes` random bytes. */
+const WORKLOADS = [
+  { label: "5 claims", namespace: "few", claims: 5, folders: 1, files: 16, bytes: 65_536 },
+  { label: "2 GiB", namespace: "large", claims: 1, folders: 1, files: 256, bytes: 8 * 1024 ** 2 },
+  { label: "50 claims", namespace: "many", claims: 50, folders: 1, files: 16, bytes: 65_536 },
+  { label: "200,000 files", namespace: "small", claims: 1, folders: 200, files: 1000, bytes: 512 },
+] as const;
+type Workload = (typeof WORKLOADS)[number];
+
+const AIMS = { folder: "aim: 2", S3: "aim: 1.3" };
+const NODES = "nodes: { controlPlanes: { count: 1, workloads: true } }\n";
+const DATA_PATH = "/var/bench";
+const FILL = `folders=$1 files=$2 bytes=$3; shift 3
+for claim; do for folder in $(seq $folders); do
+  mkdir -p $claim/$folder; head -c $((files * bytes)) /dev/urandom | split -a 3 -b $bytes - $claim/$folder/
+done; done`;
+
+interface Run {
+  readonly bench: Bench;
+  readonly castle: CastleCommand;
+  readonly s3: S3Server;
+  readonly record: (measurement: Measurement) => void;
+}
 
 export const volumesSection: Section = {
   name: "volumes",
   title:
-    "A volume's backup (with etcd) and restore; by hand: plain restic on this machine, with sync after the restore",
+    "Backups (with etcd) and one claim's restore; by hand: plain restic on the same files, once for each claim",
   measure: async (bench) => {
     const castle = await CastleCommand.prepare("bench-volumes");
+    const measured = new Map<string, Measurement>();
+    const record = (next: Measurement) => {
+      bench.tell(formatMeasurement(next).join("\n"));
+      const { values = [], byHand = [] } = measured.get(next.what) ?? {};
+      measured.set(next.what, {
+        ...next,
+        values: [...values, ...next.values],
+        ...(next.byHand && { byHand: [...byHand, ...next.byHand] }),
+      });
+    };
     return withCleanup(
       async () => {
-        await castle.spec(
-          "nodes: { controlPlanes: { count: 1, workloads: true } }\nstorage: { size: 6GiB }\n",
-        );
+        await castle.spec(`${NODES}backup: { volumes: { include: ["*/*"] } }\n`);
         await castle.run("up");
-        const measured: Measurement[] = [];
-        for (const size of SIZES_MIB) {
-          const fill = (folder: string) => ["-ec", FILL, "fill", folder, String(size)];
-          await castle.kubectl(
-            "-n",
-            STORAGE_NAMESPACE,
-            "exec",
-            `daemonset/${MOVER}`,
-            "--",
-            "sh",
-            ...fill(volumePath(CLAIM)),
-          );
-          await execa("sh", fill(join(bench.folder, "data")));
-          for (const place of ["dir", "S3"] as const)
-            measured.push(...(await measurePlace(bench, castle, place, size)));
+        for (const workload of WORKLOADS) await createClaims(castle, workload);
+        for (let count = 0; count < bench.runs; count += 1) {
+          const s3 = await startS3Server();
+          await withCleanup(() => measureRun({ bench, castle, s3, record }), s3.stop);
         }
-        return measured;
+        return [...measured.values()];
       },
       () => castle.remove(),
     );
   },
 };
 
-async function measurePlace(
-  bench: Bench,
-  castle: CastleCommand,
-  place: "dir" | "S3",
-  size: number,
-): Promise<Measurement[]> {
-  const label = `${formatBytes(size * 1024 ** 2)} ${place}`;
-  const product: Awaited<ReturnType<typeof timeCastle>>[] = [];
-  const plain: number[][] = [];
-  for (let count = 1; count <= bench.runs; count += 1) {
-    const work = join(bench.folder, "run");
-    await mkdir(work);
-    const s3 = place === "S3" ? await startS3Server() : undefined;
-    Object.assign(castle.env, s3?.environment);
-    await withCleanup(
-      async () => {
-        product.push(
-          await timeCastle(castle, s3 === undefined ? join(work, "castle") : "s3://backups/castle"),
-        );
-        const root = s3 === undefined ? work : `s3:${s3.environment.AWS_ENDPOINT_URL_S3}/backups`;
-        plain.push(await timeRestic(bench, work, { ...s3?.environment, RESTIC_REPOSITORY: `${root}/plain` }));
-      },
-      async () => {
-        await s3?.stop();
-        await rm(work, { recursive: true });
-      },
-    );
-    bench.tell(`${label}: ${count} of ${bench.runs}`);
-  }
-  const times = STEPS.map(
-    (step, at): Measurement => ({
-      what: `${label} ${step}`,
-      unit: "s",
-      values: product.flatMap((run) => run[at]?.seconds ?? []),
-      byHand: plain.flatMap((run) => run[at] ?? []),
-      ...(size === SIZES_MIB.at(-1) ? { wanted: "aim: 1.5" } : {}),
-    }),
-  );
-  const values = product.map((run) => Math.max(...run.map(({ peakGib }) => peakGib)));
-  return [
-    ...times,
-    { what: `${label} peak memory`, unit: "GiB", values, wanted: "aim: the same at both sizes" },
-  ];
+function listClaims({ claims }: Workload): string[] {
+  return Array.from({ length: claims }, (_, index) => `data-${index}`);
 }
 
-async function timeCastle(castle: CastleCommand, place: string) {
-  const first = await timeCommand(castle, ["backup", "--to", place]);
-  const unchanged = await timeCommand(castle, ["backup", "--to", place]);
-  const { name } = z.object({ name: z.string() }).parse(JSON.parse(unchanged.stdout));
-  return [
-    first,
-    unchanged,
-    await timeCommand(castle, ["volumes", "restore", CLAIM.name, "--from", `${place}/${name}`, "--yes"]),
-  ];
+/** The node's folder with the workload's claims, as the host sees it. */
+function locateData({ name, labs }: CastleCommand, { namespace }: Workload): string {
+  const vmid = vmId(name, { role: "controlplane", index: 0 });
+  return join(machineNames({ lab: name, state: labs.state }, vmid).disk, DATA_PATH, namespace);
+}
+
+async function createClaims(castle: CastleCommand, workload: Workload): Promise<void> {
+  const { namespace, folders, files, bytes } = workload;
+  const node = await castle.kubectl("get", "nodes", "-o=jsonpath={.items[0].metadata.name}");
+  const items = listClaims(workload).flatMap((name) =>
+    buildStaticClaim({ namespace, name }, describeNodeFolder(node, `${DATA_PATH}/${namespace}/${name}`)),
+  );
+  await castle.kubectl("create", "namespace", namespace);
+  await castle.kubectl(
+    "create",
+    "-f",
+    await castle.file("claims.json", { apiVersion: "v1", kind: "List", items }),
+  );
+  const data = locateData(castle, workload);
+  await mkdir(data, { recursive: true });
+  await execa("sh", ["-ec", FILL, "fill", ...[folders, files, bytes].map(String), ...listClaims(workload)], {
+    cwd: data,
+  });
+  await castle.kubectl(
+    "-n",
+    namespace,
+    "wait",
+    "pvc",
+    "--all",
+    "--for=jsonpath={.status.phase}=Bound",
+    "--timeout=240s",
+  );
+}
+
+async function measureRun(run: Run): Promise<void> {
+  const { bench, castle, s3 } = run;
+  Object.assign(castle.env, s3.environment);
+  // A new SeaweedFS delays its first repository by many seconds, which would count against castle.
+  const args = ["init", `--repo=s3:${s3.environment.AWS_ENDPOINT_URL_S3}/backups/first`];
+  await execa(await bench.store.resolve("restic"), args, {
+    env: { ...s3.environment, RESTIC_PASSWORD: "bench" },
+  });
+  for (const workload of WORKLOADS) {
+    await castle.spec(`${NODES}backup: { volumes: { include: ["${workload.namespace}/*"] } }\n`);
+    for (const place of ["folder", "S3"] as const) await measurePlace(run, workload, place);
+  }
+}
+
+async function measurePlace(
+  { bench, castle, s3, record }: Run,
+  workload: Workload,
+  place: keyof typeof AIMS,
+): Promise<void> {
+  const [label, work] = [`${workload.label}, ${place}`, join(bench.folder, "run")];
+  const [data, prefix] = [locateData(castle, workload), `backups/${workload.namespace}`];
+  const restic = await bench.store.resolve("restic");
+  await mkdir(work);
+  const [own, plain] =
+    place === "S3" ? [`s3://${prefix}`, `s3:${s3.environment.AWS_ENDPOINT_URL_S3}/${prefix}`] : [work, work];
+  const env = {
+    ...s3.environment,
+    RESTIC_REPOSITORY: `${plain}/plain`,
+    RESTIC_PASSWORD: "bench",
+    RESTIC_CACHE_DIR: join(work, "cache"),
+  };
+  let peakMib = 0;
+  const compare: Compare = async (step, args, script) => {
+    bench.signal.throwIfAborted();
+    await execa("sync", ["-f", data]);
+    const product = await timeCommand(castle, args);
+    peakMib = Math.max(peakMib, product.peakMib);
+    await execa("sync", ["-f", data]);
+    const start = performance.now();
+    await execa("sh", ["-ec", script, restic, ...listClaims(workload)], { cwd: data, env });
+    const byHand = [(performance.now() - start) / 1000];
+    record({ what: `${label}: ${step}`, unit: "s", values: [product.seconds], byHand, wanted: AIMS[place] });
+    return product.stdout;
+  };
+  await compareSteps(workload, data, `${own}/castle`, compare);
+  await rm(work, { recursive: true });
+  record({ what: `${label}: peak memory`, unit: "MiB", values: [peakMib], wanted: "aim: below 300" });
+}
+
+/** Times castle, and then a script with restic as $0 and the claims as arguments. @returns castle's output */
+type Compare = (step: string, args: readonly string[], script: string) => Promise<string>;
+
+async function compareSteps(
+  workload: Workload,
+  data: string,
+  target: string,
+  compare: Compare,
+): Promise<void> {
+  const { namespace, claims, folders, files } = workload;
+  const [backup, script] = [["backup", "--to", target], 'for claim; do "$0" backup $claim; done'];
+  const output = await compare("first backup", backup, `"$0" init; ${script}`);
+  const { name, volumes } = documents.CastleBackup.parse(JSON.parse(output));
+  if (volumes?.held.filter((volume) => volume.files === folders * files).length !== claims)
+    throw new Error(`The backup is incomplete: ${output}`);
+  // These workloads measure only what each further claim adds to a backup.
+  if (claims > 1) return;
+  await compare("unchanged", backup, script);
+  // restic would skip the files that are still there.
+  await rename(join(data, "data-0"), join(data, "original"));
+  await mkdir(join(data, "data-0"));
+  await compare(
+    "restore",
+    ["volumes", "restore", `${namespace}/data-0`, "--from", `${target}/${name}`, "--yes"],
+    '"$0" restore latest --target plain; sync -f .',
+  );
+  await execa("sh", ["-ec", "diff -rq original data-0; rm -r original plain"], { cwd: data });
 }
 
 async function timeCommand(castle: CastleCommand, args: readonly string[]) {
@@ -118,26 +194,5 @@ async function timeCommand(castle: CastleCommand, args: readonly string[]) {
   const timer = setInterval(() => void sample(), 100);
   const { exitCode, stdout, stderr } = await child.finally(() => clearInterval(timer));
   if (exitCode !== 0) throw new Error(`castle ${args.join(" ")}: exit ${exitCode}\n${stdout}\n${stderr}`);
-  return { stdout, seconds: (performance.now() - start) / 1000, peakGib: peakKib / 1024 ** 2 };
-}
-
-async function timeRestic(
-  { store, signal }: Bench,
-  work: string,
-  repository: Record<string, string>,
-): Promise<number[]> {
-  const env = { ...repository, RESTIC_PASSWORD: "bench", RESTIC_CACHE_DIR: join(work, "cache") };
-  const restic = await store.resolve("restic");
-  const seconds: number[] = [];
-  for (const script of [
-    '"$0" init; "$0" backup ../data',
-    '"$0" backup ../data',
-    '"$0" restore latest --target restored; sync -f .',
-  ]) {
-    signal.throwIfAborted();
-    const start = performance.now();
-    await execa("sh", ["-ec", script, restic], { cwd: work, env });
-    seconds.push((performance.now() - start) / 1000);
-  }
-  return seconds;
+  return { stdout, seconds: (performance.now() - start) / 1000, peakMib: peakKib / 1024 };
 }
