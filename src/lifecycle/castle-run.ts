@@ -120,8 +120,10 @@ export interface PlatformInputs {
 export interface ClaimRecovery {
   /** @param backup a path or an address; by default the newest. Undefined: there is none. @throws CastleError backup/… */
   readonly openCopies: (backup?: string) => Promise<Copies | undefined>;
-  /** For a restored etcd: places the holds, as soon as the API responds. */
-  readonly hold?: (api: KubernetesApi) => Promise<void>;
+  /** Places the holds that could not be placed before the API responded. */
+  readonly hold?: (api: KubernetesApi) => Promise<unknown>;
+  /** Asks the user, also in a command that has agreed to an empty cluster. */
+  readonly confirm: CastleRun["confirm"];
   readonly results: VolumeRestore[];
   /** These claims keep their holds. The command fails after its other work. */
   readonly failures: CastleError[];

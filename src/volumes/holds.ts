@@ -118,6 +118,7 @@ export async function releaseHolds(
   api: KubernetesApi,
   holds: readonly Hold[],
   signal: AbortSignal,
+  onAdmitted?: () => Promise<void>,
 ): Promise<void> {
   if (holds.length === 0) return;
   for (const hold of holds) {
@@ -126,9 +127,10 @@ export async function releaseHolds(
     const annotations = { [RECOVERY]: JSON.stringify({ ...hold.recovery, overwrites: false }) };
     if (hold.recovery?.overwrites === true)
       await patchObject(api, Policies, key, { metadata: { annotations } });
-    await remove(api, Bindings, key);
   }
+  for (const hold of holds) await remove(api, Bindings, { name: holdName(hold), signal });
   await waitForEffect(api, holds, false, signal);
+  await onAdmitted?.();
   for (const hold of holds) {
     await wakeControllers(api, hold.claim, signal);
     await remove(api, Policies, { name: holdName(hold), signal });
@@ -229,11 +231,7 @@ async function waitForEffect(
   await interruptible(signal, delay(PROPAGATION_MS));
 }
 
-/** Lets the pods start that a killed backup has left stopped. */
-export async function releaseBackupHolds(api: KubernetesApi, signal: AbortSignal): Promise<void> {
-  await releaseHolds(
-    api,
-    (await listHolds(api, signal)).filter(({ command }) => command === BACKUP_COMMAND),
-    signal,
-  );
+/** Those of a backup that is running, or was killed. */
+export async function listBackupHolds(api: KubernetesApi, signal: AbortSignal): Promise<readonly Hold[]> {
+  return (await listHolds(api, signal)).filter(({ command }) => command === BACKUP_COMMAND);
 }

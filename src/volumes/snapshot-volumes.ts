@@ -1,14 +1,16 @@
 import { z } from "zod";
 import type { BackupVolumes, HeldVolume } from "../backup/contents.ts";
+import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import type { Report } from "../journal/step.ts";
 import { formatBytes } from "../support/format.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { groupByHooks, type HookGroup, listHooks, withHooks } from "./backup-hooks.ts";
-import { BACKUP_COMMAND } from "./holds.ts";
+import { BACKUP_COMMAND, type Hold, listBackupHolds } from "./holds.ts";
 import { type Inventory, readInventory, type VolumeFolder } from "./inventory.ts";
 import { formatClaim, type VolumeLocation, volumePath } from "./layout.ts";
 import type { TemporaryMover } from "./mover.ts";
+import { isSameClaim } from "./names.ts";
 import { listPersistentVolumes } from "./persistent-volumes.ts";
 import { BACKUP_TAG, prepareRepository, type RepositorySession, runLocking } from "./repository-upkeep.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
@@ -20,6 +22,8 @@ export interface SnapshotRun extends RepositorySession {
   readonly unreachable: Readonly<BackupVolumes["missing"]>;
   readonly onProgress: (message: string) => void;
   readonly report: Report;
+  /** A killed backup has left the pods of these claims stopped. */
+  readonly leftovers: readonly Hold[];
   /** Whether the folder of this claim is left out. */
   readonly skips: (claim: string) => boolean;
 }
@@ -138,17 +142,25 @@ export async function listGroups(
   return groupByHooks(names, await listHooks(run.api, node, run.signal, warn));
 }
 
-function isStopped({ hooks }: HookGroup): boolean {
-  return hooks.some(({ stops }) => stops === true);
+function isStopped({ leftovers }: SnapshotRun, { claims, hooks }: HookGroup): boolean {
+  return (
+    leftovers.some(({ claim }) => claims.includes(formatClaim(claim))) ||
+    hooks.some(({ stops }) => stops === true)
+  );
 }
 
 export function withGroupStopped<T>(run: SnapshotRun, group: HookGroup, work: () => Promise<T>): Promise<T> {
-  if (!isStopped(group)) return work();
+  if (!isStopped(run, group)) return work();
   run.onProgress(`stopping the pods of ${group.claims.join(", ")}`);
   // Groups run in parallel, so they get no steps of their own.
   const report: Report = (event) => void (event.type === "warning" && run.report(event));
   const claims = group.claims.map((claim) => parseHeldClaim({ claim }));
-  return withWorkloadsStopped({ ...run, report }, { claims, command: BACKUP_COMMAND }, work);
+  return withWorkloadsStopped({ ...run, report }, { claims, command: BACKUP_COMMAND }, async () => {
+    const result = await work();
+    const holds = await listBackupHolds(run.api, run.signal);
+    if (claims.every((claim) => holds.some((hold) => isSameClaim(hold.claim, claim)))) return result;
+    throw new CastleError("volume/in-use", { message: "Another command started its pods while it was read" });
+  });
 }
 
 export function snapshotBetweenHooks<T>(
@@ -157,8 +169,8 @@ export function snapshotBetweenHooks<T>(
   sources: readonly T[],
   copy: (source: T) => Promise<HeldVolume>,
 ): Promise<readonly HeldVolume[]> {
-  const hooks = isStopped(group) ? [] : group.hooks;
-  const marks = isStopped(group) ? { stopped: true } : { hook: hooks.length > 0 };
+  const hooks = isStopped(run, group) ? [] : group.hooks;
+  const marks = isStopped(run, group) ? { stopped: true } : { hook: hooks.length > 0 };
   for (const { namespace, pod } of hooks) run.onProgress(`running the command of pod ${namespace}/${pod}`);
   return withHooks(run.api, { hooks, signal: run.signal }, () =>
     mapLimit(sources, 1, async (source) => ({ ...(await copy(source)), ...marks })),

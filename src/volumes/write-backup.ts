@@ -20,7 +20,7 @@ import { withBackupLease } from "./claims/lease.ts";
 import { type ClaimPlan, snapshotClaims } from "./claims/snapshot-claims.ts";
 import { type BackupSurvey, NO_CLAIMS, surveyBackup } from "./claims/survey-backup.ts";
 import { TemporaryPods } from "./claims/temporary-pods.ts";
-import { releaseBackupHolds } from "./holds.ts";
+import { listBackupHolds, releaseHolds } from "./holds.ts";
 import { STORAGE_CLASS, STORAGE_NAMESPACE } from "./layout.ts";
 import type { TemporaryMover } from "./mover.ts";
 import { damagedRepositoryError, listIds, type VolumeRepository } from "./repository.ts";
@@ -89,12 +89,21 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   const write = async (pods?: TemporaryPods) => {
     const { node, via } = await chooseMover(locked, pods, survey);
     const session = { api, repository, disks: locked.disks, via, signal };
-    if (survey?.responds === true && node !== undefined) await releaseBackupHolds(api, signal);
+    const leftovers = survey?.responds === true ? await listBackupHolds(api, signal) : [];
     if (pods !== undefined && node !== undefined) await prepareRepository(session, node);
     const skips = (claim: string) =>
       plan.names.includes(claim) || isExcluded({ claim, storageClass: STORAGE_CLASS }, selection);
-    const run = { ...session, backup: name, unreachable: locked.unreachable, report: target.report, skips };
-    const { volumes } = await backUpVolumes(run, plan, pods);
+    const run = {
+      ...session,
+      backup: name,
+      unreachable: locked.unreachable,
+      report: target.report,
+      skips,
+      leftovers,
+    };
+    const { volumes } = await backUpVolumes(run, plan, pods).finally(() =>
+      releaseHolds(api, leftovers, signal),
+    );
     const manifest = { ...draft.manifest, claims: survey?.saved };
     const written = await commit(target, { ...draft, manifest }, name, { ...volumes, foreign });
     if (node === undefined) return written;

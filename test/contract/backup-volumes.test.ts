@@ -42,14 +42,11 @@ let repository: VolumeRepository;
 async function openLocalMover(_: KubernetesApi, command: mover.MoverCommand) {
   const cwd = join(root, command.node);
   if (!existsSync(cwd)) throw new CastleError("volume/unreachable", { message: "off" });
-  const env: NodeJS.ProcessEnv = { PATH: `${dirname(restic)}:/usr/bin:/bin` };
+  const env: NodeJS.ProcessEnv = { PATH: `${dirname(restic)}:/usr/bin:/bin`, TMPDIR: root };
   for (const [name, value] of Object.entries(command.env ?? {}))
     env[name] = value instanceof Secret ? value.reveal() : value;
   const args = (command.args ?? []).map((word) => word.replace(DISK_PATH, cwd));
-  return execLocally(
-    { ...command, command: ["sh", "-euc", command.script.replaceAll("/tmp/", `${root}/`), "sh", ...args] },
-    { cwd, env },
-  );
+  return execLocally({ ...command, command: ["sh", "-euc", command.script, "sh", ...args] }, { cwd, env });
 }
 
 beforeEach(async () => {

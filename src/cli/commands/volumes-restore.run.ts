@@ -180,6 +180,7 @@ async function openSource(
   const source = selectHeld(volumes?.held ?? [], name, present, location.name);
   return {
     backup: `${location.storage.description}/${location.name}`,
+    held: volumes?.held ?? [],
     definitions: claims?.definitions ?? [],
     source,
     location,

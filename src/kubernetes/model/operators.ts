@@ -63,5 +63,7 @@ export const LonghornNodes = defineKind(LONGHORN, "Node", {
 
 export const PostgresClusters = defineKind("postgresql.cnpg.io/v1", "Cluster", {
   spec: z.object({ instances: count }).prefault({}),
-  status: z.object({ readyInstances: count, targetPrimary: optionalText }).prefault({}),
+  status: z
+    .object({ readyInstances: count, currentPrimary: optionalText, targetPrimary: optionalText })
+    .prefault({}),
 });

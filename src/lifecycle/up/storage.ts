@@ -14,6 +14,7 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { poll } from "../../support/poll.ts";
 import { planAdoption } from "../../volumes/adoption.ts";
 import { loadAgent } from "../../volumes/agent-bundle.ts";
+import { claimOrphanedDatabases } from "../../volumes/claims/orphaned-databases.ts";
 import { readClusterUid } from "../../volumes/foreign.ts";
 import { listHolds, releaseHolds } from "../../volumes/holds.ts";
 import { type Disk, readDisks } from "../../volumes/inventory.ts";
@@ -94,7 +95,11 @@ async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ de
     );
   // 4bc0a5a5 names its marker without the UID.
   const markers = await runOnAll(`ls ${marker} ${NODE_STATE_PATH}/adopted 2>/dev/null || true`);
-  if (markers.every((found) => found.trim() === "")) await reserveBackedUpVolumes(run, api, disks);
+  if (markers.every((found) => found.trim() === "")) {
+    await reserveBackedUpVolumes(run, api, disks);
+    if (run.snapshot === undefined)
+      await withApiRetry(run, () => claimOrphanedDatabases({ api, report, signal }, disks));
+  }
   await withApiRetry(run, async () => {
     const holds = await listHolds(api, signal);
     const isRecovered = (volume: VolumeLocation) =>

@@ -90,7 +90,7 @@ async function raise(original: CastleRun): Promise<UpResult> {
   // Restoring volumes may take hours, and workloads wait for them.
   const runnable = run.restoreVolumes === undefined ? nodes : storage;
   const listed = after([access, external], (cluster) =>
-    raiseBootstrap(run, cluster, { nodes: runnable, prepared }),
+    raiseBootstrap(run, cluster, { nodes: storage, prepared }),
   );
   const platform = after(
     [access, listed],

@@ -1,10 +1,12 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { releaseHolds } from "../../volumes/holds.ts";
+import { dropClaim } from "../../volumes/claims/definitions.ts";
+import { listRecoveries, releaseHolds } from "../../volumes/holds.ts";
 import type { VolumeFolder } from "../../volumes/inventory.ts";
 import { formatClaim } from "../../volumes/layout.ts";
+import { isSameClaim } from "../../volumes/names.ts";
 import { findVolume, listFolders, type Overview, type Volume } from "../../volumes/overview.ts";
-import { deleteClaim, unbindVolume } from "../../volumes/persistent-volumes.ts";
+import { unbindVolume } from "../../volumes/persistent-volumes.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "../../volumes/stop-workloads.ts";
 import { deleteData } from "../../volumes/swap.ts";
 
@@ -70,10 +72,16 @@ export async function deleteVolume(
       if (!keepsCopy) {
         // In this order: Flux may create the claim again immediately, and must not find the old volume.
         await unbindVolume(api, claim, signal);
-        if (requested !== undefined) await deleteClaim(api, claim, signal);
+        if (requested !== undefined) await dropClaim(access, claim, false);
       }
       // Left by a run that was killed after it had deleted the claim.
       if (hold !== undefined && requested === undefined) await releaseHolds(api, [hold], signal);
+      const recoveries = keepsCopy || hold === undefined ? [] : await listRecoveries(api, signal);
+      await releaseHolds(
+        api,
+        recoveries.filter((one) => isSameClaim(one.claim, claim)),
+        signal,
+      );
       return { detail: nodes.join(", ") || "none" };
     }),
   );

@@ -20,7 +20,7 @@ import {
 } from "../../volumes/foreign.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { queryRunningCluster, withApiRetry } from "../infrastructure/cluster-access.ts";
-import { saveClaims } from "./saved-claims.ts";
+import { markClaimsUnknown, saveClaims } from "./saved-claims.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
@@ -58,8 +58,12 @@ export async function saveVolumesBeforeWipe(
   const answer = mayAnswer
     ? await queryRunningCluster(run, (api, signal) => saveExternalVolumes({ ...run, signal }, api))
     : undefined;
-  if (answer !== undefined)
-    await queryRunningCluster(run, (api, signal) => saveClaims({ ...run, signal }, api, run.now()));
+  const hasSaved =
+    answer !== undefined &&
+    (await queryRunningCluster(run, (api, signal) =>
+      saveClaims({ ...run, signal }, api, run.now()).then(() => true),
+    ));
+  if (hasSaved !== true) await markClaimsUnknown(run);
   const { cluster, volumes } = await readSaved(run);
   if (cluster === undefined || volumes.length === 0) return;
   await runStep(run.report, { id: "save-external-volumes", title: "External volumes saved" }, async () => {

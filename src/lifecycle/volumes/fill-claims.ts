@@ -1,12 +1,15 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { listPath } from "../../kubernetes/model/kind.ts";
 import { PostgresClusters } from "../../kubernetes/model/operators.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
+import { Jobs } from "../../kubernetes/model/workload.ts";
 import { patchObject } from "../../kubernetes/model/write.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "../../volumes/claims/base-backup.ts";
 import { isDeselected } from "../../volumes/claims/copies.ts";
-import { dropClaim, RESTORED } from "../../volumes/claims/definitions.ts";
+import { dropClaim, RESTORED, reserveVolume } from "../../volumes/claims/definitions.ts";
 import { type Copy, clearContent, writeContent } from "../../volumes/claims/volume-content.ts";
 import type { RecoveryHold } from "../../volumes/holds.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
@@ -84,13 +87,13 @@ export async function recoverDatabase(
   const { holds, members, errors } = claims;
   const cluster = parseHeldClaim({ claim: database });
   const instances = listInstances(claims);
-  const overwrites = holds.some(({ recovery }) => recovery.overwrites === true);
+  const overwrites = holds.every(({ recovery }) => recovery.overwrites === true);
   const others = overwrites ? [] : await listOtherInstances(session, cluster, holds);
   const survivors = instances.filter(({ isComplete }) => isComplete && !overwrites);
-  if (survivors.length + others.length === 0) {
-    if (errors.length > 0) throw errors[0];
-    return restoreDatabase(session, cluster, instances);
-  }
+  const writers = survivors.filter(({ data }) => data?.isStandby === false);
+  // The instance that was not read may be the primary.
+  if (errors.length > 0 && writers.length + others.length === 0) throw errors[0];
+  if (survivors.length + others.length === 0) return restoreDatabase(session, cluster, instances);
   for (const error of errors) {
     if (!isFailure(error)) throw error;
     session.report({
@@ -100,7 +103,6 @@ export async function recoverDatabase(
   }
   const lost = instances.filter((instance) => !survivors.includes(instance));
   await dropInstances(session, lost);
-  const writers = survivors.filter(({ data }) => data?.isStandby === false);
   const [primary] = [...writers, ...survivors];
   // Otherwise the operator knows better.
   if (primary !== undefined && others.length + errors.length === 0 && writers.length <= 1)
@@ -125,7 +127,8 @@ function listInstances({ holds, members: all }: DatabaseClaims): readonly Instan
       name,
       members,
       data,
-      isComplete: members.every((member) => member.hasData || isOptional(member)),
+      isComplete:
+        data?.isDatabase === true && members.every((member) => member.hasData || isOptional(member)),
     };
   });
 }
@@ -159,8 +162,8 @@ async function restoreDatabase(
   if (partial !== undefined) {
     if (members.some(({ recovery }) => isDeselected(session.castle, recovery.saved))) return [];
     throw new CastleError("volume/not-restored", {
-      message: `${formatClaim(partial.claim)} has data, but another volume of the same instance is empty`,
-      hint: `bring that volume back, or replace the database with its backup: castle volumes restore ${formatClaim(partial.claim)}`,
+      message: `${formatClaim(partial.claim)} has data, but no instance of its database is complete`,
+      hint: `bring its other volumes back, or replace the database with its backup: castle volumes restore ${formatClaim(partial.claim)}`,
     });
   }
   if (copy === undefined) return startEmpty(session, cluster, instances);
@@ -195,8 +198,14 @@ async function startEmpty(
 async function dropInstances(session: RecoverySession, instances: readonly Instance[]): Promise<void> {
   for (const { claim, mounted, hasData, recovery } of instances.flatMap(({ members }) => members)) {
     await mounted.release();
+    // The operator may already be cloning to a new claim with this name, and would wait for that Job forever.
+    const labelSelector = `${INSTANCE}=${recovery.saved.claim.metadata.labels[INSTANCE]}`;
+    const path = `${listPath(Jobs, { namespace: claim.namespace, labelSelector })}&propagationPolicy=Background`;
+    await changeIfExists(session.api, { method: "DELETE", path, signal: session.signal });
     await stopPods(session, [claim]);
-    await dropClaim(session, claim, hasData && recovery.overwrites !== true);
+    const retains = hasData && recovery.overwrites !== true;
+    await dropClaim(session, claim, retains);
+    if (!retains) await reserveVolume(session.api, mounted.volume.metadata.name, claim, session.signal);
   }
 }
 
@@ -215,8 +224,8 @@ async function setPrimary(
     };
     await patchObject(api, PersistentVolumeClaims, { ...member.claim, signal }, { metadata });
   }
-  const current = (await find(api, PostgresClusters, { ...cluster, signal }))?.status.targetPrimary;
-  if (current !== undefined && current !== name)
+  const current = (await find(api, PostgresClusters, { ...cluster, signal }))?.status;
+  if ([current?.targetPrimary, current?.currentPrimary].some((one) => (one ?? name) !== name))
     await patchObject(
       api,
       PostgresClusters,

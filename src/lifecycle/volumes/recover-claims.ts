@@ -5,7 +5,13 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { findCopy, isDeselected } from "../../volumes/claims/copies.ts";
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
-import { listRecoveries, type Recovery, type RecoveryHold, releaseBackupHolds } from "../../volumes/holds.ts";
+import {
+  listBackupHolds,
+  listRecoveries,
+  type Recovery,
+  type RecoveryHold,
+  releaseHolds,
+} from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -23,10 +29,10 @@ export async function recoverClaims(
   api: KubernetesApi,
   installed: Promise<unknown>,
 ): Promise<void> {
-  const { recovery, report, signal, timeout } = run;
+  const { recovery, report, signal } = run;
   if (recovery === undefined) return;
   const holds = await withApiRetry(run, async () => {
-    await releaseBackupHolds(api, signal);
+    await releaseHolds(api, await listBackupHolds(api, signal), signal);
     return listRecoveries(api, signal);
   });
   if (holds.length === 0) return;
@@ -47,11 +53,7 @@ export async function recoverClaims(
   };
   const recover = async (group: readonly RecoveryHold[]) => {
     try {
-      recovery.results.push(
-        ...(await withApiRetry({ signal, timeout }, () =>
-          recoverGroup({ ...session, findCopy: findCopyOf }, group),
-        )),
-      );
+      recovery.results.push(...(await recoverGroup({ ...session, findCopy: findCopyOf }, group)));
     } catch (error) {
       if (!isFailure(error)) throw error;
       const failure = notRestoredError(group, error);

@@ -1,10 +1,15 @@
+import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
+import { listOf } from "../../kubernetes/model/meta.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
 import { matchesAffinity, PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import { createObject } from "../../kubernetes/model/write.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { listUserPatches } from "../../spec/patch-translation.ts";
 import { isDeselected } from "../../volumes/claims/copies.ts";
 import { createClaim, dropClaim, renewDefinition } from "../../volumes/claims/definitions.ts";
 import { listMounts, type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
@@ -23,6 +28,7 @@ import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { fillMembers, recoverDatabase } from "./fill-claims.ts";
 export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "timeout"> {
   readonly pods: TemporaryPods;
@@ -45,7 +51,19 @@ export async function recoverGroup(
   session: RecoverySession,
   holds: readonly RecoveryHold[],
 ): Promise<readonly VolumeRestore[]> {
-  const { api, castle, signal } = session;
+  const results = await withApiRetry(session, () => fillGroup(session, holds));
+  // Retried separately, because the pods may be writing again.
+  await withApiRetry(session, () =>
+    releaseHolds(session.api, holds, session.signal, () => createBarePods(session, holds)),
+  );
+  return results;
+}
+
+async function fillGroup(
+  session: RecoverySession,
+  holds: readonly RecoveryHold[],
+): Promise<readonly VolumeRestore[]> {
+  const { castle } = session;
   const opened = await Promise.allSettled(holds.map((hold) => openMember(session, hold)));
   const members = opened.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
   const errors = opened.flatMap((one): unknown[] => (one.status === "rejected" ? [one.reason] : []));
@@ -62,21 +80,25 @@ export async function recoverGroup(
   } finally {
     for (const { mounted } of members) await mounted.release();
   }
-  await releaseHolds(api, holds, signal);
+  return results;
+}
+
+async function createBarePods(
+  { api, report, signal }: RecoverySession,
+  holds: readonly RecoveryHold[],
+): Promise<void> {
   for (const pod of holds.flatMap(({ recovery }) => recovery.pods ?? [])) {
     await createObject(api, Pods, pod, signal).catch((error: unknown) => {
       // The hold of its last claim creates it.
-      if (!isFailure(error)) throw error;
-      if (!error.message.includes("castle-recovery-"))
-        session.report({ type: "warning", message: error.message });
+      if (!isFailure(error) || error.code !== "kubernetes/rejected") throw error;
+      if (!error.message.includes("castle-recovery-")) report({ type: "warning", message: error.message });
     });
   }
-  return results;
 }
 
 const STUCK_TIMEOUT_MS = 30_000;
 /** A CSI driver's answer for a volume that it does not have. While it starts, it may not know the node either. */
-const NOT_FOUND = /code = NotFound desc = (?!.*\bnode\b)/i;
+const NOT_FOUND = /code = NotFound desc = (?!(?:(?!volume).)*\bnode\b)/i;
 
 async function openMember(session: RecoverySession, given: RecoveryHold): Promise<Member> {
   const { api, pods, report, signal, startAfter, stuckClasses, timeout } = session;
@@ -168,10 +190,10 @@ async function planNewVolume(
 
 /** Without its disk, the folder would look empty, and the disk would later hide the restored data. */
 async function createFolder(
-  { api, pods, signal }: RecoverySession,
+  { api, castle, pods, signal }: RecoverySession,
   { node, path, disk }: { readonly node: string; readonly path: string; readonly disk: string | undefined },
 ): Promise<void> {
-  const needed = [DISK_PATH, disk].find(
+  const needed = [DISK_PATH, disk, ...listUserDisks(castle, node)].find(
     (one) => one !== undefined && one !== "/var" && `${path}/`.startsWith(`${one}/`),
   );
   if (needed !== undefined && !(await listMounts(pods, node)).includes(needed))
@@ -192,3 +214,17 @@ function findDisk({ claim, recovery }: RecoveryHold, copy: Copy | undefined): st
     ? copy.source?.mountPoint
     : undefined;
 }
+
+/** Where the node's configuration mounts disks. */
+function listUserDisks(castle: Castle, name: string): readonly string[] {
+  const node = castle.nodes.find((one) => one.name === name);
+  return (node === undefined ? [] : listUserPatches(castle, node)).flatMap(({ content }) => {
+    const isVolume = /^(?:User|Existing)VolumeConfig$/.test(String(getAt(content, "kind")));
+    if (isVolume)
+      return getAt(content, "volumeType") === "directory" ? [] : `/var/mnt/${String(getAt(content, "name"))}`;
+    const disks = disksShape.safeParse(getAt(content, "machine.disks")).data ?? [];
+    return disks.flatMap(({ partitions }) => partitions.map(({ mountpoint }) => mountpoint));
+  });
+}
+
+const disksShape = z.array(z.object({ partitions: listOf(z.object({ mountpoint: z.string() })) }));

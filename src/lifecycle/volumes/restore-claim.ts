@@ -17,8 +17,11 @@ import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { notRestoredError } from "./recover-claims.ts";
 import { recoverGroup } from "./recover-group.ts";
+import { mergeClaims } from "./saved-claims.ts";
 export interface ClaimRequest {
   readonly source: HeldVolume;
+  /** All volumes of its backup. */
+  readonly held: readonly HeldVolume[];
   /** The backup's path or address, and the claims that it has saved. */
   readonly backup: string;
   readonly definitions: readonly SavedClaim[];
@@ -27,7 +30,7 @@ export interface ClaimRequest {
   readonly class?: string | undefined;
 }
 
-export interface ClaimRestore {
+export interface ClaimRestore extends Pick<ClaimRequest, "held"> {
   readonly claim: Claim;
   /** For a database, one for each of its claims. */
   readonly recoveries: readonly Recovery[];
@@ -43,12 +46,15 @@ export async function planClaimRestore(
   const { source, backup, definitions, class: storageClass } = request;
   const claim = parseTarget(request);
   await assertClassExists(api, storageClass, signal);
-  const live = await readDefinitions(api, signal);
+  // An interrupted run may have deleted claims that still have a hold.
+  const waiting = (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved);
+  const live = mergeClaims(await readDefinitions(api, signal), waiting);
+  const original = [...live, ...definitions].find((one) => nameSaved(one) === source.claim);
+  const database =
+    formatClaim(claim) === source.claim && original !== undefined && findDatabase(original.claim.metadata);
   const select = (all: readonly SavedClaim[]) =>
     all.filter((one) =>
-      formatClaim(claim) === source.claim
-        ? findCopy([source], one) !== undefined
-        : nameSaved(one) === formatClaim(claim),
+      database ? findDatabase(one.claim.metadata) === database : nameSaved(one) === formatClaim(claim),
     );
   const existing = select(live);
   const [first] = existing;
@@ -61,12 +67,17 @@ export async function planClaimRestore(
       message: `--as ${formatClaim(claim)}: that claim belongs to a CloudNativePG cluster`,
       hint: "choose another name",
     });
-  const original = [...live, ...definitions].find((one) => nameSaved(one) === source.claim);
   const targets = [existing, select(definitions)].find(({ length }) => length > 0) ?? [
     defineCopy(claim, source, original),
   ];
   const recoveries = targets.map((saved): Recovery => {
-    const common = { backup, source: source.claim, overwrites: existing.length > 0, isLost: true };
+    const copy = database ? findCopy(request.held, saved) : source;
+    if (copy === undefined)
+      throw new CastleError("volume/not-found", {
+        message: `The backup has the files of the database ${database}, but not those of its claim ${nameSaved(saved)}`,
+        hint: "choose another backup with --from, or remove that instance first",
+      });
+    const common = { backup, source: copy.claim, overwrites: existing.length > 0, isLost: true };
     // The class castle finds a volume by the claim's name, so it has no other one to offer.
     if (storageClass === undefined || (storageClass === STORAGE_CLASS && saved.place === "data-disk"))
       return { ...common, saved };
@@ -80,7 +91,7 @@ export async function planClaimRestore(
     if (saved.claim.spec.volumeName === undefined)
       await assertClassExists(api, saved.claim.spec.storageClassName ?? "", signal);
   }
-  return { claim, recoveries, replaced: existing.length > 0 };
+  return { claim, recoveries, held: request.held, replaced: existing.length > 0 };
 }
 
 function parseTarget({ source, as: name = source.claim }: ClaimRequest): Claim {
@@ -153,7 +164,8 @@ export async function restoreClaim(
     ...run,
     api,
     pods,
-    findCopy: () => Promise.resolve(copy),
+    findCopy: ({ source }: Recovery) =>
+      Promise.resolve({ ...copy, ...plan.held.find(({ claim }) => claim === source) }),
     stuckClasses: new Set<string>(),
     onSwap,
   };

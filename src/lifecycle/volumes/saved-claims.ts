@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
@@ -9,6 +9,7 @@ import { formatId } from "../../kubernetes/model/meta.ts";
 import { type Api, find, list } from "../../kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import { patchObject } from "../../kubernetes/model/write.ts";
+import { getAt } from "../../spec/config-tree.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { backsUpVolumes, findCopy, isDeselected } from "../../volumes/claims/copies.ts";
@@ -57,15 +58,20 @@ export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date
       one.choice === "included" && !isOnDataDisk(one) ? one.claim : [],
     ),
   );
+  // The backups may have more claims than this checkout selects.
+  const complete = castle.backup?.volumes && wiped?.toISOString();
   const claims = mergeClaims(
     (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved),
-    definitions.filter((one) => maySurvive(one) || selected.has(nameSaved(one))),
+    definitions.filter(
+      (one) =>
+        maySurvive(one) ||
+        selected.has(nameSaved(one)) ||
+        (complete !== undefined && isNeeded && mayHaveCopy(one)),
+    ),
   ).map(detachDefinition);
   if (claims.length === 0 && !isNeeded) return;
   const cluster = await readClusterUid(api, signal);
   const isWaiting = (saved.cluster ?? cluster) !== cluster && !(await hasClaims(api, signal));
-  // Without a selection, this checkout may not know of all claims that the backups have.
-  const complete = castle.backup?.volumes && wiped?.toISOString();
   await writeSaved(
     run,
     isWaiting
@@ -74,8 +80,21 @@ export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date
   );
 }
 
+function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean {
+  const isEphemeral = metadata.ownerReferences?.some((owner) => getAt(owner, "kind") === "Pod") === true;
+  return (
+    place !== "data-disk" && spec.volumeName !== undefined && spec["volumeMode"] !== "Block" && !isEphemeral
+  );
+}
+
+/** Before the wipe of a cluster that does not respond, so that a later run does not take the next one's claims for all. */
+export async function markClaimsUnknown(run: StoreRun): Promise<void> {
+  if (run.castle.backup?.volumes !== undefined && (await run.store.get("volumes-key")) !== undefined)
+    await writeSaved(run, { cluster: "unknown", ...(await readSaved(run)) });
+}
+
 /** The first list wins. */
-function mergeClaims(first: readonly SavedClaim[], second: readonly SavedClaim[]): SavedClaim[] {
+export function mergeClaims(first: readonly SavedClaim[], second: readonly SavedClaim[]): SavedClaim[] {
   return [...new Map([...second, ...first].map((one) => [nameSaved(one), one])).values()];
 }
 
@@ -99,11 +118,12 @@ export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty
   if (claims.length > 0) {
     await runStep(report, { id: "claims", title: "Claims created before their applications" }, async () => {
       await writeSaved(run, { ...pending, claims: mergeClaims(claims, saved.claims) });
-      // The data of a database on a storage server is there, and castle has no copy that it could check it for.
+      const backup = await run.recovery?.openCopies().catch(ignoreFailure);
+      // Without backups of volumes, a storage server is trusted to have its data.
       const held = claims.filter(({ place }) => place !== "external" || backsUpVolumes(castle));
       await placeRecoveries(
         api,
-        held.map((one) => ({ saved: one })),
+        held.map((one) => ({ saved: one, backup: findCopy(backup?.copies ?? [], one) && backup?.location })),
         signal,
       );
       for (const one of claims) await createClaim(api, one, signal);
@@ -133,7 +153,7 @@ async function listDueClaims(
     if (saved.wiped === undefined && castle.backup?.volumes !== undefined && saved.cluster !== undefined) {
       // The next run has to ask again, although it finds etcd running.
       await writeSaved(run, saved);
-      await requireAgreement(run, what, error.hint ?? "castle backups");
+      await requireAgreement({ confirm: run.recovery?.confirm }, what, error.hint ?? "castle backups");
     }
     return undefined;
   });

@@ -6,27 +6,13 @@ import { addStoredAccess, findBackupFile, openBackupStorage, readBackup } from "
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { Nodes } from "../../kubernetes/model/core.ts";
-import { isReady } from "../../kubernetes/model/meta.ts";
-import { findOwner, listClaimNames, Pods, UNFINISHED } from "../../kubernetes/model/pod.ts";
-import { list, remove } from "../../kubernetes/model/read.ts";
 import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
 import type { CastleRun, ClaimRecovery } from "../../lifecycle/castle-run.ts";
-import { type Effect, hasEffect, selectAffected } from "../../lifecycle/effects.ts";
-import { queryRunningCluster, withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { formerName, type SecretStore } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
-import { INSTANCE } from "../../volumes/claims/base-backup.ts";
 import type { Copies } from "../../volumes/claims/copies.ts";
-import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
-import { listRecoveries, placeRecoveries } from "../../volumes/holds.ts";
-import { formatClaim } from "../../volumes/layout.ts";
-import { locateVolumes } from "../../volumes/locations.ts";
 import { openRestoreSource } from "../../volumes/restore-source.ts";
-import { type SurveyedClaim, surveyClaims } from "../../volumes/selection.ts";
 import { listOwnBackups, mayHaveVolumeBackups } from "./lost-disks.ts";
 export function createRecovery(context: CastleContext, run: CastleRun): ClaimRecovery {
   const opened = new Map<string | undefined, Promise<Copies | undefined>>();
@@ -35,7 +21,7 @@ export function createRecovery(context: CastleContext, run: CastleRun): ClaimRec
     opened.set(backup, copies);
     return copies;
   };
-  return { openCopies, results: [], failures: [] };
+  return { openCopies, confirm: run.confirm, results: [], failures: [] };
 }
 
 async function readCopies(
@@ -43,7 +29,9 @@ async function readCopies(
   run: CastleRun,
   backup: string | undefined,
 ): Promise<Copies | undefined> {
-  if (backup === undefined && !(await mayHaveVolumeBackups(given, run.store))) return undefined;
+  const hasClaims =
+    given.castle.backup?.volumes !== undefined && (await run.store.get("saved-claims")) !== undefined;
+  if (backup === undefined && !hasClaims && !(await mayHaveVolumeBackups(given, run.store))) return undefined;
   const context = await addStoredAccess(given, run.store);
   // On another computer, the same backup has another path.
   const storage =
@@ -73,6 +61,7 @@ async function readCopies(
     (await openRestoreSource(storage, contents, [])).key,
   );
   return {
+    location: `${storage.description}/${name}`,
     taken,
     cluster: claims?.cluster,
     definitions: claims?.definitions ?? [],
@@ -96,78 +85,6 @@ async function listFormerClusters(store: SecretStore): Promise<readonly string[]
   );
 }
 
-/** Before nodes lose their disks or return empty, keeps the pods of their selected claims from starting without data. */
-export async function holdLostClaims(run: CastleRun, effects: readonly Effect[]): Promise<void> {
-  const { castle } = run;
-  const nodes = selectAffected(
-    castle.nodes,
-    effects,
-    "delete-machine",
-    "create-machine",
-    "join",
-    "EPHEMERAL",
-  ).map(({ name }) => name);
-  if (
-    nodes.length === 0 ||
-    castle.backup?.volumes === undefined ||
-    hasEffect(effects, "delete-etcd", "restore-etcd")
-  )
-    return;
-  await queryRunningCluster(run, async (api, probe) => {
-    const lost = (await locateVolumes(api, probe)).flatMap(({ place, copies = [], claim }) =>
-      place === "nodes" && copies.some((group) => group.every((node) => nodes.includes(node))) ? claim : [],
-    );
-    if (lost.length === 0) return;
-    // The cluster responds, so a failure from here on must not pass for a cluster that is gone.
-    await withApiRetry(run, () => holdClaims(run, api, lost)).catch((cause: unknown) => {
-      if (!isFailure(cause)) throw cause;
-      throw new CastleError("volume/failed", {
-        message: `The pods of ${lost.join(", ")} cannot be kept from starting empty. ${cause.message}`,
-        hint: "castle health, then run the same command again",
-        cause,
-      });
-    });
-  });
-}
-
-async function holdClaims(
-  { castle, effects = [], signal }: CastleRun,
-  api: KubernetesApi,
-  lost: readonly string[],
-): Promise<void> {
-  const held = new Set((await listRecoveries(api, signal)).map(({ claim }) => formatClaim(claim)));
-  const selected = (await surveyClaims(api, castle.backup?.volumes, signal)).filter(
-    ({ choice }) => choice === "included",
-  );
-
-  const owners = new Set(selected.filter(({ claim }) => lost.includes(claim)).map(nameOwner));
-  const names = new Set(selected.filter((one) => owners.has(nameOwner(one))).map(({ claim }) => claim));
-  const due = (await readDefinitions(api, signal)).filter(
-    (one) => names.has(nameSaved(one)) && !held.has(nameSaved(one)),
-  );
-  await placeRecoveries(
-    api,
-    due.map((saved) => ({ saved, isLost: true })),
-    signal,
-  );
-  // No drain removes the pods of a node that is down, and a new machine with its name would start them.
-  const ready = new Set(
-    (await list(api, Nodes, { signal })).filter(isReady).map(({ metadata }) => metadata.name),
-  );
-  const drained = new Set(
-    selectAffected(castle.nodes, effects, "drain", "delete-machine", "EPHEMERAL").map(({ name }) => name),
-  );
-  for (const pod of await list(api, Pods, { fieldSelector: UNFINISHED, signal })) {
-    const { metadata, spec } = pod;
-    const usesClaim = listClaimNames(spec).some((name) => names.has(`${metadata.namespace}/${name}`));
-    const isDrained =
-      ready.has(spec.nodeName ?? "") &&
-      drained.has(spec.nodeName ?? "") &&
-      findOwner(pod)?.kind !== "DaemonSet";
-    if (usesClaim && !isDrained) await remove(api, Pods, { ...metadata, signal });
-  }
-}
-
 /** @throws CastleError volume/not-restored */
 export function assertClaimsRestored({ failures }: ClaimRecovery): void {
   const [first] = failures;
@@ -182,9 +99,4 @@ export function assertClaimsRestored({ failures }: ClaimRecovery): void {
 
 function mayHaveClaims(one: StoredBackup) {
   return !isDescribed(one) || (one.volumes?.held.length ?? 0) > 0;
-}
-
-/** All volumes of a database instance are checked together. */
-function nameOwner({ claim, database, request }: SurveyedClaim) {
-  return database === undefined ? claim : `${database}/${request.metadata.labels[INSTANCE]}`;
 }

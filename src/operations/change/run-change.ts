@@ -13,8 +13,9 @@ import { readGivenKeys } from "../../secrets/own-keys.ts";
 import { createAgreement, subtractEffects } from "./agreement.ts";
 import { checkScheduleAccess, updateScheduleAfter } from "./backup-schedule.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
-import { assertClaimsRestored, createRecovery, holdLostClaims } from "./claim-recovery.ts";
+import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
 import { assertPlannable } from "./guards.ts";
+import { LostClaims } from "./lost-claims.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
 import { checkStore, withSavedSecrets } from "./secrets.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
@@ -111,6 +112,7 @@ export async function runChange<P extends ChangePlan, T>(
     await agree(review, plan.question);
     if (plan.isEmpty === true) return { plan, review, done: false };
     const effects = [...review.effects];
+    const lostClaims = new LostClaims(locked);
     const extendPlan = async (more: readonly Effect[]) => {
       if (subtractEffects(more, effects).length === 0) return;
       const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
@@ -118,14 +120,19 @@ export async function runChange<P extends ChangePlan, T>(
       effects.push(...subtractEffects(found.effects, effects));
       context.showPlan?.({ ...review, effects, refusals: found.refusals });
       await agree(found);
-      await holdLostClaims({ ...locked, effects }, found.effects);
+      if (!hasEffect(effects, "delete-etcd", "restore-etcd")) await lostClaims.hold(found.effects);
     };
-    const run = { ...locked, effects, extendPlan, recovery: createRecovery(context, locked) };
+    const run = {
+      ...locked,
+      effects,
+      extendPlan,
+      recovery: { ...createRecovery(context, locked), hold: lostClaims.holdDeferred },
+    };
     await saveOwnKeys(run, keys);
     await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
-    await holdLostClaims(run, effects);
-    const apply = () => change.apply(run, plan);
+    await lostClaims.hold(effects);
+    const apply = () => change.apply(run, plan).catch(lostClaims.explain);
     const result = await (urgency === undefined ? withSavedSecrets(context, run, change, apply) : apply());
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),

@@ -1,5 +1,6 @@
 import { type SavedClaim, savedPodShape } from "../../backup/contents.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { objectPath } from "../../kubernetes/model/kind.ts";
 import {
   findOwner,
   hasFinished,
@@ -8,7 +9,8 @@ import {
   Pods,
   UNFINISHED,
 } from "../../kubernetes/model/pod.ts";
-import { type Api, get, list, remove } from "../../kubernetes/model/read.ts";
+import { type Api, get, list } from "../../kubernetes/model/read.ts";
+import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
@@ -59,7 +61,11 @@ export async function holdRestoredClaims(
   for (const pod of await list(api, Pods, { fieldSelector: UNFINISHED, signal })) {
     const { metadata, spec } = pod;
     if (listClaimNames(spec).some((name) => names.includes(`${metadata.namespace}/${name.toLowerCase()}`)))
-      await remove(api, Pods, { ...metadata, signal });
+      await changeIfExists(api, {
+        method: "DELETE",
+        path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`,
+        signal,
+      });
   }
   await resumeScheduler(api, signal);
 }

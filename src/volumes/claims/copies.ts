@@ -11,6 +11,8 @@ export interface Copies {
   /** The UID of the cluster that had the claims. */
   readonly cluster: string | undefined;
   readonly taken: string;
+  /** The backup's path or address. */
+  readonly location: string;
 }
 
 /** A base backup serves every claim of its database, also one that was created later. */

@@ -12,7 +12,7 @@ import {
   toPortable,
   volumeShape,
 } from "../foreign.ts";
-import { type Claim, formatClaim } from "../layout.ts";
+import { type Claim, formatClaim, STORAGE_CLASS } from "../layout.ts";
 import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 /** On a claim: the ID of the snapshot that was restored to it. */
@@ -102,7 +102,36 @@ export async function createClaim(
   if ((await find(api, Claims, { ...claim.metadata, signal })) !== undefined) return;
   await createObject(api, Namespaces, { metadata: { name: claim.metadata.namespace, ...namespace } }, signal);
   if (volume !== undefined) await createObject(api, PersistentVolumes, volumeShape.parse(volume), signal);
-  await createObject(api, PersistentVolumeClaims, claim, signal);
+  const { volumeName } = claim.spec;
+  const isReserved =
+    volumeName !== undefined && (await reserveVolume(api, volumeName, claim.metadata, signal));
+  const spec = { ...claim.spec, volumeName: isReserved ? volumeName : undefined };
+  await createObject(api, PersistentVolumeClaims, { ...claim, spec }, signal);
+}
+
+/** Lets the next claim of this name bind the volume of a deleted one. @returns false if the volume is gone, going, or taken */
+export async function reserveVolume(
+  api: Api,
+  name: string,
+  claim: Claim,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const volume = await find(api, PersistentVolumes, { name, signal });
+  if (volume === undefined || volume.spec.storageClassName === STORAGE_CLASS) return false;
+  const { claimRef, persistentVolumeReclaimPolicy } = volume.spec;
+  if (claimRef?.uid === undefined) return true;
+  if (
+    persistentVolumeReclaimPolicy !== "Retain" ||
+    `${claimRef.namespace}/${claimRef.name}` !== formatClaim(claim)
+  )
+    return false;
+  await patchObject(
+    api,
+    PersistentVolumes,
+    { name, signal },
+    { spec: { claimRef: { uid: null, resourceVersion: null } } },
+  );
+  return true;
 }
 
 /** Deletes a claim that has a hold. @param retains its volume stays, whatever its reclaim policy is */

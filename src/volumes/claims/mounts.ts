@@ -9,6 +9,7 @@ import {
   PersistentVolumeClaims,
   PersistentVolumes,
 } from "../../kubernetes/model/storage.ts";
+import { sha256 } from "../../support/sha256.ts";
 import { findFolder, type VolumeObject, volumeShape } from "../foreign.ts";
 import { type Claim, TEMPORARY_LABEL, type VolumeLocation, volumePath } from "../layout.ts";
 import { runInMover, type TemporaryMover } from "../mover.ts";
@@ -87,7 +88,7 @@ async function attach(pods: TemporaryPods, request: MountRequest, users: readonl
     if (running !== undefined && String(bound.spec["accessModes"]).includes("ReadWriteOncePod"))
       return { node: pinned, volume: bound, pod: running };
   }
-  const placement = pinned === undefined ? prefer(nodes, former) : pinTo(pinned);
+  const placement = pinned === undefined ? prefer(nodes, former ?? claim.namespace) : pinTo(pinned);
   const pod = await pods.mount(claim, placement, request).catch((error: unknown) => {
     // A quota or a policy may refuse another pod.
     if (running !== undefined && isFailure(error) && error.code === "kubernetes/rejected") return running;
@@ -120,10 +121,17 @@ function chooseNode(nodes: readonly Node[], { spec }: VolumeObject, former: stri
 }
 
 /** The scheduler has to place this pod, because it also asks for the volume. */
-function prefer(nodes: readonly Node[], name: string | undefined): object {
-  const node = nodes.find((one) => one.metadata.name === name && isReady(one));
+function prefer(nodes: readonly Node[], former: string): object {
+  const ready = nodes.filter(isReady);
+  const open = ready.filter(({ spec }) => spec.taints.length === 0);
+  // The claims of a node that is gone stay together, because one pod may need several.
+  const node =
+    ready.find(({ metadata }) => metadata.name === former) ??
+    open[Number.parseInt(sha256(former).slice(0, 6), 16) % open.length];
   if (node === undefined) return {};
-  const preference = { matchFields: [{ key: "metadata.name", operator: "In", values: [name] }] };
+  const preference = {
+    matchFields: [{ key: "metadata.name", operator: "In", values: [node.metadata.name] }],
+  };
   return {
     tolerations: node.spec.taints.map(({ key }) => ({ key, operator: "Exists" })),
     affinity: {

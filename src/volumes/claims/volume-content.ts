@@ -49,11 +49,14 @@ settle() {
 
 const INSPECT = `
 if has_entries .; then echo data; fi
+if [ -e pgdata/global/pg_control ]; then echo control; fi
 if [ -L pgdata/pg_wal ]; then echo wal; fi
 if [ -e pgdata/standby.signal ]; then echo standby; fi`;
 
 export interface Content {
   readonly hasData: boolean;
+  /** It has the file that a clone of PostgreSQL gets last. */
+  readonly isDatabase: boolean;
   /** For PostgreSQL: its write-ahead log is on another volume. */
   readonly needsWal: boolean;
   readonly isStandby: boolean;
@@ -68,6 +71,7 @@ export async function inspectContent(access: VolumeAccess, mounted: Mounted): Pr
   );
   return {
     hasData: found.includes("data"),
+    isDatabase: found.includes("control"),
     needsWal: found.includes("wal"),
     isStandby: found.includes("standby"),
   };
