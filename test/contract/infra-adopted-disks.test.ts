@@ -69,7 +69,8 @@ const RETURNED = { ...SAME, scsi2: ORIGINAL.scsi0 };
 async function expectReturned(): Promise<void> {
   expect(await readDisks()).toEqual(RETURNED);
   expect(await listIds()).toEqual([VMID]);
-  expect(await client.volumes("pve1", "local-lvm")).toHaveLength(4);
+  const volumes = await client.volumes("pve1", "local-lvm");
+  expect(volumes.filter(({ volid }) => !volid.endsWith("cloudinit"))).toHaveLength(4);
   expect(await client.options({ host: "pve1", vmid: VMID }, "current")).toMatchObject({ smbios1: UUID });
 }
 
@@ -178,6 +179,16 @@ it("a transfer that is interrupted after any change continues in either directio
       expect(await listIds()).toEqual([VMID]);
     }
   }
+});
+
+it("in a resource pool, a holder that an interruption has left without tags is used again", async () => {
+  await client.makePool("talos", "");
+  const connection = { ...rack.connection, pool: "talos" };
+  await interrupt(2, (query) => keep({ ...query, connection }));
+  expect((await client.machines())[1]).toMatchObject({ vmid: HOLDER, pool: "talos", tags: [] });
+  await keep({ ...(await openQuery()), connection });
+  expect(await readDisks(HOLDER)).toEqual(ORIGINAL);
+  await giveBack(await openQuery());
 });
 
 it("up returns the disks to an old machine that was started without them", async () => {
