@@ -189,16 +189,19 @@ const regularSuites: readonly Suite[] = [
   {
     name: "volumes",
     tests: ["test/contract/{released-backups,storage-class,*volume*}", "test/e2e/volumes*"],
-    covers: ["src/{volumes,agent,backup,lifecycle/volumes}/**", "src/cli/commands/volumes*"],
+    covers: [
+      "src/{volumes,agent,backup,lifecycle/volumes,operations/verify}/**",
+      "src/cli/commands/volumes*",
+    ],
     sets: STORAGE,
     parts: [...API_SERVER, "restic"],
   },
   {
     name: "data",
-    tests: ["test/e2e/data*"],
+    tests: ["test/contract/saved-claims", "test/e2e/data*"],
     covers: ["src/{volumes,agent,lifecycle/{backup,volumes},operations/restore}/**", "test/fixtures/data/**"],
     sets: STORAGE,
-    parts: ["local-path-provisioner", "restic", "talosctl"],
+    parts: [...API_SERVER, "local-path-provisioner", "restic", "talosctl"],
   },
   {
     name: "trust",

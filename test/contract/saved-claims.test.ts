@@ -1,0 +1,152 @@
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { CastleError } from "../../src/errors/castle-error.ts";
+import { Namespaces, ServiceAccounts } from "../../src/kubernetes/model/core.ts";
+import { Pods } from "../../src/kubernetes/model/pod.ts";
+import { get, list } from "../../src/kubernetes/model/read.ts";
+import { PersistentVolumeClaims, PersistentVolumes } from "../../src/kubernetes/model/storage.ts";
+import { createObject, patchObject } from "../../src/kubernetes/model/write.ts";
+import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
+import { recreateClaims, saveClaims } from "../../src/lifecycle/volumes/saved-claims.ts";
+import { detachDefinition, nameSaved, readDefinitions } from "../../src/volumes/claims/definitions.ts";
+import { withBackupLease } from "../../src/volumes/claims/lease.ts";
+import { listRecoveries, releaseHolds } from "../../src/volumes/holds.ts";
+import { TEMPORARY_LABEL } from "../../src/volumes/layout.ts";
+import { deleteClaim } from "../../src/volumes/persistent-volumes.ts";
+import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
+import { memoryStore } from "../fixtures/memory-store.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+
+const { signal } = new AbortController();
+const namespace = "family";
+const store = memoryStore();
+const castle = { nodes: [], backup: { volumes: { include: ["*/*"], exclude: ["family/cache"] } } };
+const unreachable = () => Promise.reject(new CastleError("backup/place", { message: "S3 is down" }));
+
+function createRun(openCopies: () => Promise<unknown>, overrides = {}) {
+  return {
+    castle,
+    store,
+    signal,
+    report: () => undefined,
+    recovery: { openCopies },
+    ...overrides,
+  } as unknown as CastleRun;
+}
+
+async function addClaim({ api }: ApiServer, name: string, source: object) {
+  const common = { accessModes: ["ReadWriteOnce"], storageClassName: "fast" };
+  const claimRef = { namespace, name, uid: "1" };
+  await createObject(
+    api,
+    PersistentVolumes,
+    { metadata: { name }, spec: { ...common, ...source, claimRef, capacity: { storage: "1Gi" } } },
+    signal,
+  );
+  await patchObject(api, PersistentVolumes, { name, signal }, { status: { phase: "Bound" } });
+  const ownerReferences = [{ apiVersion: "apps/v1", kind: "StatefulSet", name, uid: "2" }];
+  const metadata = {
+    namespace,
+    name,
+    ownerReferences,
+    labels: { app: name },
+    annotations: { "pv.kubernetes.io/bind-completed": "yes" },
+  };
+  await createObject(
+    api,
+    PersistentVolumeClaims,
+    { metadata, spec: { ...common, volumeName: name, resources: { requests: { storage: "1Gi" } } } },
+    signal,
+  );
+}
+
+describe.skipIf(!canRunLab)("claims, from one real API server to the next", () => {
+  let old: ApiServer;
+  let next: ApiServer;
+  let backup: object;
+  const listNames = async () =>
+    (await list(next.api, PersistentVolumeClaims, { signal })).map(({ metadata }) => metadata.name);
+  const createPod = (name: string, labels = {}) => {
+    const volumes = [{ name: "data", persistentVolumeClaim: { claimName: "photos" } }];
+    return createObject(
+      next.api,
+      Pods,
+      { metadata: { namespace, name, labels }, spec: { volumes, containers: [{ name, image: name }] } },
+      signal,
+    );
+  };
+
+  beforeAll(async () => {
+    [old, next] = await Promise.all([openApiServer(), openApiServer()]);
+    await createObject(
+      old.api,
+      Namespaces,
+      { metadata: { name: namespace, labels: { team: "home" } } },
+      signal,
+    );
+    await addClaim(old, "photos", { csi: { driver: "driver.longhorn.io", volumeHandle: "photos" } });
+    await saveClaims(createRun(unreachable), old.api);
+    // The store is older than these.
+    for (const name of ["notes", "cache"]) await addClaim(old, name, { hostPath: { path: `/var/${name}` } });
+    const definitions = (await readDefinitions(old.api, signal)).map(detachDefinition);
+    backup = {
+      definitions,
+      taken: "2027-01-01T00:00:00Z",
+      copies: definitions.map((one) => ({ claim: nameSaved(one) })),
+    };
+  }, 120_000);
+  afterAll(() => Promise.all([old.close(), next.close()]), 30_000);
+
+  it.each([store, memoryStore()])("asks on every run while the backups are unknown (%#)", async (own) => {
+    for (const isEmpty of [true, false])
+      await expect(
+        recreateClaims(createRun(unreachable, { store: own }), next.api, isEmpty),
+      ).rejects.toMatchObject({ code: "lifecycle/needs-yes" });
+    expect(await listNames()).toEqual([]);
+  });
+
+  it("creates the backup's claims too, even if the empty cluster was saved for another wipe", async () => {
+    const run = createRun(() => Promise.resolve(backup));
+    await saveClaims(run, next.api, new Date("2027-02-01"));
+    await recreateClaims(run, next.api, false);
+    const claims = await list(next.api, PersistentVolumeClaims, { signal });
+    expect(
+      claims.map(({ metadata, spec }) => [
+        metadata.labels,
+        metadata.annotations,
+        metadata.ownerReferences,
+        spec.volumeName,
+      ]),
+    ).toEqual([
+      [{ app: "notes" }, {}, [], "notes"],
+      [{ app: "photos" }, {}, [], undefined],
+    ]);
+    expect((await get(next.api, Namespaces, { name: namespace, signal })).metadata.labels).toMatchObject({
+      team: "home",
+    });
+  });
+
+  it("refuses the application's pods and the claim's deletion until the hold is released", async () => {
+    await createObject(next.api, ServiceAccounts, { metadata: { namespace, name: "default" } }, signal);
+    await expect(createPod("gallery")).rejects.toThrow("run: castle up");
+    await expect(deleteClaim(next.api, { namespace, name: "photos" }, signal)).rejects.toThrow(
+      "run: castle up",
+    );
+    expect(await createPod("mount", { [TEMPORARY_LABEL]: "restore" })).toBe(true);
+    await releaseHolds(next.api, await listRecoveries(next.api, signal), signal);
+    expect(await createPod("gallery")).toBe(true);
+  });
+
+  it("does not bring back a deleted claim for an outdated store", async () => {
+    await deleteClaim(next.api, { namespace, name: "notes" }, signal);
+    const run = createRun(() => Promise.resolve(backup), { store: memoryStore() });
+    await saveClaims(run, old.api);
+    await recreateClaims(run, next.api, false);
+    expect(await listNames()).toEqual(["photos"]);
+  });
+
+  it("allows one backup at a time", async () => {
+    const backUp = () => withBackupLease(next.api, signal, () => Promise.resolve("done"));
+    await expect(withBackupLease(next.api, signal, backUp)).rejects.toMatchObject({ code: "backup/locked" });
+    expect(await backUp()).toBe("done");
+  }, 60_000);
+});
