@@ -189,7 +189,7 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
 
   it("returns from rebuild", async () => {
     await backUp();
-    await castle.run("rebuild", "--delete-volumes", "--yes");
+    await castle.run("rebuild", "--yes");
     await apps.expectData(saved);
   });
 
@@ -209,7 +209,7 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
     await apps.change();
     const { files, rows } = await apps.read();
     const { node } = await apps.findInstance();
-    await castle.run("replace", node, "--delete-volumes", "--yes");
+    await castle.run("replace", node, "--yes");
     const expected = FILE_APPS.map((app) => [app.name, (app.node === node ? saved.files : files)[app.name]]);
     await apps.expectData({ rows, files: Object.fromEntries(expected) });
   });
