@@ -32,7 +32,10 @@ export const PRELUDE = `
 cd "$VOLUME"
 entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${[...RESERVED, ...SERVER_FOLDERS].map((name) => `! -name '${name}'`).join(" ")} "$@"; }
 has_entries() { found=$(entries "$1") || exit; [ -n "$found" ]; }
-move() { while has_entries "$1"; do entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} +; done; sync -f .; }
+move() {
+  [ $(id -u) = 0 ] || entries "$1" -type d ! -perm -200 -exec sh -c 'chmod u+w "$1" && mv "$1" "$0" && chmod u-w "$0/\${1##*/}"' "$2" {} ';'
+  while has_entries "$1"; do entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} +; done; sync -f .
+}
 discard() { rm -rf "$1" 2>/dev/null || { chmod -R u+rwx "$1"; rm -rf "$1"; }; }
 settle() {
   if [ -d .castle-complete ]; then
@@ -123,12 +126,14 @@ export async function writeContent(
   const change = (script: string) =>
     runOnVolume(access, mounted, PRELUDE + script, [original.name, source?.user ?? ""]);
   const incoming = `${via.bind.target}/.castle-incoming`;
+  // restic removes the attributes that a snapshot lacks, which NFS refuses for its own.
+  const excluded = source?.user === undefined ? ["--exclude-xattr=system.nfs4_*"] : [];
   const transfer = isDatabase
     ? {
         args: ["dump", "--no-lock", snapshot, `${volumePath(original)}/${BASE_BACKUP}`],
         unpackTo: `${incoming}/${original.name}/pgdata`,
       }
-    : { args: buildRestoreArguments(copy, incoming) };
+    : { args: [...buildRestoreArguments(copy, incoming), ...excluded] };
   const id = `volume-restore-${formatClaim(claim)}`;
   const onProgress = (done: number, total: number) =>
     report({ type: "progress", id, message: `${formatBytes(done)} of ${formatBytes(total)}` });
