@@ -47,6 +47,8 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
     const path = `${volumePath({ namespace: "apps", name })}/state`;
     return castle.run("volumes", "restic", "--", "dump", `--tag=claim=apps/${name}`, "latest", path);
   };
+  const move = (from: string, to: string) =>
+    apps.runOnWorkers(`if [ -e ${from} ]; then mv -T ${from} ${to}; fi`);
   const readClaim = (name: string, field: string) =>
     castle.kubectl("-n", "apps", "get", `pvc/${name}`, `-o=jsonpath={.spec.${field}}`);
 
@@ -102,8 +104,6 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
   it("fails only the volume whose folder is missing", async () => {
     const volume = await readClaim("photos", "volumeName");
     const folder = `/data/${volume}_apps_photos`;
-    const move = (from: string, to: string) =>
-      apps.runOnWorkers(`if [ -e ${from} ]; then mv -T ${from} ${to}; fi`);
     await move(folder, `${folder}.away`);
     const { exitCode, stdout } = await castle.try("backup", "-o", "json");
     await move(`${folder}.away`, folder);
