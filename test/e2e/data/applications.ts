@@ -1,6 +1,9 @@
 /* oxlint-disable vitest/no-standalone-expect -- tests call these methods */
+import { join } from "node:path";
+import { execa } from "execa";
 import { expect, vi } from "vitest";
 import { RECORDS } from "../../fixtures/data/workloads.ts";
+import { part } from "../../fixtures/parts.ts";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
 
 /** The operator starts one instance after another. */
@@ -151,10 +154,10 @@ export class Applications {
     }, EVENTUALLY);
   }
 
-  /** Unlike `castle.kubectl`, prints no diagnostics for a failure, which a wait expects. */
+  /** Unlike `castle.kubectl`, it starts quickly, and prints no diagnostics for a failure that a wait expects. */
   async #kubectl(...args: readonly string[]): Promise<string> {
-    const { exitCode, stdout, stderr } = await this.castle.try("kubectl", "--", ...args);
-    if (exitCode !== 0) throw new Error(`kubectl ${args.join(" ")}: ${stderr}`);
-    return stdout;
+    const { home, folder } = this.castle;
+    const env = { KUBECONFIG: join(home, "kubeconfig"), KUBECACHEDIR: join(folder, "kubectl-cache") };
+    return (await execa(await part("kubectl"), args, { env, timeout: EVENTUALLY.timeout })).stdout;
   }
 }
