@@ -64,10 +64,10 @@ system=$(psql -U postgres -XAtc 'select system_identifier from pg_control_system
 exec 4<&0
 { cat <&4; kill -TERM -$$; } >/dev/null 2>&1 &
 echo "$(id -u):$(id -g) $system"
-exec 3>tar >/dev/null
+exec 3>tar
 keys=/controller/certificates
 export SOURCE="host=localhost user=streaming_replica sslmode=verify-ca sslrootcert=$keys/server-ca.crt sslcert=$keys/streaming_replica.crt sslkey=$keys/streaming_replica.key"
-psql -U postgres -X -v ON_ERROR_STOP=1 \
+psql -U postgres -X -o /dev/null -v ON_ERROR_STOP=1 \
   -c "select pg_create_physical_replication_slot('castle_backup_' || pg_backend_pid(), true, true)" \
   -c '\! pg_basebackup -d "$SOURCE" -w -D - -Ft -X fetch -c fast >&3 && : >complete'`;
 /** If this fails, restic saves no snapshot. */
