@@ -80,7 +80,7 @@ export const savedClaimShape = z.object({
   volume: z.unknown().optional(),
   /** Set if its data may outlive the cluster. */
   place: z.enum(["data-disk", "user-volume", "external"]).optional(),
-  /** The node with its folder. */
+  /** Its node, unless any node can mount it. */
   node: z.string().optional(),
 });
 

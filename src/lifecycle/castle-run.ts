@@ -7,6 +7,7 @@ import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { Secret } from "../support/secret.ts";
 import type { Copies } from "../volumes/claims/copies.ts";
+import type { RecoveryHold } from "../volumes/holds.ts";
 import type { VolumeRestore } from "../volumes/restore-plan.ts";
 import type { Effect } from "./effects.ts";
 import type { CastleHome } from "./home.ts";
@@ -126,5 +127,5 @@ export interface ClaimRecovery {
   readonly confirm: CastleRun["confirm"];
   readonly results: VolumeRestore[];
   /** These claims keep their holds. The command fails after its other work. */
-  readonly failures: CastleError[];
+  readonly failures: { readonly holds: readonly RecoveryHold[]; readonly error: CastleError }[];
 }

@@ -14,9 +14,18 @@ describe.skipIf(!canRunLab)("CloudNativePG on castle's own class", () => {
   }, SETUP_TIMEOUT_MS);
   afterAll(() => castle.remove());
 
-  it("keeps every row through down and up, without a backup", async () => {
+  it("finds the database on the disks if its claims could not be saved", async () => {
     const apps = new Applications(castle);
     await apps.fill();
+    const data = await apps.read();
+    await castle.run("stop", "--yes");
+    await castle.run("down", "--yes");
+    await castle.run("up");
+    await apps.expectData(data);
+  });
+
+  it("keeps every row through down and up, without a backup", async () => {
+    const apps = new Applications(castle);
     const data = await apps.read();
     await castle.run("down", "--yes");
     await castle.run("up");

@@ -124,7 +124,17 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
     const changed = await apps.listFiles("photos");
     expect((await castle.try("volumes", "restore", "apps/photos")).stderr).toContain("--yes");
     expect(await apps.listFiles("photos")).toBe(changed);
-    for (const claim of FILE_CLAIMS) await castle.run("volumes", "restore", claim, "--yes");
+    const former = await readClaim("wiki", "volumeName");
+    for (const claim of FILE_CLAIMS)
+      await castle.run(
+        "volumes",
+        "restore",
+        claim,
+        "--yes",
+        ...(claim === "apps/wiki" ? ["--class=loop"] : []),
+      );
+    expect(await readClaim("wiki", "volumeName")).not.toBe(former);
+    expect(await castle.kubectl("get", `pv/${former}`)).toContain("Released");
     await apps.expectData({ ...saved, rows: [row] });
   });
 
@@ -212,5 +222,14 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
     await castle.run("replace", node, "--yes");
     const expected = FILE_APPS.map((app) => [app.name, (app.node === node ? saved.files : files)[app.name]]);
     await apps.expectData({ rows, files: Object.fromEntries(expected) });
+  });
+
+  it("keeps applications waiting after a rebuild until the backups can be read", async () => {
+    await backUp();
+    Object.assign(castle.env, { AWS_SECRET_ACCESS_KEY: "outdated" });
+    expect((await castle.try("rebuild", "--yes")).stderr).toContain("volume/not-restored");
+    Object.assign(castle.env, s3.environment);
+    await castle.run("up");
+    await apps.expectData(saved);
   });
 });

@@ -56,9 +56,8 @@ export async function recoverClaims(
       recovery.results.push(...(await recoverGroup({ ...session, findCopy: findCopyOf }, group)));
     } catch (error) {
       if (!isFailure(error)) throw error;
-      const failure = notRestoredError(group, error);
-      recovery.failures.push(failure);
-      report({ type: "warning", message: failure.message, hint: failure.hint ?? "" });
+      recovery.failures.push({ holds: group, error });
+      report({ type: "warning", message: notRestoredError(group, error).message });
     }
   };
   await runStep(report, { id, title: "Claims have their data" }, async () => {
@@ -84,13 +83,17 @@ function groupHolds(holds: readonly RecoveryHold[]): readonly (readonly Recovery
   return [...groups.values()];
 }
 
-export function notRestoredError(group: readonly RecoveryHold[], cause: CastleError): CastleError {
+export function notRestoredError(
+  group: readonly RecoveryHold[],
+  cause: CastleError,
+  reason = cause.message,
+): CastleError {
   const claims = group.map(({ claim }) => formatClaim(claim)).toSorted();
   const fix = /^(?:backup\/|secrets\/|volume\/(?:disk-full|not-restored))/.test(cause.code)
     ? cause.hint
     : undefined;
   return new CastleError("volume/not-restored", {
-    message: `The pods of ${claims.join(", ")} wait for their data. ${cause.message}`,
+    message: `The pods of ${claims.join(", ")} wait for their data. ${reason}`,
     hint: `${fix ?? `fix the cause, or use a new volume: castle volumes restore ${claims[0]} --class CLASS`}. Then run castle up. To go on without the backup's data, add the claim to backup.volumes.exclude`,
     details: { claims },
     cause,

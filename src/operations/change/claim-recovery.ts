@@ -1,7 +1,6 @@
 import { posix } from "node:path";
 import { openStoredBackup } from "../../backup/rotated-secrets.ts";
 import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { isDescribed, type StoredBackup } from "../../backup/stored-backups.ts";
 import { addStoredAccess, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
@@ -9,6 +8,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
 import type { CastleRun, ClaimRecovery } from "../../lifecycle/castle-run.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
+import { notRestoredError } from "../../lifecycle/volumes/recover-claims.ts";
 import { formerName, type SecretStore } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import type { Copies } from "../../volumes/claims/copies.ts";
@@ -89,14 +89,10 @@ async function listFormerClusters(store: SecretStore): Promise<readonly string[]
 export function assertClaimsRestored({ failures }: ClaimRecovery): void {
   const [first] = failures;
   if (first === undefined) return;
-  const message = failures.map((failure) => failure.message).join("\n");
-  throw new CastleError(first.code, {
-    message,
-    hint: first.hint ?? "castle up",
-    details: { claims: failures.flatMap(({ details }) => details["claims"]) },
-  });
-}
-
-function mayHaveClaims(one: StoredBackup) {
-  return !isDescribed(one) || (one.volumes?.held.length ?? 0) > 0;
+  const claims = failures.flatMap(({ holds }) => holds);
+  throw notRestoredError(
+    claims,
+    first.error,
+    [...new Set(failures.map(({ error }) => error.message))].join(". "),
+  );
 }

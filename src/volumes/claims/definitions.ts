@@ -2,7 +2,11 @@ import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
 import { listClaimNames, Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../kubernetes/model/read.ts";
-import { PersistentVolumeClaims, PersistentVolumes } from "../../kubernetes/model/storage.ts";
+import {
+  listAffinityTerms,
+  PersistentVolumeClaims,
+  PersistentVolumes,
+} from "../../kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../kubernetes/model/write.ts";
 import {
   findFolder,
@@ -56,11 +60,14 @@ export async function readDefinitions(api: Api, signal: AbortSignal): Promise<re
         one.metadata.namespace === metadata.namespace && listClaimNames(one.spec).includes(metadata.name),
     );
     const folder = findFolder(volume.object);
-    if (folder === undefined) return saved;
+    const node =
+      pod?.spec.nodeName ?? listAffinityTerms(volume.object.spec)[0]?.matchExpressions[0]?.values[0];
+    if (folder === undefined)
+      return volume.object.spec.nodeAffinity === undefined ? saved : { ...saved, node };
     return {
       ...saved,
       place: folder.startsWith("/var/mnt/") ? "user-volume" : undefined,
-      node: pod?.spec.nodeName,
+      node,
       volume: toPortable(volume.object),
     };
   });

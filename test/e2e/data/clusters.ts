@@ -77,7 +77,16 @@ export async function createOwnCluster(castle: CastleCommand): Promise<void> {
   );
   await castle.run("lab", "up", "--install-tools");
   for (const image of images) await castle.run("lab", "load", image);
-  await bootstrap(castle, await writeManifests(castle, buildDatabase({ data: "castle" })));
+  const files = await writeManifests(castle, buildDatabase({ data: "castle" }));
+  await bootstrap(castle, files.slice(0, 1));
+  // As Flux would: after `up`, so that castle has not seen the claims. The operator's webhook has to start first.
+  const apply = () => castle.try("kubectl", "--", "apply", "-f", join(castle.folder, "applications.yaml"));
+  await vi.waitUntil(async () => (await apply()).exitCode === 0, EVENTUALLY);
+  await setSection(
+    castle,
+    "bootstrap",
+    files.map((file) => ({ manifests: [`@${file}`] })),
+  );
 }
 
 async function writeManifests(castle: CastleCommand, objects: readonly object[]): Promise<string[]> {
