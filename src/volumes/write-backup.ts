@@ -101,9 +101,11 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
       skips,
       leftovers,
     };
-    const { volumes } = await backUpVolumes(run, plan, pods).finally(() =>
-      releaseHolds(api, leftovers, signal),
-    );
+    const { volumes } = await backUpVolumes(run, plan, pods).catch(async (error: unknown) => {
+      await releaseHolds(api, leftovers, signal);
+      throw error;
+    });
+    await releaseHolds(api, leftovers, signal);
     const manifest = { ...draft.manifest, claims: survey?.saved };
     const written = await commit(target, { ...draft, manifest }, name, { ...volumes, foreign });
     if (node === undefined) return written;

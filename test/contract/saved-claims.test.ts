@@ -23,6 +23,7 @@ const castle = { nodes: [], backup: { volumes: { include: ["*/*"], exclude: ["fa
 const unreachable = () => Promise.reject(new CastleError("backup/place", { message: "S3 is down" }));
 
 function createRun(openCopies: () => Promise<unknown>, overrides = {}) {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no machine is involved
   return {
     castle,
     store,

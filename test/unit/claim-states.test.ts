@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { BackupVolumes } from "../../src/backup/contents.ts";
+import { type BackupVolumes, savedClaimShape } from "../../src/backup/contents.ts";
 import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
 import { nameHypervisor } from "../../src/backup/origin.ts";
 import { formatSidecars, type Proof, writeProof } from "../../src/backup/stored-backups.ts";
@@ -13,8 +13,8 @@ import { openBackupStorage } from "../../src/context/backups.ts";
 import { examineCastle, examineData, openStatusSources } from "../../src/context/examination.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import { describeHold } from "../../src/doctor/checks/volumes.ts";
-import { ON_NODE, ON_SHARE, serveClaims, type StubClaim } from "../fixtures/claims.ts";
-import { castle as runCastle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { ON_NODE, ON_SHARE, type StubClaim, serveClaims } from "../fixtures/claims.ts";
+import { fakeTerminal, castle as runCastle } from "../fixtures/cli-context.ts";
 import { AT, healthyExamination } from "../fixtures/examination/healthy.ts";
 
 vi.mock(import("../../src/context/access.ts"));
@@ -171,7 +171,16 @@ it("reports a hold once, with its command", async () => {
 
 it("says that a recovery hold waits for data", () => {
   expect(
-    describeHold({ claim: { namespace: "shop", name: "data" }, command: "", recovery: {} as never }),
+    describeHold({
+      claim: { namespace: "shop", name: "data" },
+      command: "",
+      recovery: {
+        saved: savedClaimShape.parse({
+          claim: { metadata: { namespace: "shop", name: "data" }, spec: {} },
+          namespace: {},
+        }),
+      },
+    }),
   ).toMatchObject({ message: expect.stringContaining("until its data is restored"), fix: "castle up" });
 });
 

@@ -8,10 +8,13 @@ import type { Api } from "./read.ts";
 export const MANAGER_QUERY = "?fieldManager=volume-binder";
 
 /** @returns false if it exists already @throws CastleError kubernetes/rejected, kubernetes/unreachable */
-export async function createObject<T extends { readonly metadata: ObjectKey }>(
+export async function createObject(
   api: Api,
   kind: ResourceKind,
-  object: T,
+  object: {
+    readonly metadata: ObjectKey & { readonly labels?: object | undefined };
+    readonly spec?: unknown;
+  },
   signal: AbortSignal,
 ): Promise<boolean> {
   const path = listPath(kind, object.metadata) + MANAGER_QUERY;

@@ -1,6 +1,7 @@
 import { posix } from "node:path";
 import { openStoredBackup } from "../../backup/rotated-secrets.ts";
 import type { BackupStorage } from "../../backup/storage/storage.ts";
+import { isDescribed, type StoredBackup } from "../../backup/stored-backups.ts";
 import { addStoredAccess, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
@@ -95,4 +96,8 @@ export function assertClaimsRestored({ failures }: ClaimRecovery): void {
     first.error,
     [...new Set(failures.map(({ error }) => error.message))].join(". "),
   );
+}
+
+function mayHaveClaims(backup: StoredBackup): boolean {
+  return !isDescribed(backup) || (backup.volumes?.held.length ?? 0) > 0;
 }

@@ -44,7 +44,9 @@ export async function warnOfLostDisks(
 /** The backups that may supply this cluster's volumes, with their lists. */
 export async function listOwnBackups(
   context: CastleContext,
-  storage: BackupStorage, formerClusters: readonly string[] = []): Promise<readonly StoredBackup[]> {
+  storage: BackupStorage,
+  formerClusters: readonly string[] = [],
+): Promise<readonly StoredBackup[]> {
   const stored = await readBackups(storage, context.castle.name);
   const [first] = stored;
   if (first === undefined) return [];
@@ -52,8 +54,12 @@ export async function listOwnBackups(
   const backups =
     identity === undefined ? stored : await completeBackups(storage, stored, { identity, saves: false });
   const bundle = await openSecretStore(context).get("talos-secrets");
-  const own = [bundle && clusterIdentity(bundle).id, ...formerClusters].flatMap((id) => selectBackups(context, backups, id));
-return backups.filter((backup) => own.includes(backup));
+  const own = new Set(
+    [bundle && clusterIdentity(bundle).id, ...formerClusters].flatMap((id) =>
+      selectBackups(context, backups, id),
+    ),
+  );
+  return backups.filter((backup) => own.has(backup));
 }
 
 /** The volumes of data disks that these backups have read last, by claim, unless a later one has found them deleted. */
@@ -62,7 +68,7 @@ export async function listBackedUpVolumes(
   store: SecretStore,
 ): Promise<readonly HeldVolume[]> {
   if (!(await mayHaveVolumeBackups(context, store))) return [];
-const backups = await listOwnBackups(context, openBackupStorage(await addStoredAccess(context, store)));
+  const backups = await listOwnBackups(context, openBackupStorage(await addStoredAccess(context, store)));
   const held = backups.flatMap((backup) => {
     const claims = findLastCopies(backup, backups);
     return (backup.volumes?.held ?? []).filter(({ claim }) => claims.includes(claim));
@@ -106,5 +112,7 @@ export async function addBackedUpVolumes(context: CastleContext, run: CastleRun)
 
 /** The key is created with the first backup of volumes. Without it, a new cluster need not reach the location. */
 export async function mayHaveVolumeBackups(context: CastleContext, store: SecretStore): Promise<boolean> {
-return (await store.get("volumes-key")) !== undefined || !("silent" in (await listWithinTimeout(context, 0)));
+  return (
+    (await store.get("volumes-key")) !== undefined || !("silent" in (await listWithinTimeout(context, 0)))
+  );
 }
