@@ -77,9 +77,10 @@ async function surveyCluster(
   const claims = await surveyClaims(api, selection, signal);
   const released = volumes
     .filter((volume) => !isOnDataDisk(volume) && claims.every(({ name }) => name !== volume.name))
-    .map(({ claim, storageClass }) => ({
+    .map(({ claim, name, storageClass }) => ({
       claim: claims.some((one) => one.claim === claim) ? "unclaimed" : claim,
       storageClass,
+      reason: `the PersistentVolume ${name} has no claim`,
     }));
   const foreign = [...claims.filter(({ choice }) => choice !== "included").map(describeForeign), ...released];
   const plan = repository === undefined ? NO_CLAIMS : await planClaims(api, claims, signal);
