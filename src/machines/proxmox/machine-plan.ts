@@ -101,7 +101,7 @@ function describeUnlisted(holders: readonly Holder[], specs: readonly MachineSpe
     .filter((holder) => specs.length > 0 && specs.every(({ node }) => node.name !== holder.node))
     .map(
       ({ node, vmid, host }) =>
-        `VM ${vmid} keeps the data disks of ${node}, which is no longer in castle.yaml. To delete them, run on ${host}: qm set ${vmid} --protection 0 && qm destroy ${vmid}`,
+        `VM ${vmid} keeps the data disks of ${node}, which is no longer in castle.yaml. They stay on ${host} until you add the node again, or remove them in Proxmox`,
     );
 }
 
