@@ -135,6 +135,7 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
       );
     expect(await readClaim("wiki", "volumeName")).not.toBe(former);
     expect(await castle.kubectl("get", `pv/${former}`)).toContain("Released");
+    await castle.kubectl("delete", `pv/${former}`);
     await apps.expectData({ ...saved, rows: [row] });
   });
 
