@@ -1,4 +1,5 @@
 import { type DiskSelector, parseSizeRange } from "../spec/metal.ts";
+import { matchesPattern } from "../support/pattern.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { blockDisks, discoveredVolumes, systemDisks } from "./kinds.ts";
 import { listResources } from "./resources.ts";
@@ -77,20 +78,6 @@ export function matchesDisk(disk: BlockDevice, selector: DiskSelector): boolean 
     disk.size >= least &&
     disk.size <= most
   );
-}
-
-/** @param pattern in which `*` matches any text */
-function matchesPattern(text: string, pattern: string): boolean {
-  const [first = "", ...parts] = pattern.split("*");
-  const last = parts.pop();
-  if (last === undefined) return text === first;
-  let end = first.length;
-  for (const part of parts) {
-    const start = text.indexOf(part, end);
-    if (start < 0) return false;
-    end = start + part.length;
-  }
-  return text.startsWith(first) && text.slice(end).endsWith(last);
 }
 
 /** A name that means the same disk in every boot, if it has one. Disks in USB enclosures may share their links. */

@@ -2,6 +2,7 @@ import { type Api, list } from "../kubernetes/model/read.ts";
 import { type PersistentVolumeClaim, PersistentVolumeClaims } from "../kubernetes/model/storage.ts";
 import type { VolumeSelection } from "../spec/castle.ts";
 import { getAt } from "../spec/config-tree.ts";
+import { matchesPattern } from "../support/pattern.ts";
 import { type ForeignVolume, isOnDataDisk, listAllVolumes, type VolumeObject } from "./foreign.ts";
 import { formatClaim } from "./layout.ts";
 
@@ -86,19 +87,9 @@ export function isExcluded(
 }
 
 export function matches(entry: string, { claim, storageClass }: Selectable): boolean {
-  const isClass = entry.startsWith(CLASS_PREFIX);
-  const [text, [first = "", ...parts]] = isClass
-    ? [storageClass, entry.slice(CLASS_PREFIX.length).split("*")]
-    : [claim, entry.split("*")];
-  const last = parts.pop();
-  if (last === undefined) return text === first;
-  let end = first.length;
-  for (const part of parts) {
-    const start = text.indexOf(part, end);
-    if (start < 0) return false;
-    end = start + part.length;
-  }
-  return text.startsWith(first) && text.endsWith(last) && end + last.length <= text.length;
+  return entry.startsWith(CLASS_PREFIX)
+    ? matchesPattern(storageClass, entry.slice(CLASS_PREFIX.length))
+    : matchesPattern(claim, entry);
 }
 
 const SHARE_DRIVER = /nfs|smb|cifs|s3|juicefs|seaweedfs|rclone|gluster|^cephfs\./;

@@ -181,7 +181,8 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
     const outcome = await vi.waitUntil(async () => /Complete|Failed/.exec(await readJob())?.[0], EVENTUALLY);
     expect(outcome).toBe("Complete");
     const [newest] = await listBackups();
-    expect(newest?.volumes).toMatchObject({ held: { length: NAMES.length + 1 }, missing: [], foreign: [] });
+    expect(newest?.volumes).toMatchObject({ missing: [], foreign: [] });
+    expect(newest?.volumes?.held).toHaveLength(NAMES.length + 1);
   });
 
   it("returns from down --delete-volumes with one restore in an empty folder", async () => {
