@@ -14,7 +14,7 @@ import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { groupByHooks, type Hook, withHooks } from "../../src/volumes/backup-hooks.ts";
 import { markRestored } from "../../src/volumes/backup-lock.ts";
-import { DISK_PATH } from "../../src/volumes/layout.ts";
+import { DISK_PATH, volumePath } from "../../src/volumes/layout.ts";
 import * as mover from "../../src/volumes/mover.ts";
 import {
   assertRepositoryOpens,
@@ -23,7 +23,9 @@ import {
   resticEnvironment,
   type VolumeRepository,
 } from "../../src/volumes/repository.ts";
+import { prepareRepository } from "../../src/volumes/repository-upkeep.ts";
 import { runRestic } from "../../src/volumes/restic.ts";
+import { takeSnapshot } from "../../src/volumes/snapshot-volumes.ts";
 import { writeBackup } from "../../src/volumes/write-backup.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
@@ -242,3 +244,28 @@ describe("a hook", () => {
     ]);
   });
 });
+
+it("announces a very large first copy while it can still be interrupted", async () => {
+  await run("truncate", ["-s", "101G", join(root, "w1/volumes/shop/db/movies")]);
+  const interruption = new AbortController();
+  const report = vi.fn(() => interruption.abort());
+  const session = { api, repository, disks: [], signal: interruption.signal };
+  await prepareRepository(session, "w1");
+  const options = {
+    backup: "first",
+    unreachable: [],
+    leftovers: [],
+    skips: () => false,
+    onProgress: () => undefined,
+  };
+  const claim = { namespace: "shop", name: "db" };
+  await Promise.allSettled([
+    takeSnapshot({ ...session, ...options, report }, { claim, node: "w1", isFirst: true }, [
+      volumePath(claim),
+    ]),
+  ]);
+  expect(report.mock.calls).toMatchObject([
+    [{ message: expect.stringContaining("shop/db copies more than 100 GiB") }],
+  ]);
+  expect(await listIds(repository, "snapshots")).toEqual([]);
+}, 120_000);
