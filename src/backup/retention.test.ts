@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { backupFileName, parseBackupName } from "./file-name.ts";
-import type { StoredBackup } from "./stored-backups.ts";
 import { findExpired, findLastCopies } from "./retention.ts";
+import type { StoredBackup } from "./stored-backups.ts";
 
 const DAY_MS = 86_400_000;
 const now = new Date("2026-06-01T00:00:00Z");
@@ -47,6 +47,14 @@ describe("retention", () => {
     const held = [{ claim: "shop/db", node: "a", disk: "a", snapshot: "", bytes: 1, files: 1, hook: false }];
     const newer = { ...backup(0), volumes: { ...empty, missing: [{ node: "b", reason: "", ...gap }] } };
     expect(findLastCopies({ ...backup(1), volumes: { ...empty, held } }, [newer])).toEqual(claims);
+  });
+
+  it("does not take a claim that a newer backup has excluded for deleted", () => {
+    const empty = { held: [], missing: [], foreign: [], disks: ["a"] };
+    const held = [{ claim: "shop/db", node: "a", disk: "a", snapshot: "", bytes: 1, files: 1, hook: false }];
+    const foreign = [{ claim: "shop/db", storageClass: "castle", excluded: true }];
+    const newer = { ...backup(0), volumes: { ...empty, foreign } };
+    expect(findLastCopies({ ...backup(1), volumes: { ...empty, held } }, [newer])).toEqual(["shop/db"]);
   });
 
   it("never deletes the newest or the newest verified backup, and is idempotent", () => {

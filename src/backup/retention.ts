@@ -1,6 +1,6 @@
 import type { HeldVolume } from "./contents.ts";
-import { isDescribed, type StoredBackup } from "./stored-backups.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
+import { isDescribed, type StoredBackup } from "./stored-backups.ts";
 
 /** Which backups to keep. If neither field is set, all are kept. */
 export interface Retention {
@@ -42,7 +42,8 @@ export function findExpired(
 /**
  * The claims of which this backup may hold the last copy: no newer backup has read them from the same disk, or has found
  * them gone from it. Another disk counts only if this copy was restored to it, because the claim may have started empty.
- * A backup that may lack the claim does not count, because the claim may have moved to a node that failed.
+ * A backup that may lack the claim does not count, because the claim may have moved to a node that failed. Nor does
+ * one that excludes it, which an outdated checkout may have taken.
  */
 export function findLastCopies(
   { taken, volumes }: StoredBackup,
@@ -50,9 +51,10 @@ export function findLastCopies(
 ): readonly string[] {
   const newer = backups.flatMap((other) => (other.taken > taken ? (other.volumes ?? []) : []));
   const isSuperseded = ({ claim, disk, snapshot }: HeldVolume) =>
-    newer.some(({ disks, held, missing, restored = [] }) => {
+    newer.some(({ disks, foreign, held, missing, restored = [] }) => {
       const copy = held.find((one) => one.claim === claim);
-      if (copy === undefined && missing.some((gap) => (gap.claim ?? claim) === claim)) return false;
+      const gaps = [...missing, ...foreign.filter(({ excluded }) => excluded === true)];
+      if (copy === undefined && gaps.some((gap) => (gap.claim ?? claim) === claim)) return false;
       return disks.includes(disk) || copy?.disk === disk || restored.includes(snapshot);
     });
   return (volumes?.held ?? []).filter((volume) => !isSuperseded(volume)).map(({ claim }) => claim);

@@ -23,7 +23,7 @@ export function findClaimState(
     },
   };
   if (choice === "excluded") return { ...found, protection: choice, reason };
-  // An earlier copy does not protect it: it is never renewed, and retention deletes it.
+  // An earlier copy does not protect it: it is never renewed.
   if (choice === "unprotected")
     return { ...found, protection: choice, reason: reason ?? "backup.volumes does not select it" };
   return { ...found, ...judgeSelected(claim, backups) };

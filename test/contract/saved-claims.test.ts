@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { CastleError } from "../../src/errors/castle-error.ts";
 import { Namespaces, ServiceAccounts } from "../../src/kubernetes/model/core.ts";
 import { Pods } from "../../src/kubernetes/model/pod.ts";
@@ -6,10 +7,14 @@ import { get, list } from "../../src/kubernetes/model/read.ts";
 import { PersistentVolumeClaims, PersistentVolumes } from "../../src/kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../src/kubernetes/model/write.ts";
 import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
+import { recoverClaims } from "../../src/lifecycle/volumes/recover-claims.ts";
 import { recreateClaims, saveClaims } from "../../src/lifecycle/volumes/saved-claims.ts";
+import { LostClaims } from "../../src/operations/change/lost-claims.ts";
+import { Secret } from "../../src/support/secret.ts";
 import { detachDefinition, nameSaved, readDefinitions } from "../../src/volumes/claims/definitions.ts";
 import { withBackupLease } from "../../src/volumes/claims/lease.ts";
-import { listRecoveries, releaseHolds } from "../../src/volumes/holds.ts";
+import { surveyBackup } from "../../src/volumes/claims/survey-backup.ts";
+import { listRecoveries, placeRecoveries, releaseHolds } from "../../src/volumes/holds.ts";
 import { TEMPORARY_LABEL } from "../../src/volumes/layout.ts";
 import { deleteClaim } from "../../src/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
@@ -150,4 +155,92 @@ describe.skipIf(!canRunLab)("claims, from one real API server to the next", () =
     await expect(withBackupLease(next.api, signal, backUp)).rejects.toMatchObject({ code: "backup/locked" });
     expect(await backUp()).toBe("done");
   }, 60_000);
+});
+
+describe.skipIf(!canRunLab)("an outdated checkout, or a node that is away", () => {
+  let server: ApiServer;
+  const key = { namespace, name: "notes" };
+  const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: ["attic"] }];
+  const folder = {
+    hostPath: { path: "/var/notes" },
+    nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+  };
+  const nodes = [{ name: "attic" }, { name: "cellar" }];
+  const backup = {
+    copies: [{ claim: "family/notes" }],
+    taken: "2027-01-01T00:00:00Z",
+    location: "/backups/first",
+  };
+  const openCopies = () => Promise.resolve(backup);
+
+  async function recover(overrides: object) {
+    const { api } = server;
+    await placeRecoveries(
+      api,
+      (await readDefinitions(api, signal)).map((saved) => ({ saved })),
+      signal,
+    );
+    const recovery = { openCopies, results: [], failures: [] };
+    await recoverClaims(
+      createRun(openCopies, { timeout: 1, recovery, ...overrides }),
+      api,
+      Promise.resolve(),
+    );
+    return listRecoveries(api, signal);
+  }
+
+  beforeEach(async () => {
+    server = await openApiServer();
+    await createObject(server.api, Namespaces, { metadata: { name: namespace } }, signal);
+    await addClaim(server, "notes", folder);
+  }, 120_000);
+  afterEach(() => server.close(), 30_000);
+
+  it("creates the backup's claims in a new cluster without having a selection", async () => {
+    const { api } = server;
+    const definitions = (await readDefinitions(api, signal)).map(detachDefinition);
+    await deleteClaim(api, key, signal);
+    const run = createRun(() => Promise.resolve({ ...backup, definitions }), {
+      castle: { nodes },
+      store: memoryStore(),
+    });
+    await recreateClaims(run, api, true);
+    expect(await listRecoveries(api, signal)).toMatchObject([{ claim: key }]);
+  });
+
+  it("saves the claims that it does not select, for the copies in earlier backups", async () => {
+    const repository = { storage: createFolderStorage("unused"), castle: "home", key: new Secret("") };
+    const run = {
+      api: server.api,
+      report: () => undefined,
+      signal,
+      repository,
+      selection: { include: ["shop/*"] },
+    };
+    expect((await surveyBackup(run, Buffer.of())).saved?.definitions.map(nameSaved)).toEqual([
+      "family/notes",
+    ]);
+  });
+
+  it("gives up an excluded claim in up, but not in a restore, whose plan has promised its data", async () => {
+    const excluding = { nodes, backup: { volumes: { exclude: ["family/notes"] } } };
+    expect(await recover({ castle: excluding, isRestore: true })).toHaveLength(1);
+    expect(await recover({ castle: excluding })).toEqual([]);
+  });
+
+  it("keeps the volume of a configured node that has not registered", async () => {
+    expect(await recover({ castle: { nodes } })).toHaveLength(1);
+    expect((await get(server.api, PersistentVolumeClaims, { ...key, signal })).spec.volumeName).toBe("notes");
+  });
+
+  it("names the backup in a replaced node's holds, for a checkout that knows of none", async () => {
+    const lost = new LostClaims(
+      createRun(openCopies, { castle: { ...castle, nodes }, store: memoryStore() }),
+    );
+    await lost.hold([{ kind: "delete-machine", node: "attic" }]);
+    await lost.holdDeferred(server.api);
+    expect(await listRecoveries(server.api, signal)).toMatchObject([
+      { recovery: { backup: backup.location } },
+    ]);
+  });
 });

@@ -8,7 +8,6 @@ import { Jobs } from "../../kubernetes/model/workload.ts";
 import { patchObject } from "../../kubernetes/model/write.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "../../volumes/claims/base-backup.ts";
-import { isDeselected } from "../../volumes/claims/copies.ts";
 import { dropClaim, RESTORED, reserveVolume } from "../../volumes/claims/definitions.ts";
 import { type Copy, clearContent, writeContent } from "../../volumes/claims/volume-content.ts";
 import type { RecoveryHold } from "../../volumes/holds.ts";
@@ -160,7 +159,7 @@ async function restoreDatabase(
     ({ hasData, recovery }) => hasData && (recovery.overwrites !== true || copy === undefined),
   );
   if (partial !== undefined) {
-    if (members.some(({ recovery }) => isDeselected(session.castle, recovery.saved))) return [];
+    if (members.some(({ recovery }) => session.isGivenUp(recovery))) return [];
     throw new CastleError("volume/not-restored", {
       message: `${formatClaim(partial.claim)} has data, but no instance of its database is complete`,
       hint: `bring its other volumes back, or replace the database with its backup: castle volumes restore ${formatClaim(partial.claim)}`,

@@ -38,8 +38,11 @@ export async function recoverClaims(
   if (holds.length === 0) return;
   const id = "recover-claims";
   const pods = new TemporaryPods({ api, signal }, "restore");
+  // The plan of a restore lists every claim of its backup, whatever this checkout excludes.
+  const isGivenUp = ({ saved }: Recovery) => run.isRestore !== true && isDeselected(run.castle, saved);
   const session = {
     ...run,
+    isGivenUp,
     api,
     pods,
     report: asSubsteps(id, report),
@@ -47,7 +50,7 @@ export async function recoverClaims(
     stuckClasses: new Set<string>(),
   };
   const findCopyOf = async ({ backup, source, saved }: Recovery) => {
-    if (source === undefined && isDeselected(run.castle, saved)) return undefined;
+    if (source === undefined && isGivenUp({ saved })) return undefined;
     const copies = (await recovery.openCopies(backup))?.copies ?? [];
     return source === undefined ? findCopy(copies, saved) : copies.find(({ claim }) => claim === source);
   };

@@ -10,7 +10,6 @@ import { createObject } from "../../kubernetes/model/write.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
-import { isDeselected } from "../../volumes/claims/copies.ts";
 import { createClaim, dropClaim, renewDefinition } from "../../volumes/claims/definitions.ts";
 import { listMounts, type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
 import { HOST, type TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
@@ -33,11 +32,13 @@ import { fillMembers, recoverDatabase } from "./fill-claims.ts";
 export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "timeout"> {
   readonly pods: TemporaryPods;
   readonly findCopy: (recovery: Recovery) => Promise<Copy | undefined>;
+  /** The user wants its pods to start without the backup's data. */
+  readonly isGivenUp: (recovery: Recovery) => boolean;
   /** The timeout for a mount begins then. */
   readonly startAfter?: Promise<unknown>;
   /** A claim of these classes has timed out, so the others are not given as long. */
   readonly stuckClasses: Set<string>;
-  /** Called once the pods can no longer start with the data that they had. Only `volumes restore` has it. */
+  /** Called once the pods can no longer start with the data that they had.  */
   readonly onSwap?: () => void;
 }
 
@@ -63,13 +64,11 @@ async function fillGroup(
   session: RecoverySession,
   holds: readonly RecoveryHold[],
 ): Promise<readonly VolumeRestore[]> {
-  const { castle } = session;
   const opened = await Promise.allSettled(holds.map((hold) => openMember(session, hold)));
   const members = opened.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
   const errors = opened.flatMap((one): unknown[] => (one.status === "rejected" ? [one.reason] : []));
   const database = holds[0] && findDatabase(holds[0].recovery.saved.claim.metadata);
-  const isAbandoned =
-    holds.some(({ recovery }) => isDeselected(castle, recovery.saved)) && session.onSwap === undefined;
+  const isAbandoned = holds.some(({ recovery }) => session.isGivenUp(recovery));
   let results: readonly VolumeRestore[] = [];
   try {
     if (errors.length > 0 && isAbandoned) errors.forEach(ignoreFailure);
@@ -159,6 +158,8 @@ async function provideClaim(session: RecoverySession, hold: RecoveryHold): Promi
     if (!(await isOutdated())) return hold;
     throw new CastleError("volume/busy", { message: "A finalizer or a controller keeps its former claim" });
   }
+  // A node that is switched off has no Node in a new etcd, but may still have the data.
+  if (session.castle.nodes.some(({ name }) => name === saved.node)) return hold;
   const volume = await readBoundVolume(session, claim);
   return volume !== undefined && (await isStranded(session, volume))
     ? provideClaim(session, await planNewVolume(session, hold, volume))

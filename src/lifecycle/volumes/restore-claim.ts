@@ -166,6 +166,7 @@ export async function restoreClaim(
     pods,
     findCopy: ({ source }: Recovery) =>
       Promise.resolve({ ...copy, ...plan.held.find(({ claim }) => claim === source) }),
+    isGivenUp: () => false,
     stuckClasses: new Set<string>(),
     onSwap,
   };

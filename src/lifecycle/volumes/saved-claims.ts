@@ -109,7 +109,9 @@ async function hasClaims(api: Api, signal: AbortSignal): Promise<boolean> {
 export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty: boolean): Promise<void> {
   const { castle, report, signal } = run;
   const saved = await readSaved(run);
-  if (run.recovery === undefined || (saved.claims.length === 0 && !backsUpVolumes(castle))) return;
+  // The backups may have claims although this checkout selects none.
+  const mayLackClaims = isEmpty || saved.cluster !== undefined || backsUpVolumes(castle);
+  if (run.recovery === undefined || !mayLackClaims) return;
   const cluster = await readClusterUid(api, signal);
   if (saved.cluster === cluster) return;
   const pending = { cluster: "unknown", ...saved };
@@ -120,7 +122,9 @@ export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty
       await writeSaved(run, { ...pending, claims: mergeClaims(claims, saved.claims) });
       const backup = await run.recovery?.openCopies().catch(ignoreFailure);
       // Without backups of volumes, a storage server is trusted to have its data.
-      const held = claims.filter(({ place }) => place !== "external" || backsUpVolumes(castle));
+      const held = claims.filter(
+        ({ place }) => place !== "external" || backup !== undefined || backsUpVolumes(castle),
+      );
       await placeRecoveries(
         api,
         held.map((one) => ({ saved: one, backup: findCopy(backup?.copies ?? [], one) && backup?.location })),

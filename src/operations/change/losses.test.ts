@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
+import { parseRack } from "../../../test/fixtures/rack-castle.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { backupFileName, volumesFileName } from "../../backup/file-name.ts";
 import { openBackupStorage } from "../../context/backups.ts";
@@ -12,7 +13,6 @@ import { describeEffects, listWipes, type Partition } from "../../lifecycle/effe
 import { castleHome } from "../../lifecycle/home.ts";
 import { findLosses } from "./losses.ts";
 import { recordVolumes } from "./volume-record.ts";
-import { parseRack } from "../../../test/fixtures/rack-castle.ts";
 
 const UNKNOWN = "lose any volume on these disks that castle does not know of";
 
@@ -169,3 +169,14 @@ it.each([[["attic"]], [["home-worker-1", "removed-node"]]])(
     );
   },
 );
+
+it("a claim that this checkout excludes is not said to return", async () => {
+  const { wipe, backUp } = await prepare("backup: { volumes: { exclude: [home/mail] } }");
+  const source = { storageClass: "local-path", method: "files" };
+  const common = { node: "", disk: "", snapshot: "", bytes: 1, files: 1, hook: false, source };
+  await backUp({}, [
+    { ...common, claim: "home/mail" },
+    { ...common, claim: "home/photos" },
+  ]);
+  expect((await wipe("home-cp-1", "EPHEMERAL")).notes).toContain("The data of home/photos returns");
+});

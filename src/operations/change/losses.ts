@@ -2,7 +2,7 @@ import type { CastleContext } from "../../context/context.ts";
 import { collectProblems } from "../../context/preflight.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { hasEffect, isDestructive, selectAffected, type Effect } from "../../lifecycle/effects.ts";
+import { type Effect, hasEffect, isDestructive, selectAffected } from "../../lifecycle/effects.ts";
 import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { findExtraDisks, listAdoptedDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
@@ -11,9 +11,9 @@ import { getAt } from "../../spec/config-tree.ts";
 import {
   hasUnknownLabels,
   isBelow,
-  locateVolumes,
   isLostWith,
   type LocatedVolume,
+  locateVolumes,
 } from "../../volumes/locations.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
 import { describeBackedUp } from "./lost-disks.ts";
@@ -151,12 +151,15 @@ function selectLost(
         erased.filter((node) => !isOnDisk(volume, node)),
       ),
   );
-  // A provisioner gives the claim of a new cluster a new folder.
+  // A provisioner gives the claim of a new cluster a new folder, unless castle has saved the claim.
   const unbound = surviving.filter(({ isProvisioned }) => isTotal && isProvisioned === true);
   const kept = surviving.filter((volume) => !unbound.includes(volume));
   const sentences = [
     [kept, "stays on a data disk that is kept"],
-    [unbound, "stays on a data disk that is kept, but a new claim gets another folder, so it counts as lost"],
+    [
+      unbound,
+      "stays on a data disk that is kept, but a new claim may get another folder, so it counts as lost",
+    ],
     [
       nearby.filter(({ path }) => path === undefined),
       "may be on a data disk that is kept; castle cannot tell, so it counts as lost",

@@ -1,3 +1,4 @@
+import { ignoreFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
 import { isReady } from "../../kubernetes/model/meta.ts";
@@ -14,6 +15,7 @@ import {
   withClusterAccess,
 } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { INSTANCE } from "../../volumes/claims/base-backup.ts";
+import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { listRecoveries, placeRecoveries, type RecoveryHold } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
@@ -103,18 +105,21 @@ function nameOwner({ claim, database, request }: SurveyedClaim) {
 }
 
 async function holdClaims(
-  { signal }: CastleRun,
+  { recovery, signal }: CastleRun,
   api: KubernetesApi,
   effects: readonly Effect[],
   names: readonly string[],
 ): Promise<readonly RecoveryHold[]> {
   const earlier = await listRecoveries(api, signal);
+  // Without its name, a checkout that finds no backups would let the pods start empty.
+  const backup = await recovery?.openCopies().catch(ignoreFailure);
   const recoveries = (await readDefinitions(api, signal))
     .filter((one) => names.includes(nameSaved(one)))
     .map(
       (saved) =>
         earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery ?? {
           saved,
+          backup: findCopy(backup?.copies ?? [], saved) && backup?.location,
           isLost: true,
         },
     );

@@ -18,6 +18,8 @@ import { listNodesWithoutDisk } from "../../machines/disks.ts";
 import type { SecretStore } from "../../secrets/store.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
+import { listClaimsOf } from "../../volumes/claims/copies.ts";
+import { isExcluded } from "../../volumes/selection.ts";
 
 /** Before new data disks are created, names the volumes in backups whose disks are gone. */
 export async function warnOfLostDisks(
@@ -94,9 +96,12 @@ export async function describeBackedUp(
   if (lost.length === 0) return [];
   const listing = await listWithinTimeout(await addStoredAccess(context, openSecretStore(context)), 1);
   const [newest] = "backups" in listing ? listing.backups : [];
-  const claims = (newest?.volumes?.held ?? [])
-    .flatMap(({ claim, source, covers = [] }) => (source === undefined ? [] : [claim, ...covers]))
-    .filter((claim) => lost.includes(claim));
+  const held = (newest?.volumes?.held ?? []).filter(
+    ({ claim, source }) =>
+      !isAutomatic ||
+      !isExcluded({ claim, storageClass: source?.storageClass ?? "" }, context.castle.backup?.volumes),
+  );
+  const claims = listClaimsOf({ held, missing: [] }).filter((claim) => lost.includes(claim));
   if (newest === undefined || claims.length === 0) return [];
   const how = isAutomatic ? "" : " with castle volumes restore";
   return [

@@ -112,7 +112,8 @@ export async function runChange<P extends ChangePlan, T>(
     await agree(review, plan.question);
     if (plan.isEmpty === true) return { plan, review, done: false };
     const effects = [...review.effects];
-    const lostClaims = new LostClaims(locked);
+    const recovery = createRecovery(context, locked);
+    const lostClaims = new LostClaims({ ...locked, recovery });
     const extendPlan = async (more: readonly Effect[]) => {
       if (subtractEffects(more, effects).length === 0) return;
       const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
@@ -126,7 +127,7 @@ export async function runChange<P extends ChangePlan, T>(
       ...locked,
       effects,
       extendPlan,
-      recovery: { ...createRecovery(context, locked), hold: lostClaims.holdDeferred },
+      recovery: { ...recovery, hold: lostClaims.holdDeferred },
     };
     await saveOwnKeys(run, keys);
     await saveLiteralsBeforeLoss(run, effects);

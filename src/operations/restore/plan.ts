@@ -159,7 +159,7 @@ function buildPlan(
 
 function dataLossError(losses: string): CastleError {
   return new CastleError("backup/data-loss", {
-    message: `--wipe would ${losses}. The backup does not have this data`,
+    message: `--wipe would ${losses}. The backup has at most an earlier copy of this data`,
     hint: "restore without --wipe; or save the data with castle talosctl -- -n NODE copy PATH FOLDER, and add --accept-data-loss",
   });
 }

@@ -84,9 +84,12 @@ async function surveyCluster(
     }));
   const foreign = [...claims.filter(({ choice }) => choice !== "included").map(describeForeign), ...released];
   const plan = repository === undefined ? NO_CLAIMS : await planClaims(api, claims, signal);
-  if (plan.names.length === 0) return { responds: true, foreign, plan };
+  // Earlier backups may have the claims that an outdated checkout does not select.
+  const others = repository === undefined ? [] : claims.filter((one) => !isOnDataDisk(one));
+  const names = new Set([...plan.names, ...others.map(({ claim }) => claim)]);
+  if (names.size === 0) return { responds: true, foreign, plan };
   const definitions = (await readDefinitions(api, signal))
-    .filter((one) => plan.names.includes(nameSaved(one)))
+    .filter((one) => names.has(nameSaved(one)))
     .map(detachDefinition);
   const rank = ({ metadata, spec }: Node) =>
     definitions.some(({ node }) => node === metadata.name) ? -1 : spec.taints.length;
