@@ -1,15 +1,16 @@
 import { posix } from "node:path";
 import { z } from "zod";
 import { type Node, Nodes } from "../kubernetes/model/core.ts";
-import { Pods, type Pod } from "../kubernetes/model/pod.ts";
+import { type Pod, Pods } from "../kubernetes/model/pod.ts";
 import { type Api, list } from "../kubernetes/model/read.ts";
 import { listAffinityTerms, matchesAffinity } from "../kubernetes/model/storage.ts";
 import {
   type ForeignVolume,
-  type VolumeObject,
+  findFolder,
   isOnDataDisk,
   listAllVolumes,
   selectExternal,
+  type VolumeObject,
 } from "./foreign.ts";
 import { isKnownToHaveData, listReplicas } from "./longhorn-replicas.ts";
 import { HOSTNAME } from "./persistent-volumes.ts";
@@ -40,7 +41,6 @@ export interface VolumeList {
   readonly volumes: readonly LocatedVolume[];
 }
 
-const folderShape = z.object({ path: z.string() });
 const LONGHORN_DRIVER = "driver.longhorn.io";
 const PROVISIONED_BY = "pv.kubernetes.io/provisioned-by";
 
@@ -77,7 +77,7 @@ export async function locateVolumes(api: Api, signal: AbortSignal): Promise<read
       storageClass: volume.storageClass,
       isProvisioned: isProvisioned(volume),
       place: isOnDataDisk(volume) ? "data-disk" : outside,
-      path: folderShape.safeParse(volume.object.spec.local ?? volume.object.spec["hostPath"]).data?.path,
+      path: findFolder(volume.object),
       ...(copies.length > 0 && { copies }),
       ...(isLocatedByLabels(volume.object.spec, names) && { comparedNodes: names }),
     };

@@ -5,6 +5,7 @@ import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { listPath } from "../../kubernetes/model/kind.ts";
 import { list, remove } from "../../kubernetes/model/read.ts";
 import { PersistentVolumes, VolumeAttachments } from "../../kubernetes/model/storage.ts";
+import { MANAGER_QUERY } from "../../kubernetes/model/write.ts";
 import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
@@ -102,7 +103,7 @@ async function createMissing(
   const taken = new Set(
     present.filter(({ object }) => object.status?.phase === "Bound").map(({ claim }) => claim),
   );
-  const path = `${listPath(PersistentVolumes)}?fieldManager=volume-binder`;
+  const path = listPath(PersistentVolumes) + MANAGER_QUERY;
   for (const volume of volumes) {
     const { metadata, spec } = volume;
     if (present.some(({ name }) => name === metadata.name)) continue;

@@ -45,7 +45,7 @@ export async function planClaimRestore(
 ): Promise<ClaimRestore> {
   const { source, backup, definitions, class: storageClass } = request;
   const claim = parseTarget(request);
-  await assertClassExists(api, storageClass, signal);
+  if (storageClass !== undefined) await assertClassExists(api, storageClass, signal);
   // An interrupted run may have deleted claims that still have a hold.
   const waiting = (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved);
   const live = mergeClaims(await readDefinitions(api, signal), waiting);
@@ -103,9 +103,9 @@ function parseTarget({ source, as: name = source.claim }: ClaimRequest): Claim {
   });
 }
 
-async function assertClassExists(api: Api, name: string | undefined, signal: AbortSignal): Promise<void> {
+async function assertClassExists(api: Api, name: string, signal: AbortSignal): Promise<void> {
   const names = (await list(api, StorageClasses, { signal })).map(({ metadata }) => metadata.name);
-  if (name === undefined || names.includes(name)) return;
+  if (names.includes(name)) return;
   throw new CastleError("volume/not-found", {
     message:
       name === ""

@@ -12,6 +12,7 @@ import {
 import { type Api, get, list } from "../../kubernetes/model/read.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { mergeClaims } from "../../lifecycle/volumes/saved-claims.ts";
 import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { listRecoveries, placeRecoveries, type Recovery } from "../../volumes/holds.ts";
@@ -41,9 +42,11 @@ export async function holdRestoredClaims(
     ...(await readDefinitions(api, signal)),
   ].filter((one) => names.includes(nameSaved(one)));
   const recoveries: Recovery[] = [];
-  for (const [name, saved] of new Map(
-    [...earlier.map((one) => one.saved), ...definitions].map((one) => [nameSaved(one), one]),
+  for (const saved of mergeClaims(
+    definitions,
+    earlier.map((one) => one.saved),
   )) {
+    const name = nameSaved(saved);
     const isInBackup = findCopy(volumes?.held ?? [], saved) !== undefined;
     const bare =
       earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
