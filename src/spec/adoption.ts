@@ -6,6 +6,7 @@ import { known } from "./known.ts";
 import { buildTopologyLabels } from "./node-labels.ts";
 import { section, text } from "./schema-parts.ts";
 import type { Spec } from "./schema.ts";
+import { toSuccessor } from "./successor.ts";
 import { patches, resolvePatches } from "./user-patches.ts";
 
 export const ADOPTED_NODES: Path = ["adopted", "nodes"];
@@ -25,6 +26,14 @@ const adoptedNode = section({
   installer: text(/^[a-z0-9][-\w.]*(?::\d+)?(?:\/[-\w.]+)+$/, "an image without a tag")
     .describe("The installer image for upgrades, without a tag. Default: the Image Factory's.")
     .optional(),
+  kernelArgs: z
+    .array(text(/^[!-~]{1,2048}$/, "a kernel argument without spaces"), { error: "a list of kernel arguments" })
+    .describe("The kernel arguments in the node's image. `talos.kernelArgs` are added to them.")
+    .optional(),
+  link: text(/^[-\w.]{1,15}$/, "the name of a link, such as ens18")
+    .describe("The link that has the node's address.")
+    .optional(),
+  dhcp: z.boolean({ error: "true or false" }).describe("Whether that link runs DHCP.").optional(),
   patches: patches
     .describe("Patches for this machine alone, such as its network and install disk.")
     .optional(),
@@ -46,7 +55,7 @@ export function resolveAdoption({ adopted }: Spec, draft: Draft, name: string): 
   return { ...known(adopted.nodes[name]), patches: lists.flatMap((path) => resolvePatches(draft, path)) };
 }
 
-/** The node on a machine that castle creates. */
+/** The node with castle's own defaults, as on a machine that was created without its entry in `adopted`. */
 export function dropAdoption(castle: Pick<Castle, "name">, { adopted, ...node }: CastleNode): CastleNode {
   if (adopted === undefined) return node;
   return { ...node, labels: { ...buildTopologyLabels(castle.name, node.host), ...node.labels } };
@@ -54,10 +63,15 @@ export function dropAdoption(castle: Pick<Castle, "name">, { adopted, ...node }:
 
 /** The cluster after these nodes got new machines. */
 export function withNewMachines(castle: Castle, names: readonly string[]): Castle {
-  const nodes = castle.nodes.map((node) => (names.includes(node.name) ? dropAdoption(castle, node) : node));
+  const nodes = castle.nodes.map((node) => (names.includes(node.name) ? toSuccessor(castle, node) : node));
   return { ...castle, nodes };
 }
 
 export function listAdopted({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
   return nodes.filter(({ adopted }) => adopted !== undefined);
+}
+
+/** Whether the node still runs on the machine that was adopted. */
+export function hasAdoptedMachine({ adopted }: Pick<CastleNode, "adopted">): boolean {
+  return adopted !== undefined && adopted.isSuccessor !== true;
 }

@@ -281,7 +281,7 @@ export interface CastleNode {
   /** Further options of the machine, by their Proxmox names: a whole value, or some parts of it. */
   readonly proxmox?: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
   readonly metal?: MetalSettings;
-  /** Set while the node runs on a machine that castle did not create. It then gets none of castle's defaults. */
+  /** The node has the configuration of an adopted one, and none of castle's defaults. See also `hasAdoptedMachine`. */
   readonly adopted?: Adoption;
 }
 
@@ -294,6 +294,16 @@ export interface Adoption {
   readonly schematic?: string | undefined;
   /** The repository of an installer that is not from the public Image Factory. */
   readonly installer?: string | undefined;
+  /** Those of the image, before `talos.kernelArgs`. Undefined: unknown if `schematic` is set, and otherwise none. */
+  readonly kernelArgs?: readonly string[] | undefined;
+  /** The link with the node's address, such as ens18 or bond0.20. */
+  readonly link?: string | undefined;
+  /** That link runs DHCP. */
+  readonly dhcp?: boolean | undefined;
+  /** The adopted node whose settings an added node has, without its identity. */
+  readonly like?: string | undefined;
+  /** castle has created the machine, or is about to. Always set with `like`. */
+  readonly isSuccessor?: true;
   /** Applied before all other patches. */
   readonly patches: readonly UserPatch[];
 }
