@@ -1,13 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import { stringify } from "yaml";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isDeletion } from "../../spec/config-tree.ts";
 import { locatePool } from "../../spec/edit/pool-section.ts";
 import { dropDomain } from "../../spec/identity.ts";
-import { Secret } from "../../support/secret.ts";
-import { type ConfigEdit, locateEdit, toPatches } from "../../talos/config-edits.ts";
+import type { Secret } from "../../support/secret.ts";
+import { type ConfigEdit, locateEdit } from "../../talos/config-edits.ts";
 import { isForControlPlanes } from "../../talos/document-kinds.ts";
-import { extractCredentials } from "./credentials.ts";
+import { writePatchFile } from "./patch-files.ts";
 
 /** A node, and what its configuration has beyond the defaults of its contract. */
 export interface EditedNode extends Pick<CastleNode, "name" | "role" | "pool" | "address"> {
@@ -69,11 +68,7 @@ export function draftPatches(folder: string, nodes: readonly EditedNode[]): Patc
         node,
         (left.get(node) ?? []).filter((one) => !edits.some((edit) => isDeepStrictEqual(one, edit))),
       );
-    // castle hides every value of a patch that has a credential, so the other settings get their own.
-    const patches = [false, true]
-      .flatMap((isSecret) => toPatches(edits.filter((edit) => hasCredential(edit) === isSecret)))
-      .map((patch) => extractCredentials(patch, values));
-    files.set(`${folder}/${file}.yaml`, patches.map((patch) => stringify(patch, YAML_OPTIONS)).join("---\n"));
+    writePatchFile({ folder, files, values }, file, edits);
     references.push([[...list, "patches"], `@${folder}/${file}.yaml`]);
   };
   const hasWorkers = nodes.some(({ role }) => role === "worker");
@@ -99,12 +94,6 @@ export function draftPatches(folder: string, nodes: readonly EditedNode[]): Patc
 }
 
 type Filter = (edit: ConfigEdit, node: EditedNode) => boolean;
-
-const YAML_OPTIONS = { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false } as const;
-
-function hasCredential(edit: ConfigEdit): boolean {
-  return toPatches([edit]).some((patch) => !isDeepStrictEqual(extractCredentials(patch, new Map()), patch));
-}
 
 function namesNode({ value }: ConfigEdit, { name, address }: EditedNode): boolean {
   const words: readonly string[] = JSON.stringify(value).match(/[\w.-]+/g) ?? [];
