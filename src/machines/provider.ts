@@ -1,4 +1,5 @@
 import type { Report } from "../journal/step.ts";
+import type { ReplacedNode } from "../spec/adoption.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { LockBackend } from "../support/lock-backend.ts";
 import type { AdoptedDisk, ExtraDisk, StoredDisk } from "./disks.ts";
@@ -200,8 +201,13 @@ export interface MachineManager {
   reset(query: MachineQuery, node: CastleNode): Promise<void>;
   /** The machines that `remove` deletes without a list of nodes: not their copies. */
   listOwn(query: MachineQuery, home: StateFolder): Promise<readonly Machine[]>;
-  /** The names of the adopted nodes whose machines are gone, or were created by castle since. */
-  listReplaced(query: MachineQuery): Promise<readonly string[]>;
+  /** The adopted nodes whose machines are gone, or were created by castle since. */
+  listReplaced(query: MachineQuery): Promise<readonly ReplacedNode[]>;
+  /**
+   * How the new machines of these nodes would differ from their old ones, or from those of their siblings.
+   * @param query with the cluster after the change
+   */
+  describeDifferences(query: MachineQuery, nodes: readonly CastleNode[]): Promise<readonly string[]>;
   /** Marks the existing machines of these nodes as adopted by the cluster. @throws CastleError infra/foreign-machine */
   adopt(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
   /** Checks that the marks of the nodes' machines can be changed. @throws CastleError infra/host-offline, infra/preflight */

@@ -27,7 +27,9 @@ const adoptedNode = section({
     .describe("The installer image for upgrades, without a tag. Default: the Image Factory's.")
     .optional(),
   kernelArgs: z
-    .array(text(/^[!-~]{1,2048}$/, "a kernel argument without spaces"), { error: "a list of kernel arguments" })
+    .array(text(/^[!-~]{1,2048}$/, "a kernel argument without spaces"), {
+      error: "a list of kernel arguments",
+    })
     .describe("The kernel arguments in the node's image. `talos.kernelArgs` are added to them.")
     .optional(),
   link: text(/^[-\w.]{1,15}$/, "the name of a link, such as ens18")
@@ -63,8 +65,33 @@ export function dropAdoption(castle: Pick<Castle, "name">, { adopted, ...node }:
 
 /** The cluster after these nodes got new machines. */
 export function withNewMachines(castle: Castle, names: readonly string[]): Castle {
-  const nodes = castle.nodes.map((node) => (names.includes(node.name) ? toSuccessor(castle, node) : node));
+  const nodes = castle.nodes.map((node) =>
+    names.includes(node.name) ? toSuccessor(castle, node.declared ?? node) : node,
+  );
   return { ...castle, nodes };
+}
+
+/** A node with an entry in `adopted` whose machine is not the adopted one. */
+export interface ReplacedNode {
+  readonly name: string;
+  /** False: its machine was created with castle's own defaults. The next one inherits. */
+  readonly inherits: boolean;
+}
+
+export function withReplaced(castle: Castle, replaced: readonly ReplacedNode[]): Castle {
+  const nodes = castle.nodes.map((node) => {
+    const found = replaced.find(({ name }) => name === node.name);
+    if (found === undefined) return node;
+    const { declared = node } = node;
+    if (!found.inherits) return { ...dropAdoption(castle, declared), declared };
+    return hasAdoptedMachine(declared) ? toSuccessor(castle, declared) : declared;
+  });
+  return { ...castle, nodes };
+}
+
+/** Also those whose current machines were created without their entries. */
+export function listWithEntries({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
+  return nodes.filter(({ adopted, declared }) => (adopted ?? declared) !== undefined);
 }
 
 export function listAdopted({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {

@@ -283,6 +283,8 @@ export interface CastleNode {
   readonly metal?: MetalSettings;
   /** The node has the configuration of an adopted one, and none of castle's defaults. See also `hasAdoptedMachine`. */
   readonly adopted?: Adoption;
+  /** The node as castle.yaml has it, while its machine is one that was created without its entry in `adopted`. */
+  readonly declared?: CastleNode;
 }
 
 export interface Adoption {

@@ -36,7 +36,7 @@ import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
 import { type Reviewed, runChange } from "../../operations/change/run-change.ts";
 import { forgetRemovedSpare } from "../../operations/upgrade/spare-worker.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
-import { listAdopted, withNewMachines } from "../../spec/adoption.ts";
+import { listWithEntries, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
@@ -202,7 +202,7 @@ async function checkRecreation(context: CastleContext, run: CastleRun, { effects
     "create-machine",
   );
   if (nodes.length === 0) return [];
-  const renewed = listAdopted({ nodes }).map(({ name }) => name);
+  const renewed = listWithEntries({ nodes }).map(({ name }) => name);
   if (renewed.length > 0) await assertConfigsValid({ ...context, castle: withNewMachines(castle, renewed) });
   const { report, warnings } = collectWarnings(() => undefined);
   await askProviders(run, ({ manager }, own) => manager?.warnOfDroppedJobs(own, nodes, report));

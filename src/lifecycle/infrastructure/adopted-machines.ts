@@ -1,19 +1,19 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
-import { listAdopted, withNewMachines } from "../../spec/adoption.ts";
+import { hasAdoptedMachine, listWithEntries, withReplaced } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { askProviders, getShare, type MachineSources } from "./providers.ts";
 
 /**
- * The run in which a node counts as adopted only while it has the machine that was adopted. The machines decide this, so
- * that neither an interrupted replacement nor an old checkout gives a new machine the settings of the old one.
+ * The run in which each adopted node is known to have its old machine or a new one. The machines decide this, so that an
+ * interrupted replacement and an old checkout come to the same result.
  */
 export async function resolveReplaced<Run extends MachineSources>(run: Run): Promise<Run> {
-  if (listAdopted(run.castle).length === 0) return run;
-  const names = await askProviders(run, ({ manager }, own) => manager?.listReplaced(own));
-  return { ...run, castle: withNewMachines(run.castle, names) };
+  if (listWithEntries(run.castle).length === 0) return run;
+  const replaced = await askProviders(run, ({ manager }, own) => manager?.listReplaced(own));
+  return { ...run, castle: withReplaced(run.castle, replaced) };
 }
 
 /**
@@ -24,7 +24,7 @@ export async function assertAddressesSurviveWipe(
   run: MachineSources,
   nodes: readonly CastleNode[],
 ): Promise<void> {
-  for (const node of nodes) {
+  for (const node of nodes.filter(hasAdoptedMachine)) {
     const { name, address, adopted } = node;
     if (adopted === undefined || !JSON.stringify(adopted.patches).includes(`"${address}/`)) continue;
     const { provider, run: own } = await getShare(run, node);

@@ -2,6 +2,8 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { dropAdoption } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
+import { listVirtual } from "../../spec/metal.ts";
+import { toSuccessor } from "../../spec/successor.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import type { FoundMachine, MachineSurvey, NodeCards } from "../adoption.ts";
 import { describeChange } from "../plan.ts";
@@ -86,7 +88,7 @@ async function selectRunning(
 
 /** What would keep castle from creating these machines again. */
 function listRecreationNotes(castle: Castle, access: OptionAccess): readonly string[] {
-  const nodes = castle.nodes.filter(({ metal }) => !metal).map((node) => dropAdoption(castle, node));
+  const nodes = listVirtual(castle).map((node) => toSuccessor(castle, node));
   return [
     ...listOptionFaults(
       access,

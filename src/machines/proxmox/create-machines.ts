@@ -1,5 +1,5 @@
 import { asSubsteps, runStep } from "../../journal/step.ts";
-import { withNewMachines } from "../../spec/adoption.ts";
+import { withNewMachines, withReplaced } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
 import { TALOS_FACTORY } from "../../talos/schematic.ts";
@@ -93,10 +93,10 @@ export async function applyMachines(
 export async function assertReady(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<void> {
   const { connection, client, signal } = run;
   await assertHostsOnline(client, run.castle, { leaving, signal });
-  const castle = withNewMachines(run.castle, [
-    ...leaving.map(({ name }) => name),
-    ...(await listReplaced(run)),
-  ]);
+  const castle = withNewMachines(
+    withReplaced(run.castle, await listReplaced(run)),
+    leaving.map(({ name }) => name),
+  );
   assertNoFaults(await preflight(castle, connection, { client, signal, leaving }));
   await waitForImages(
     { ...run, castle },

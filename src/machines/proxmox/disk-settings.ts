@@ -1,3 +1,4 @@
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitDrive, isCloudInitDrive } from "./cloud-init.ts";
 import { parseParts, readDiskSize, readStorage } from "./option-parts.ts";
@@ -19,7 +20,7 @@ export function defineDisks({ node, connection }: MachineSpec, options: MachineO
   const attached = findDataDisks(options, node);
   const slot = findSystemDisk(options);
   const settings = [
-    ...(node.adopted === undefined ? defineBootDisks(node, system, options) : []),
+    ...(hasAdoptedMachine(node) ? [] : defineBootDisks(node, system, options)),
     ...(slot in options
       ? [defineStorage("disk", slot, system), defineSize("disk", slot, system, options)]
       : []),
@@ -73,12 +74,14 @@ export function findDiskConflicts(node: CastleNode, options: MachineOptions): re
  */
 export function findDataDisks(
   options: MachineOptions,
-  { adopted, vmid }: Pick<CastleNode, "adopted" | "vmid">,
+  node: Pick<CastleNode, "adopted" | "vmid">,
 ): ReadonlyMap<number, string> {
   const marked = findMarkedDisks(options);
   const listed = readSlotsTag(parseTags(options["tags"]));
-  if (adopted === undefined && listed.length === 0) return marked;
-  const unmarked = listOwnDataDisks(options, vmid).filter((slot) => ![...marked.values()].includes(slot));
+  if (!hasAdoptedMachine(node) && listed.length === 0) return marked;
+  const unmarked = listOwnDataDisks(options, node.vmid).filter(
+    (slot) => ![...marked.values()].includes(slot),
+  );
   const found = [...listed, ...unmarked.filter((slot) => !listed.includes(slot))]
     .map((slot, index) => [index + 1, slot] as const)
     .filter(([, slot]) => unmarked.includes(slot));

@@ -1,5 +1,6 @@
 import { isFailure } from "../../errors/failure.ts";
 import type { Report } from "../../journal/step.ts";
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { ExtraDisk } from "../disks.ts";
 import type { ForeignDevice } from "../plan.ts";
 import type { Machine } from "../provider.ts";
@@ -34,7 +35,8 @@ export function listForeignDevices(spec: MachineSpec, options: MachineOptions): 
       // Nobody added these to an adopted machine: they are what it boots with.
       .filter(
         ([key, value]) =>
-          !spec.node.adopted || !(value.includes("media=cdrom") || [EFI_DISK, TPM_DISK].includes(key)),
+          !hasAdoptedMachine(spec.node) ||
+          !(value.includes("media=cdrom") || [EFI_DISK, TPM_DISK].includes(key)),
       )
       .sort(([one], [other]) => (one < other ? -1 : 1))
       .map(([key, value]) => ({ node: spec.node.name, key, value }))

@@ -1,14 +1,15 @@
 import { rm } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
-import { listAdopted } from "../../spec/adoption.ts";
+import { hasAdoptedMachine, listWithEntries, type ReplacedNode } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { Machine, MachineMark, StateFolder } from "../provider.ts";
 import { readMachine } from "./machine-changes.ts";
 import { assertTaggable } from "./machine-guards.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findCard } from "./option-parts.ts";
-import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
+import { ADOPTED_TAG, INHERITED_TAG, joinTags, ownershipTag } from "./ownership.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
+import { listUntagged } from "./resource-pool.ts";
 import { QEMU_TAG } from "./virtual-machine.ts";
 
 /* A machine is taken over and handed back by its tags alone, which a running guest does not notice. */
@@ -27,23 +28,34 @@ export async function listTagged({ castle, client, signal }: ProxmoxQuery): Prom
 }
 
 /** A machine without any tag is not replaced: its host may be offline, or another tool has removed the tags. */
-export async function listReplaced({ castle, client, signal }: ProxmoxQuery): Promise<readonly string[]> {
-  const machines = await client.machines(signal);
-  return listAdopted(castle)
-    .filter((node) => {
-      const tags = machines.find(({ vmid }) => vmid === node.vmid)?.tags;
-      return tags === undefined || (tags.includes(ownershipTag(castle.name)) && !tags.includes(ADOPTED_TAG));
-    })
-    .map(({ name }) => name);
+export async function listReplaced(query: ProxmoxQuery): Promise<readonly ReplacedNode[]> {
+  const { castle, client, signal } = query;
+  const machines = (await client.guests(signal)).filter(({ kind }) => kind === "machine");
+  const found = listWithEntries(castle).map(({ name, vmid }) => ({
+    name,
+    machine: machines.find((one) => one.vmid === vmid),
+  }));
+  const unfinished = found.some(({ machine }) => machine?.tags.length === 0) ? await listUntagged(query) : [];
+  return found.flatMap(({ name, machine }) => {
+    if (
+      machine === undefined ||
+      machine.lock === "create" ||
+      unfinished.some(({ vmid }) => vmid === machine.vmid)
+    )
+      return { name, inherits: true };
+    const { tags } = machine;
+    if (!tags.includes(ownershipTag(castle.name)) || tags.includes(ADOPTED_TAG)) return [];
+    return { name, inherits: tags.includes(INHERITED_TAG) };
+  });
 }
 
 /** @throws CastleError infra/foreign-machine */
 export function tagAdopted(query: ProxmoxQuery, nodes: readonly CastleNode[]): Promise<void> {
-  const tags = [ownershipTag(query.castle.name), ADOPTED_TAG];
-  return addMarks(
-    query,
-    nodes.map(({ name, vmid, mac }) => ({ name, vmid, mac, tags })),
-  );
+  const marks = nodes.map((node) => ({
+    ...node,
+    tags: [ownershipTag(query.castle.name), hasAdoptedMachine(node) ? ADOPTED_TAG : INHERITED_TAG],
+  }));
+  return addMarks(query, marks);
 }
 
 /** @throws CastleError infra/host-offline, infra/foreign-machine */

@@ -1,3 +1,4 @@
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { IMAGE_FORMAT, locateDiskImage } from "../../talos/schematic.ts";
 import { IMAGE_TYPE, imageKey } from "../address.ts";
@@ -31,7 +32,9 @@ export function talosImage(
 
 /** One for each host and each schematic of the nodes there. Adopted machines need none. */
 export function listImages(castle: Castle): readonly TalosImage[] {
-  const images = castle.nodes.filter(({ adopted }) => !adopted).map((node) => talosImage(castle, node));
+  const images = castle.nodes
+    .filter((node) => !hasAdoptedMachine(node))
+    .map((node) => talosImage(castle, node));
   return [...new Map(images.map((image) => [image.key, image])).values()];
 }
 

@@ -1,8 +1,9 @@
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { SECURE_BOOT_MINOR } from "../../spec/resolve-secure-boot.ts";
 import { minorOf } from "../../spec/versions.ts";
 import type { PreflightFault } from "../plan.ts";
-import { ADOPTED_TAG, ownershipTag } from "./ownership.ts";
+import { ADOPTED_TAG, INHERITED_TAG, ownershipTag } from "./ownership.ts";
 import { type Guest, ProxmoxClient } from "./proxmox-client.ts";
 
 /** The guests that have the ID or the name of a node, and that castle must not treat as the node's machine. */
@@ -15,14 +16,16 @@ export function findOwnershipFaults(
   const foreign = guests.filter(({ kind, tags }) => kind === "container" || !tags.includes(tag));
   return castle.nodes.flatMap((node) => {
     const rival = foreign.find(
-      ({ vmid, name }) => vmid === node.vmid || (name === node.name && !node.adopted),
+      ({ vmid, name }) => vmid === node.vmid || (name === node.name && !hasAdoptedMachine(node)),
     );
     if (rival !== undefined) return describeRival(tag, node, rival);
-    const isAdopted = guests.some(({ vmid, tags }) => vmid === node.vmid && tags.includes(ADOPTED_TAG));
-    if (!isAdopted || node.adopted !== undefined || isLeaving(node.vmid)) return [];
+    const { tags = [] } = guests.find(({ vmid }) => vmid === node.vmid) ?? {};
+    const isAdopted = tags.includes(ADOPTED_TAG);
+    if (!(isAdopted || tags.includes(INHERITED_TAG)) || node.adopted !== undefined || isLeaving(node.vmid))
+      return [];
     return {
-      message: `VM ${node.vmid} was adopted, but castle.yaml has no adopted.nodes.${node.name}`,
-      hint: "put that entry back: without it, the node would get another configuration and restart",
+      message: `VM ${node.vmid} ${isAdopted ? "was adopted" : "has the settings of an adopted machine"}, but castle.yaml has no adopted.nodes.${node.name}`,
+      hint: `put that entry back: without it, the node would get another configuration and restart. For a new machine with castle's defaults, run castle replace ${node.name}`,
     };
   });
 }
@@ -34,7 +37,7 @@ function describeRival(tag: string, node: CastleNode, rival: Guest): PreflightFa
   const named = rival.name === "" ? "" : ` (${rival.name})`;
   const who = `${isContainer ? "the container" : "VM"} ${rival.vmid}${named} on ${rival.host}`;
   const message = `${what} is used by ${who}${isContainer ? "" : `, which lacks the tag ${tag}`}`;
-  if (node.adopted !== undefined)
+  if (hasAdoptedMachine(node))
     return {
       message,
       hint: "castle adopt adds the tag again; if another tool removed it, make that tool forget the machine",
@@ -92,7 +95,7 @@ export function adviseUnlocking({ vmid, host, lock }: Pick<Guest, "vmid" | "host
 export function findSecureBootFaults({ nodes, talos: { version } }: Castle): readonly PreflightFault[] {
   if (minorOf(version) >= SECURE_BOOT_MINOR) return [];
   return nodes
-    .filter(({ secureBoot, adopted }) => secureBoot && !adopted)
+    .filter((node) => node.secureBoot && !hasAdoptedMachine(node))
     .map(({ name }) => ({
       message: `a new machine for ${name} needs secure boot, which the disk image of Talos ${version} cannot turn on`,
       hint: `while the cluster runs, upgrade it to Talos 1.${SECURE_BOOT_MINOR} or later with castle upgrade; or, to do without secure boot, remove secureBoot and any TPM key from castle.yaml`,

@@ -1,3 +1,4 @@
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import { isMachine, machineAddress, titleOf } from "../address.ts";
 import type { PlanSummary, ResourceChange } from "../plan.ts";
 import { findDataDisks } from "./disk-settings.ts";
@@ -28,7 +29,7 @@ export async function addMachineChanges(
     specs.map(async (spec) => {
       const address = machineAddress(spec.node.name);
       // Terraform does not know adopted machines.
-      const known = spec.node.adopted
+      const known = hasAdoptedMachine(spec.node)
         ? spec.node
         : state.find((resource) => resource.address === address)?.machine;
       if (known === undefined || created.has(address)) return [];

@@ -1,3 +1,4 @@
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitNetwork } from "./cloud-init.ts";
 import { defineDevices, dropStaleTags } from "./device-settings.ts";
@@ -11,7 +12,7 @@ import { CPU_TYPE, MACHINE_TYPES, QEMU_TAG, SCSI_CONTROLLER, TPM_DISK } from "./
 /** Everything that castle keeps in line with the spec after `virtualMachine` has created the machine. */
 export function listSettings(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
   const stated = defineFurtherOptions(spec.node, options);
-  const own = spec.node.adopted === undefined ? listForCreated(spec, options) : listForAdopted(spec, options);
+  const own = hasAdoptedMachine(spec.node) ? listForAdopted(spec, options) : listForCreated(spec, options);
   return [...own.filter(({ name }) => stated.every((other) => other.name !== name)), ...stated];
 }
 
@@ -68,7 +69,10 @@ export function findConflicts(node: CastleNode, options: MachineOptions): readon
     // Talos may have only the boot loader for the firmware that it has run on.
     (node.firmware ?? firmware) !== firmware &&
       `changing the firmware of ${name} from ${firmware} to ${node.firmware}`,
-    secureBoot === true && !node.adopted && !(TPM_DISK in options) && `turning on secure boot for ${name}`,
+    secureBoot === true &&
+      !hasAdoptedMachine(node) &&
+      !(TPM_DISK in options) &&
+      `turning on secure boot for ${name}`,
     driver !== running && `changing the driver of ${name} from ${running} to ${driver}`,
   ].filter((change) => change !== false);
   return [

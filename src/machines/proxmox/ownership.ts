@@ -14,9 +14,12 @@ export function ownershipTag(castle: string): string {
 /** Marks a machine that castle did not create. */
 export const ADOPTED_TAG = "castle.adopted";
 
+/** Marks a machine that castle created with the settings of an adopted one. */
+export const INHERITED_TAG = "castle.inherited";
+
 /** Sorted, because Proxmox sorts them and Terraform would see a difference otherwise. */
 export function machineTags(castle: string, node: CastleNode): readonly string[] {
-  return ["castle", ownershipTag(castle), node.role].sort();
+  return ["castle", ownershipTag(castle), node.role, ...(node.adopted ? [INHERITED_TAG] : [])].sort();
 }
 
 /** Proxmox hands tags out as one string, separated by semicolons (and takes commas and spaces too). */

@@ -1,4 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { isOlder } from "../../support/version.ts";
 import type { PreflightFault } from "../plan.ts";
@@ -87,7 +88,7 @@ export async function preflight(
     };
   });
   // An adopted machine has its disks and cards, and needs no image.
-  const created = nodes.filter(({ adopted }) => adopted === undefined);
+  const created = nodes.filter((node) => !hasAdoptedMachine(node));
   const places = await Promise.all(
     hosts
       .filter((host) => members.get(host) === "online" && created.some((node) => node.host === host))

@@ -149,6 +149,8 @@ function createManager(
       return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
     },
     listReplaced: (query) => listReplaced(connect(query)),
+    describeDifferences: ({ signal }, nodes) =>
+      describeDroppedJobs({ client, signal, pool: connection.pool }, nodes),
     adopt: (query, nodes) => tagAdopted(connect(query), nodes),
     assertTaggable: (query) => assertTaggable(connect(query)),
     listMarks: (query) => listMarks(connect(query)),

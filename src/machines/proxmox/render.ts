@@ -1,3 +1,4 @@
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import { versions } from "../../versions.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { IMAGE_TYPE, MACHINE_TYPE, machineKey } from "../address.ts";
@@ -26,7 +27,7 @@ export function render(
   connection: ProxmoxConnection,
   storedImages: ReadonlySet<string> = new Set(),
 ): string {
-  const nodes = castle.nodes.filter(({ adopted }) => adopted === undefined);
+  const nodes = castle.nodes.filter((node) => !hasAdoptedMachine(node));
   return sortedJson({
     terraform: REQUIREMENTS,
     provider: {

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { rm } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
-import { listAdopted } from "../../spec/adoption.ts";
+import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { IMAGE_TYPE, isMachine, machineAddress } from "../address.ts";
 import {
@@ -198,7 +198,9 @@ export class Terraform {
    */
   async #adopt(signal?: AbortSignal): Promise<readonly string[]> {
     const { directory, report } = this.#options;
-    const adopted = new Set(listAdopted(this.#options.castle).map(({ name }) => machineAddress(name)));
+    const adopted = new Set(
+      this.#options.castle.nodes.filter(hasAdoptedMachine).map(({ name }) => machineAddress(name)),
+    );
     // They enter the state only to be deleted.
     await this.#forget(
       (await readState(directory)).filter(({ address }) => adopted.has(address)),
