@@ -66,6 +66,8 @@ export interface VmImage {
   readonly extensions: readonly string[];
   readonly kernelArgs: readonly string[];
   readonly secureBoot: boolean;
+  /** Default: nocloud. */
+  readonly platform?: string;
 }
 
 /** An image that every node starts with. */

@@ -5,8 +5,9 @@ import { writeImageLayout } from "../image/image-layout.ts";
 import { writeLayer } from "../image/layer-writer.ts";
 import type { DebianBase } from "../image/recipe.ts";
 import { treeEntries } from "../image/tree-entries.ts";
-import { schematicId } from "../talos/schematic.ts";
+import { schematic } from "../talos/schematic.ts";
 import { run } from "../support/run.ts";
+import { sha256 } from "../support/sha256.ts";
 import { vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";
 import { installTalos, type NodePieces } from "./node-rootfs.ts";
@@ -121,12 +122,12 @@ interface ImageBuild {
 
 /** Runs the Talos imager for the two files that the Image Factory would serve: the disk image and the installer. */
 export async function buildVmImage(
-  { kernelArgs, secureBoot }: Pick<VmImage, "kernelArgs" | "secureBoot">,
+  { kernelArgs, secureBoot, platform = "nocloud" }: Omit<VmImage, "url" | "extensions">,
   { version, imager, keys, folder, signal }: ImageBuild,
 ): Promise<void> {
   const [root, work] = [join(imager, "root"), join(folder, "work")];
   await mkdir(work, { mode: 0o700 });
-  await packSchematic(schematicId([], kernelArgs), work);
+  await packSchematic(schematic([], kernelArgs), work);
   if (keys !== undefined) await cp(keys, work, { recursive: true });
   const signers = {
     secureBootSigner: { keyPath: "/tmp/uki.key", certPath: "/tmp/uki.crt" },
@@ -134,7 +135,7 @@ export async function buildVmImage(
   };
   const profile = {
     arch: "amd64",
-    platform: "nocloud",
+    platform,
     secureboot: secureBoot,
     version,
     input: {
@@ -152,7 +153,7 @@ export async function buildVmImage(
       signal,
     });
   const variant = secureBoot ? "-secureboot" : "";
-  const disk = join(work, `nocloud-amd64${variant}.raw`);
+  const disk = join(work, `${platform}-amd64${variant}.raw`);
   await runImager({ kind: "image", imageOptions: { diskSize: DISK_BYTES, diskFormat: "raw" } });
   await run("qemu-img", ["convert", "-f", "raw", "-O", "qcow2", disk, join(folder, DISK_FILE)], {
     timeout: TIMEOUT_MS,
@@ -191,10 +192,18 @@ async function unpackLastLayer(archive: string, work: string): Promise<string> {
   return folder;
 }
 
-/** The factory adds an empty extension whose version is the schematic's ID. castle reads it from the nodes. */
-async function packSchematic(id: string, folder: string): Promise<void> {
+/** The factory adds an empty extension whose version is the schematic's ID, with its text. castle reads it from the nodes. */
+async function packSchematic(extraInfo: string, folder: string): Promise<void> {
+  const id = sha256(extraInfo);
   const compatibility = { talos: { version: ">= 1.0.0" } };
-  const metadata = { name: "schematic", version: id, author: "castle", description: "ID", compatibility };
+  const metadata = {
+    name: "schematic",
+    version: id,
+    author: "castle",
+    description: "ID",
+    compatibility,
+    extraInfo,
+  };
   await writeFile(join(folder, "manifest.yaml"), JSON.stringify({ version: "v1alpha1", metadata }));
   await mkdir(join(folder, "rootfs/usr/local/share/schematic"), { recursive: true });
   await writeFile(join(folder, "rootfs/usr/local/share/schematic", id), "");

@@ -15,11 +15,11 @@ import type { CastleCommand } from "../../e2e/castle-command.ts";
 import { loadContext, nextPatch, replaceAll } from "../../e2e/next-patch.ts";
 
 /**
- * Builds the disk image and the installer of the next patch release for the cluster's virtual machine, from programs with
- * another version number. They stay out of the parts store, where they would pass for that release.
- * @returns a function that makes a run provide them
+ * Assembles the imager of the next patch release from programs with another version number. It stays out of the parts
+ * store, where it would pass for that release.
+ * @returns its folder
  */
-export async function buildNextImage(castle: CastleCommand): Promise<(run: CastleRun) => CastleRun> {
+export async function buildNextImager(castle: CastleCommand): Promise<string> {
   const context = await loadContext(castle);
   const store = openCastleParts(context, context.castle);
   const at = (name: string) => join(castle.folder, "next-image", name);
@@ -36,8 +36,19 @@ export async function buildNextImage(castle: CastleCommand): Promise<(run: Castl
     programs: await renumber(pieces.programs, ["init", "installer"]),
     files: await renumber(pieces.files, ["etc/os-release"]),
   };
-  const [imager, folder] = [at("imager"), at("image")];
+  const imager = at("imager");
   await assembleImager({ ...pieces, ...renumbered }, { downloads: store.downloads, folder: imager });
+  return imager;
+}
+
+/**
+ * Builds the disk image and the installer of the next patch release for the cluster's virtual machine.
+ * @returns a function that makes a run provide them
+ */
+export async function buildNextImage(castle: CastleCommand): Promise<(run: CastleRun) => CastleRun> {
+  const context = await loadContext(castle);
+  const store = openCastleParts(context, context.castle);
+  const [imager, folder] = [await buildNextImager(castle), join(castle.folder, "next-image", "image")];
   await mkdir(folder);
   const node = known(listLabVms(context.castle)[0]);
   const { secureBoot = false } = node;

@@ -55,7 +55,7 @@ export function buildArguments(
       ] as const,
       [
         "-device",
-        `virtio-net-pci,netdev=net${index},mac=${mac},romfile=${mtu ? `,host_mtu=${mtu}` : ""}`,
+        `virtio-net-pci,netdev=net${index},${locateCard(index)}mac=${mac},romfile=${mtu ? `,host_mtu=${mtu}` : ""}`,
       ] as const,
     ]),
   ];
@@ -87,6 +87,11 @@ export function buildArguments(
     );
   }
   return ["-nodefaults", "-no-user-config", "-daemonize", ...options.flat()];
+}
+
+/** Proxmox puts the first six cards into PCI slots 18 to 23, from which udev derives names such as ens18. */
+function locateCard(index: number): string {
+  return index < 6 ? `addr=0x${(18 + index).toString(16)},` : "";
 }
 
 /** Without a serial number, a SCSI disk identifies itself by the name of its drive. */

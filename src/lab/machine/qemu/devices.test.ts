@@ -63,6 +63,10 @@ test("UEFI, a TPM and further cards follow from the options", async () => {
   );
 });
 
+test("cards are in the PCI slots of ens18 and ens19", async () => {
+  expect((await describeMachine()).args.join(" ")).toMatch(/netdev=net0,addr=0x12,.*netdev=net1,addr=0x13,/);
+});
+
 test("the CPU type host needs KVM", async () => {
   expect((await describeMachine({ cpu: "host" }, true)).args.join(" ")).toContain("-accel kvm -cpu host");
   expect((await describeMachine({ cpu: "host" })).args.join(" ")).toMatch(/-accel tcg\S* -cpu max/);
