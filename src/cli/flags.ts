@@ -116,6 +116,24 @@ export const overwriteFlag = {
   overwrite: switchFlag("Overwrite manual changes in castle's folder of the GitOps repository"),
 } as const;
 
+/** For operations that can configure, wipe, or delete machines. */
+export const untestedFlag = {
+  allowUntested: {
+    kind: "parsed",
+    parse: parseRelease,
+    variadic: ",",
+    brief:
+      "Accept these minor releases that castle was not tested with, as talos-1.N or kubernetes-1.N, separated by commas",
+    placeholder: "RELEASES",
+    optional: true,
+  },
+} as const;
+
+function parseRelease(text: string): string {
+  if (/^(?:talos|kubernetes)-1\.\d+$/.test(text)) return text;
+  throw new SyntaxError("specify each minor release as talos-1.N or kubernetes-1.N");
+}
+
 /** For operations that change a cluster's nodes or their addresses. */
 export const nodeChangeFlags = {
   ...fileFlag,
@@ -126,6 +144,7 @@ export const nodeChangeFlags = {
   ...installToolsFlag,
   ...insecureRegistryFlag,
   ...machineTimeoutFlag,
+  ...untestedFlag,
 } as const;
 
 /** The argument that selects one of the file's sites. */

@@ -42,6 +42,7 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     const output = "output" in flags && flags.output === "json" ? "json" : "text";
     const hosts = "insecureRegistry" in flags ? flags.insecureRegistry : undefined;
     const insecureRegistries = typeof hosts === "string" ? hosts.split(",").map((host) => host.trim()) : [];
+    const allowed = "allowUntested" in flags ? flags.allowUntested : undefined;
     const progress = openProgress(this, output);
     let plan: ShownPlan | undefined;
     const showPlan = ({ effects, refusals, notes, variables }: ShownPlan) => {
@@ -58,6 +59,7 @@ export function createCommand<Flags extends object, Args extends readonly unknow
         ...this,
         showPlan,
         insecureRegistries,
+        allowedUntested: Array.isArray(allowed) ? allowed.map(String) : [],
         report: progress.report,
         pauseProgress: progress.pause,
       };

@@ -23,6 +23,8 @@ export interface HostContext {
   readonly uid: number;
   /** Hosts of registries that use plain HTTP, from --insecure-registry. */
   readonly insecureRegistries?: readonly string[];
+  /** Minor releases such as talos-1.15, from --allow-untested. */
+  readonly allowedUntested?: readonly string[];
   /** Asks the user a yes-or-no question; without a terminal, the answer is no. */
   readonly ask?: (question: string) => Promise<boolean>;
   /** Receives each plan of a change; the last one belongs in the output. */

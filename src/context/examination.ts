@@ -21,6 +21,8 @@ import { addStoredAccess, listWithinTimeout, summarizeBackups } from "./backups.
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
+import { warnOfUntested } from "./untested-warning.ts";
+import { runningVersions } from "../doctor/examination.ts";
 
 const POWER_TIMEOUT_MS = 1_000;
 const HOSTS_TIMEOUT_MS = 5_000;
@@ -74,6 +76,12 @@ export async function examineCastle(
       ),
       examineHosts({ castle, infrastructure, signal }),
     ]);
+    const running = runningVersions(examination);
+    warnOfUntested(
+      context,
+      ...running.Talos.map((talos) => ({ talos })),
+      ...running.Kubernetes.map((kubernetes) => ({ kubernetes })),
+    );
     const [powers, maintenance] = await Promise.all([
       readPowerStates(examination, infrastructure, signal),
       examineMaintenance(examination, infrastructure, signal),

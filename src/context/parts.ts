@@ -19,6 +19,7 @@ import { versions } from "../versions.ts";
 import { type CastleContext, type HostContext, resolvePaths } from "./context.ts";
 import { nodeArchitecture } from "./node-architecture.ts";
 import { readSpecFile } from "./spec-file.ts";
+import { isUntested } from "../spec/untested.ts";
 
 const DEFAULT_SPEC_FILE = "castle.yaml";
 
@@ -36,14 +37,15 @@ export function openParts(
 ): PartsStore {
   const { parts, installation } = resolvePaths({ env, executable });
   const releases = findReleases(wanted);
-  const key = JSON.stringify([releases, architecture, vmImages]);
+  const talosctl = isUntested({ talos: wanted.talos }) ? wanted.talos : undefined;
+  const key = JSON.stringify([releases, talosctl, architecture, vmImages]);
   const known = stores.get(env) ?? new Map<string, PartsStore>();
   stores.set(env, known);
   const store =
     known.get(key) ??
     new PartsStore({
       root: parts,
-      catalogue: [...buildCatalogue(releases), ...vmImages],
+      catalogue: [...buildCatalogue(releases).map((part) => replaceTalosctl(part, talosctl)), ...vmImages],
       listOtherCatalogues: () => listReleases().map(buildCatalogue),
       modules: join(installation, "parts"),
       architecture,
@@ -51,6 +53,13 @@ export function openParts(
     });
   known.set(key, store);
   return store;
+}
+
+/** An older talosctl cannot validate the configurations of an untested release, whose own one can only be downloaded. */
+function replaceTalosctl(part: Part, version: string | undefined): Part {
+  return part.name === "talosctl" && version !== undefined
+    ? { ...part, version, source: { kind: "release" } }
+    : part;
 }
 
 /** The parts for a cluster's versions. */
@@ -205,8 +214,7 @@ async function downloadMissing(
   if (lacking !== undefined) {
     const { name, version } = lacking;
     const cause = plan.unavailable.get(name);
-    const command = isBuildable(lacking) ? `build ${names.join(" ")}` : "import ARCHIVE";
-    const fix = name === "tofu" ? "install Terraform or OpenTofu" : `castle parts ${command}`;
+    const fix = suggestSource(lacking, names);
     throw new CastleError("parts/missing", {
       message: `${name} ${version} is not in ${store.objects.root}${cause === undefined ? "" : `: ${cause.message}`}`,
       hint: cause?.hint === undefined ? fix : `${cause.hint}; or ${fix}`,
@@ -215,6 +223,12 @@ async function downloadMissing(
   const { applyPlan } = await import("../parts/builder.ts");
   const { report, signal, env } = context;
   await applyPlan(store, plan, { report, signal, env, keepCaches: true });
+}
+
+function suggestSource(part: Part, names: readonly string[]): string {
+  if (isBuildable(part)) return `castle parts build ${names.join(" ")}`;
+  if (part.name === "talosctl") return `put talosctl ${part.version} on PATH`;
+  return part.name === "tofu" ? "install Terraform or OpenTofu" : "castle parts import ARCHIVE";
 }
 
 /** The path of a part, which is downloaded first if it is missing. @throws CastleError parts/missing, parts/wrong-hash */

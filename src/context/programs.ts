@@ -18,6 +18,12 @@ export async function findTalosctl(context: HostContext, castle: Castle): Promis
   return provideProgram(context, "talosctl", openCastleParts(context, castle));
 }
 
+/** The same at its first use, so that a command that runs no talosctl works without one. */
+export function deferTalosctl(context: HostContext, castle: Castle): () => Promise<string> {
+  let found: Promise<string> | undefined;
+  return () => (found ??= findTalosctl(context, castle));
+}
+
 /** The same without a download; undefined if this machine has none. */
 export async function findInstalledTalosctl(
   context: HostContext,

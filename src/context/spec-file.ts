@@ -8,6 +8,8 @@ import { decodeText } from "../support/decode-text.ts";
 import { type RestoredVersions, resolveVersions } from "./raised-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
+import { getVersions } from "../spec/untested.ts";
+import { warnOfUntested } from "./untested-warning.ts";
 
 const MAX_BYTES = 1024 ** 2;
 
@@ -23,6 +25,7 @@ export async function loadCastle<Context extends HostContext>(
 export async function readSpecFile(context: HostContext, file: string): Promise<SpecFile> {
   const spec = await parseSpecFile(context, { file, text: await readSpecText(context, file) });
   warnAboutLockedFacts(context, spec.castle);
+  warnOfUntested(context, getVersions(spec.castle));
   return spec;
 }
 

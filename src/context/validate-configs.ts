@@ -22,6 +22,7 @@ import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
 import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
 import { valueAt } from "../spec/config-tree.ts";
 import { describeMistake, findMistakes } from "../spec/mistakes/find-mistakes.ts";
+import { explainUnusable, getVersions, isUntested } from "../spec/untested.ts";
 
 type SpecSource = Pick<CastleContext, "castle" | "text" | "path" | "folder" | "cwd">;
 
@@ -41,8 +42,22 @@ export async function assertConfigsValid(context: CastleContext): Promise<void> 
   await writeFileAtomic(record, digest);
 }
 
+/** Always runs talosctl, and saves nothing. @throws CastleError spec/invalid, parts/missing */
+export async function validateConfigs(context: CastleContext): Promise<void> {
+  assertUnlocked(context.castle);
+  await runValidator(context, await findTalosctl(context, context.castle));
+}
+
+/** Rejects versions that no consent makes usable, such as a typo. @throws CastleError spec/invalid */
+export function assertVersionsUsable(context: SpecSource): void {
+  const unusable = explainUnusable(getVersions(context.castle));
+  if (unusable === undefined) return;
+  const { product, ...reason } = unusable;
+  throwFaults([{ ...locateSetting(context, undefined, [product, "version"]), ...reason }]);
+}
+
 /**
- * The same for commands that work without talosctl. Downloads and saves nothing.
+ * Validation for commands that work without talosctl. Downloads and saves nothing.
  * @returns a warning if only the keys and types of the patches could be checked
  * @throws CastleError spec/invalid
  */
@@ -58,12 +73,14 @@ export async function validateConfigsIfPossible(context: CastleContext): Promise
     await runValidator(context, talosctl);
     return [];
   }
-  assertNoFaults(context, findShapeFaults(context.castle));
+  // An untested release may have kinds and keys that castle's tables lack.
+  const hasShapes = !isUntested({ talos: context.castle.talos.version });
+  if (hasShapes) assertNoFaults(context, findShapeFaults(context.castle));
   if (locked.length > 0) return locked;
   return [
     {
       id: "configs-not-validated",
-      message: `the machine configurations were checked only for unknown keys and wrong types: talosctl ${context.castle.talos.version} is not installed`,
+      message: `the machine configurations were ${hasShapes ? "checked only for unknown keys and wrong types" : "not checked"}: talosctl ${context.castle.talos.version} is not installed`,
       hint: "castle parts pull downloads it; castle up checks them fully before it changes anything",
     },
   ];

@@ -12,6 +12,7 @@ import type { VolumeRestore } from "../volumes/restore-plan.ts";
 import type { Effect } from "./effects.ts";
 import type { CastleHome } from "./home.ts";
 import type { Infrastructure } from "./infrastructure.ts";
+import type { Talosctl } from "../talos/talosctl.ts";
 
 /** Everything that an operation on a cluster needs; created once, by the command line. */
 export interface CastleRun {
@@ -20,8 +21,8 @@ export interface CastleRun {
   readonly infrastructure: Infrastructure;
   readonly store: SecretStore;
   readonly programs: MachineRun["programs"] & {
-    /** Path of the talosctl that generates secrets and configurations. */
-    readonly talosctl: string;
+    /** The talosctl that generates secrets and configurations. */
+    readonly talosctl: Talosctl["path"];
   };
   /** For a pod network that Helm installs. */
   readonly charts?: ChartSources;

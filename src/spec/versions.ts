@@ -36,13 +36,16 @@ export const kubernetesOfTalos: ReadonlyMap<number, KubernetesSpan> = new Map([
 /** The Kubernetes version if castle.yaml sets only Talos: the newest default that this Talos supports. */
 export function defaultKubernetes(talos: string): string {
   const fitting = kubernetesReleases.filter((kubernetes) => runsKubernetes(talos, kubernetes));
-  return fitting.at(-1) ?? kubernetesReleases[0];
+  return (
+    fitting.at(-1) ?? (minorOf(talos) > minorOf(DEFAULT_TALOS) ? DEFAULT_KUBERNETES : kubernetesReleases[0])
+  );
 }
 
-/** Whether this Talos runs this Kubernetes; false also for a Talos that the table does not have. */
+/** Whether this Talos runs this Kubernetes. After the end of the table, each release is assumed to move the span by one. */
 export function runsKubernetes(talos: string, kubernetes: string): boolean {
-  const span = kubernetesOfTalos.get(minorOf(talos));
-  const minor = minorOf(kubernetes);
+  const ahead = Math.max(0, minorOf(talos) - minorOf(DEFAULT_TALOS));
+  const span = kubernetesOfTalos.get(minorOf(talos) - ahead);
+  const minor = minorOf(kubernetes) - ahead;
   return span !== undefined && minor >= span.oldest && minor <= span.newest;
 }
 

@@ -5,8 +5,8 @@ import { run } from "../support/run.ts";
 import { parseRejections } from "./rejections.ts";
 
 export interface Talosctl {
-  /** Path of the program, or its name if it is on PATH. */
-  readonly path: string;
+  /** Path of the program, or its name if it is on PATH, or a function that finds it. */
+  readonly path: string | (() => Promise<string>);
   /** A folder that only its owner may read; secrets pass through a short-lived folder in it. */
   readonly folder: string;
   readonly signal?: AbortSignal;
@@ -19,7 +19,7 @@ const TIMEOUT_MS = 300_000;
 export async function runTalosctl(tool: Talosctl, args: readonly string[]): Promise<string> {
   try {
     const options = { timeout: TIMEOUT_MS, ...(tool.signal === undefined ? {} : { signal: tool.signal }) };
-    return (await run(tool.path, args, options)).stdout;
+    return (await run(await locate(tool.path), args, options)).stdout;
   } catch (error) {
     if (!(error instanceof CastleError) || error.code !== "command/failed") throw error;
     throw new CastleError("talos/render-failed", {
@@ -29,6 +29,10 @@ export async function runTalosctl(tool: Talosctl, args: readonly string[]): Prom
       details: error.details,
     });
   }
+}
+
+function locate(path: Talosctl["path"]): Promise<string> | string {
+  return typeof path === "string" ? path : path();
 }
 
 export interface TalosctlAnswer {
@@ -44,7 +48,7 @@ export async function tryTalosctl(
 ): Promise<TalosctlAnswer> {
   // Exit code 2 is a panic, which an empty list item can cause.
   const options = { timeout: TIMEOUT_MS, accept: [1, 2], ...(signal === undefined ? {} : { signal }) };
-  const { exitCode, stdout, stderr } = await run(path, args, options);
+  const { exitCode, stdout, stderr } = await run(await locate(path), args, options);
   return { stdout, rejections: exitCode === 0 ? [] : parseRejections(stderr) };
 }
 

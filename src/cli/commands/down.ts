@@ -1,5 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliasesWithYes, fileFlag, outputFlag, switchFlag, dryRunFlag, yesFlag } from "../flags.ts";
+import {
+  aliasesWithYes,
+  fileFlag,
+  outputFlag,
+  switchFlag,
+  dryRunFlag,
+  yesFlag,
+  untestedFlag,
+} from "../flags.ts";
 
 export const downCommand = buildCommand({
   docs: {
@@ -13,6 +21,7 @@ export const downCommand = buildCommand({
       ...outputFlag,
       ...yesFlag,
       ...dryRunFlag,
+      ...untestedFlag,
       deleteVolumes: switchFlag("Also delete the data disks with all volumes"),
     },
     aliases: aliasesWithYes,

@@ -7,6 +7,7 @@ import {
   switchFlag,
   machineTimeoutFlag,
   yesFlag,
+  untestedFlag,
 } from "../flags.ts";
 
 export const ghostsCommand = buildCommand({
@@ -24,6 +25,7 @@ export const ghostsCommand = buildCommand({
       ...yesFlag,
       ...ignoreBudgetsFlag,
       ...machineTimeoutFlag,
+      ...untestedFlag,
     },
     aliases: aliasesWithYes,
   },

@@ -11,6 +11,7 @@ import {
   switchFlag,
   machineTimeoutFlag,
   yesFlag,
+  untestedFlag,
 } from "../flags.ts";
 
 function parseNodeName(text: string): string {
@@ -130,7 +131,7 @@ export const resetCommand = buildCommand({
       "Wipes the system disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the system disks is lost. The data disks keep their volumes.",
   },
   parameters: {
-    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag },
+    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag, ...untestedFlag },
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./nodes.run.ts")).resetNodes,

@@ -38,6 +38,7 @@ import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, RegistryFlags, BudgetFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { checkSecrets } from "../../context/current-secrets.ts";
+import { assertVersionsAllowed, openVersionGuard } from "../../operations/change/version-guard.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
@@ -51,6 +52,9 @@ export async function describePlan(
 ): Promise<ResultOf<"CastlePlan">> {
   const castleContext = await loadCastle(context, file);
   const { castle, report } = castleContext;
+  // `castle plan` only reads, so it needs no consent to an untested release. A dry run refuses as `castle up` does.
+  const effects = dryRun === true ? [RECONCILE] : [];
+  assertVersionsAllowed(castleContext, { effects });
   assertValuesSet(castle);
   assertNoMistakes(castleContext);
   await checkSecrets(castleContext, { isBrief: false });
@@ -61,6 +65,7 @@ export async function describePlan(
   if (lab === undefined) await assertConfigsValid(castleContext);
   const unchecked = lab === undefined ? [] : await validateConfigsIfPossible(castleContext);
   return inspectCastle(castleContext, { overwrite: false }, async (opened) => {
+    await (await openVersionGuard(castleContext, opened))(effects);
     const values = { ...(await reviewValues(castleContext, opened, [RECONCILE])), refusals: [] };
     // A dry run prints these lines with its plan.
     const remarks = { unchecked, valueLines: dryRun === true ? [] : formatShownPlan(values) };

@@ -9,6 +9,7 @@ import {
   switchFlag,
   machineTimeoutFlag,
   yesFlag,
+  untestedFlag,
 } from "../flags.ts";
 import { placeFlag } from "./backup.ts";
 
@@ -31,6 +32,7 @@ export const restoreCommand = buildCommand({
       ...installToolsFlag,
       ...insecureRegistryFlag,
       ...machineTimeoutFlag,
+      ...untestedFlag,
       from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
       allowOld: switchFlag("Accept an old backup"),
       overwriteVolumes: switchFlag("Replace the data on surviving disks with the backup's"),

@@ -7,6 +7,7 @@ import {
   machineTimeoutFlag,
   outputFlag,
   yesFlag,
+  untestedFlag,
 } from "../flags.ts";
 
 export const rotateCommand = buildCommand({
@@ -26,7 +27,15 @@ export const rotateCommand = buildCommand({
         },
       ],
     },
-    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...keyLossFlag, ...machineTimeoutFlag },
+    flags: {
+      ...fileFlag,
+      ...outputFlag,
+      ...yesFlag,
+      ...dryRunFlag,
+      ...keyLossFlag,
+      ...machineTimeoutFlag,
+      ...untestedFlag,
+    },
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./rotate.run.ts")).rotateCredential,

@@ -7,10 +7,16 @@ import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 import { warnIfOutdated } from "../../context/current-secrets.ts";
+import { warnOfUntested } from "../../context/untested-warning.ts";
 
 export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
   const status = await readCastleStatus(await openStatusSources(castleContext));
+  warnOfUntested(
+    context,
+    ...status.nodes.map((node) => ({ talos: node.talosVersion, kubernetes: node.kubeletVersion })),
+    { kubernetes: status.kubernetes },
+  );
   if (!status.healthy && status.nodes.some(({ talos }) => talos !== "silent"))
     await warnIfOutdated(castleContext);
   return {

@@ -8,6 +8,7 @@ import {
   outputFlag,
   switchFlag,
   machineTimeoutFlag,
+  untestedFlag,
 } from "../flags.ts";
 
 export const upCommand = buildCommand({
@@ -28,6 +29,7 @@ export const upCommand = buildCommand({
       ...installToolsFlag,
       ...insecureRegistryFlag,
       ...machineTimeoutFlag,
+      ...untestedFlag,
     },
     aliases: aliasesWithYes,
   },

@@ -8,6 +8,7 @@ import {
   outputFlag,
   switchFlag,
   machineTimeoutFlag,
+  untestedFlag,
 } from "../flags.ts";
 
 /** @throws SyntaxError that stricli shows */
@@ -56,6 +57,7 @@ export const upgradeCommand = buildCommand({
       noProve: switchFlag("Skip verifying the backup, which takes minutes"),
       ...ignoreBudgetsFlag,
       ...machineTimeoutFlag,
+      ...untestedFlag,
     },
     aliases,
   },

@@ -1,5 +1,5 @@
 import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
-import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
+import { validateConfigsIfPossible, assertVersionsUsable } from "../../context/validate-configs.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { listPhysical } from "../../spec/metal.ts";
@@ -8,6 +8,7 @@ import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
+import { describeUntested, getVersions } from "../../spec/untested.ts";
 
 export const validate = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const publication = await readSiteFile(context, file);
@@ -24,6 +25,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   }
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
+  assertVersionsUsable(castleContext);
   assertValuesSet(castle);
   const specWarnings = [...warnings(castle), ...(await validateConfigsIfPossible(castleContext))];
   const nodes = castle.nodes.map(({ name, role, pool, address, host, vmid, mac, nics }) => ({
@@ -35,11 +37,15 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     vmid,
     macs: [mac, ...nics.map((card) => card.mac)],
   }));
+  // The text has had this warning since the file was read.
+  const untested = describeUntested(getVersions(castle));
+  const all =
+    untested === undefined ? specWarnings : [{ id: "untested-version", ...untested }, ...specWarnings];
   const values = describeValues(castle);
   const physical = new Set(listPhysical(castle).map(({ name }) => name));
   return {
     kind: "Validation",
-    data: { castle: castle.name, nodes, faults: [], warnings: specWarnings, ...values },
+    data: { castle: castle.name, nodes, faults: [], warnings: all, ...values },
     text: [
       `${file} is valid: cluster ${castle.name}, ${castle.network.vip === undefined ? "API" : "VIP"} ${apiAddress(castle)}`,
       ...nodes.map(

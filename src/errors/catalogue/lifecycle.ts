@@ -39,6 +39,11 @@ export const lifecycleErrors = {
     exit: 2,
     meaning: "The versions in castle.yaml differ from the running ones, or there is no upgrade path to them.",
   },
+  "lifecycle/untested-version": {
+    exit: 2,
+    meaning:
+      "Talos or Kubernetes is newer than this castle knows, and the command would configure, wipe, or delete machines.",
+  },
   "lifecycle/upgrade-blocked": {
     exit: 3,
     meaning: "The upgrade did not start because a preflight check failed.",

@@ -27,6 +27,7 @@ import { readInterruptedRestore, resumeCommand } from "../infrastructure/ledger/
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { openVolumeRepository } from "../volumes/open-repository.ts";
 import { assertEtcdReadable, type EtcdReading, readEtcd } from "./read-etcd.ts";
+import type { Versions } from "../../spec/versions.ts";
 
 /** What a backup needs. */
 export interface BackupRun
@@ -44,6 +45,7 @@ export interface BackupRun
 export interface CreatedBackup extends WrittenBackup {
   readonly taken: Date;
   readonly objects: number;
+  readonly versions: Versions;
 }
 
 /**
@@ -96,7 +98,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
       secrets,
       buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
     );
-    return { ...written, taken, objects: reading.history.objects };
+    return { ...written, taken, objects: reading.history.objects, versions };
   } finally {
     clients.close();
   }

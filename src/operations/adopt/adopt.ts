@@ -19,6 +19,8 @@ import { draftSections, formatSpec, type LiveCluster, readClusterName } from "./
 import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
 import { readLiveNodes } from "./read-nodes.ts";
 import { type AdoptionReview, reviewAdoption } from "./review.ts";
+import { warnOfUntested } from "../../context/untested-warning.ts";
+import { getVersions } from "../../spec/untested.ts";
 
 export interface AdoptOptions {
   readonly name: string | undefined;
@@ -40,6 +42,7 @@ export async function planAdoption(context: HostContext, options: AdoptOptions):
   const cluster = await readCluster(context, options);
   const name = options.name ?? readClusterName(cluster.nodes[0]);
   const outline = parseDraft(formatSpec(draftSections(name, cluster, new Map())));
+  warnOfUntested(context, getVersions(outline));
   const path = await findTalosctl(context, outline);
   const scratch = await openScratch("adopt");
   const tool = { path, folder: scratch.path, signal };

@@ -17,6 +17,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
 import { checkSecrets } from "../../context/current-secrets.ts";
 import { recordRecipient, resolveRecipients } from "./recipients.ts";
+import { warnOfUntested } from "../../context/untested-warning.ts";
 
 /** Each overrides the section `backup` of castle.yaml. */
 export interface BackupOptions {
@@ -54,6 +55,7 @@ export async function takeBackup(
     now,
     signal,
   });
+  warnOfUntested(context, created.versions);
   if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
   // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));

@@ -10,7 +10,7 @@ import {
 } from "../../context/platform-inputs.ts";
 import {
   findHelm,
-  findTalosctl,
+  deferTalosctl,
   findTerraform,
   needsTerraform,
   writeTerraformConfig,
@@ -35,6 +35,7 @@ import { getLab } from "../../spec/lab.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import { recordRun } from "./record-run.ts";
+import { getVersions, isUntested } from "../../spec/untested.ts";
 
 interface ChangeOptions {
   readonly verb: string;
@@ -152,7 +153,7 @@ export async function inspectCastle<T>(
         ? { ...(await findPrograms(context)), terraformConfig: await writeTerraformConfig(context, scratch) }
         : {
             ...UNUSED_PROGRAMS,
-            talosctl: (await findTalosctl(context, castle).catch(ignoreFailure)) ?? "talosctl",
+            talosctl: deferTalosctl(context, castle),
           },
       store: openSecretStore(context, context.report),
     });
@@ -208,11 +209,8 @@ const UNUSED_TERRAFORM: TerraformProgram = { command: "terraform", version: "" }
 const UNUSED_PROGRAMS = { terraform: UNUSED_TERRAFORM, talosctl: "talosctl" };
 
 async function findPrograms(context: CastleContext): Promise<CastleRun["programs"]> {
-  const [terraform, talosctl] = await Promise.all([
-    needsTerraform(context.castle) ? findTerraform(context) : UNUSED_TERRAFORM,
-    findTalosctl(context, context.castle),
-  ]);
-  return { terraform, talosctl };
+  const terraform = needsTerraform(context.castle) ? await findTerraform(context) : UNUSED_TERRAFORM;
+  return { terraform, talosctl: deferTalosctl(context, context.castle) };
 }
 
 interface OpenRunOptions {
@@ -280,6 +278,10 @@ async function openInfrastructure(
   const { hypervisor } = castle;
   switch (hypervisor.kind) {
     case "lab": {
+      // No lab starts containers of an untested release, but a running one can still stop and start those that it has.
+      const cannotStart = listLabVms(castle).length === 0 && isUntested(getVersions(castle));
+      const running = cannotStart ? await findInfrastructure(context) : undefined;
+      if (running !== undefined) return running;
       const parts = openCastleParts(context, context.castle);
       const lab = await openLab(context, hypervisor, parts);
       return createLabInfrastructure(castle, hypervisor, lab, {

@@ -20,6 +20,13 @@ import { type ChangeReview, reviewPlan } from "./review.ts";
 import { checkStore, withSavedSecrets } from "./secrets.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { recordVolumes } from "./volume-record.ts";
+import {
+  assertVersionsAllowed,
+  CONFIGURING,
+  openVersionGuard,
+  type VersionedChange,
+} from "./version-guard.ts";
+import { findTalosctl } from "../../context/programs.ts";
 
 export interface ChangeFlags {
   readonly dryRun: boolean;
@@ -30,13 +37,11 @@ export interface ChangeFlags {
   readonly ignoreBudgets?: readonly string[] | undefined;
 }
 
-export interface Planner<P extends ChangePlan> {
+export interface Planner<P extends ChangePlan> extends VersionedChange {
   /** For the journal, the lock, and messages. No check depends on it. */
   readonly verb: string;
   /** Replace manual changes in the GitOps repository; undefined if the operation does not touch the platform. */
   readonly overwrite?: boolean | undefined;
-  /** What the command does whatever it finds. They are added to those of the plan. */
-  readonly effects?: readonly Effect[];
   /** For a change that must also work without the lock, and with outdated secrets. */
   readonly urgency?: Urgency;
   /** It also works on nodes that refuse the credentials. */
@@ -84,6 +89,7 @@ export async function runChange<P extends ChangePlan, T>(
   change: GuardedChange<P, T>,
 ): Promise<ChangeOutcome<P, T>> {
   const { verb, overwrite, confirm, urgency } = change;
+  assertVersionsAllowed(context, change);
   if (urgency === undefined) await checkStore(context, change, fetchSecrets(context));
   if (flags.dryRun) {
     if (overwrite !== undefined) await validateConfigsIfPossible(context);
@@ -112,11 +118,15 @@ export async function runChange<P extends ChangePlan, T>(
     await agree(review, plan.question);
     if (plan.isEmpty === true) return { plan, review, done: false };
     const effects = [...review.effects];
+    // A missing talosctl must not stop a change halfway.
+    if (hasEffect(effects, ...CONFIGURING, "repair-members", "take-over"))
+      await findTalosctl(context, context.castle);
     const recovery = createRecovery(context, locked);
     const lostClaims = new LostClaims({ ...locked, recovery });
     const extendPlan = async (more: readonly Effect[]) => {
       if (subtractEffects(more, effects).length === 0) return;
       const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
+      await (await openVersionGuard(context, locked, change.targets))(added.effects);
       const found = await reviewPlan(context, locked, added);
       effects.push(...subtractEffects(found.effects, effects));
       context.showPlan?.({ ...review, effects, refusals: found.refusals });
@@ -168,10 +178,16 @@ async function planAndReview<P extends ChangePlan>(
   { effects = [], urgency, needsNoNodes, ...planner }: Planner<P>,
 ): Promise<Reviewed<P>> {
   const options = { ...run, needsNoNodes, isAdopting: hasEffect(effects, "take-over") };
-  if (urgency === undefined) await checkStore(context, planner, assertSecretsCurrent(context, options));
+  const [checkVersions] = await Promise.all([
+    // A change with a deadline does not wait for the nodes only to print a warning.
+    openVersionGuard(context, urgency?.limits === undefined ? run : undefined, planner.targets),
+    urgency === undefined && checkStore(context, planner, assertSecretsCurrent(context, options)),
+  ]);
   if (run !== undefined) await assertPlannable(run, effects);
+  await checkVersions(effects);
   const plan = await (run === undefined ? planner.planWithoutLab?.() : planner.plan(run));
   if (plan === undefined) throw await labNotRunningError(context);
+  if (plan.isEmpty !== true) await checkVersions([...plan.effects, ...effects]);
   const review = await reviewPlan(context, run, { ...plan, effects: [...plan.effects, ...effects] });
   context.showPlan?.(review);
   return { plan, review };

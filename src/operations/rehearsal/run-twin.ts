@@ -23,6 +23,8 @@ import { takeCompleteBackup } from "../upgrade/backup.ts";
 import { createUpgradeTools } from "../upgrade/tools.ts";
 import { assertTwinFits, measurePodMemory } from "./twin-memory.ts";
 import { readWorkloads } from "./workloads.ts";
+import { isUntested } from "../../spec/untested.ts";
+import { CastleError } from "../../errors/castle-error.ts";
 
 interface RehearsalOptions {
   readonly plan: Pick<UpgradePlan, "running" | "targets">;
@@ -42,6 +44,12 @@ export async function rehearseOnTwin(
   context: CastleContext,
   { plan, until, spare, ignoredBudgets, timeout }: RehearsalOptions,
 ): Promise<Rehearsal> {
+  if (isUntested(plan.targets)) {
+    throw new CastleError("lab/version", {
+      message: `A lab has no release as new as Talos ${plan.targets.talos} with Kubernetes ${plan.targets.kubernetes}`,
+      hint: "update castle, or upgrade without --rehearse",
+    });
+  }
   assertRoot(context);
   assertBootable(findReleases(plan.targets).talos, () => "upgrade without --rehearse");
   const { castle, signal } = context;

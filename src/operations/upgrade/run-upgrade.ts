@@ -12,6 +12,7 @@ import { createUpgradeTools } from "./tools.ts";
 import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
 import { withVersions } from "./versions-edit.ts";
+import { assertVersionsAllowed } from "../change/version-guard.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
   readonly noProve: boolean;
@@ -37,6 +38,8 @@ export async function runUpgrade(
   waits = !request.dryRun,
 ): Promise<UpgradeOutcome> {
   const { castle } = context;
+  const change = { ...CHANGE, targets: request.wanted };
+  assertVersionsAllowed(context, change);
   await assertConfigsValid(context);
   const backups = createBackupTools(context, request);
   const options = { ...request, tools: createUpgradeTools(context, backups), waits };
@@ -45,7 +48,7 @@ export async function runUpgrade(
     review: { refusals },
     result,
   } = await runChange(context, request, {
-    ...CHANGE,
+    ...change,
     plan: async (run: CastleRun) => {
       const found = await reviewUpgrade(run, options);
       if (getLab(castle) !== undefined && found.upgrade !== undefined && found.upgrade.steps.length > 0)

@@ -10,18 +10,23 @@ import {
   minorOf,
   runsKubernetes,
 } from "../versions.ts";
+import { isUntested } from "../untested.ts";
 
 const TALOS: Path = ["talos", "version"];
 const KUBERNETES: Path = ["kubernetes", "version"];
 const TOO_NEW = `update castle first: this one supports up to Talos 1.${minorOf(DEFAULT_TALOS)} and Kubernetes 1.${minorOf(DEFAULT_KUBERNETES)}`;
 
-/** Checks that castle supports the Talos version and that it is compatible with the Kubernetes version. */
+/**
+ * Checks that castle supports the Talos version and that it is compatible with the Kubernetes version. Later minor
+ * versions than castle knows pass, because only the commands that change machines depend on them.
+ */
 export function checkVersions(draft: Draft): void {
   const talos = draft.text(TALOS, DEFAULT_TALOS);
   if (talos === undefined) return;
   const named = draft.text(KUBERNETES, "");
   const kubernetes = named === "" ? defaultKubernetes(talos) : named;
   const minor = majorMinor(talos);
+  if (minor?.major === 1 && isUntested({ talos })) return;
   const span = minor?.major === 1 ? kubernetesOfTalos.get(minor.minor) : undefined;
   if (span === undefined) {
     const known = [...kubernetesOfTalos.keys()].map((known) => `1.${known}`);
@@ -32,7 +37,7 @@ export function checkVersions(draft: Draft): void {
   }
   if (kubernetes === undefined) return;
   const wanted = majorMinor(kubernetes);
-  if (wanted?.major === 1 && wanted.minor >= span.oldest && wanted.minor <= span.newest) return;
+  if (wanted?.major === 1 && (runsKubernetes(talos, kubernetes) || isUntested({ kubernetes }))) return;
   const fitting = `1.${span.oldest} to 1.${span.newest}`;
   // Report the error at the version that the user set.
   if (named === "") {

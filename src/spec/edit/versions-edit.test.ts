@@ -22,5 +22,5 @@ it("adds a version that was a default, and changes nothing the second time", () 
 
 it("refuses incompatible versions", () => {
   const text = "castle: fortress\nhypervisor: lab\n";
-  expect(() => edit(text, { kubernetes: "v1.38.0" })).toThrow("kubernetes.version is v1.38.0");
+  expect(() => edit(text, { kubernetes: "v1.26.0" })).toThrow("kubernetes.version is v1.26.0");
 });
