@@ -13,7 +13,9 @@ export const NO_VM_ID = 0;
 
 const diskSizePattern = /^(?:([<>]=) ?)?([1-9]\d{0,5}(?:\.\d{1,2})?) ?([GT])(i?)B$/;
 
-const property = (what: string) => text(/^[!-~](?:[ -~]{0,254}[!-~])?$/, `${what}, as castle plan lists it`);
+export const diskPropertyPattern = /^[!-~](?:[ -~]{0,254}[!-~])?$/;
+
+const property = (what: string) => text(diskPropertyPattern, `${what}, as castle plan lists it`);
 
 const diskProperties = section({
   serial: property("a serial number in quotes").describe("The serial number."),
@@ -47,6 +49,12 @@ export const metalSection = section({
     ).describe("The overlay's image, such as siderolabs/sbc-raspberrypi."),
   }).describe("The Image Factory overlay of a single-board computer."),
 }).partial();
+
+/** Without a name such as /dev/sda, which on another machine can be any disk. */
+export function omitKernelName({ disk, ...others }: MetalSettings = {}): MetalSettings {
+  const isKernelName = typeof disk === "string" && !disk.startsWith("/dev/disk/");
+  return disk === undefined || isKernelName ? others : { ...others, disk };
+}
 
 export function listPhysical({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
   return nodes.filter(({ metal }) => metal !== undefined);

@@ -9,7 +9,7 @@ import type { Hypervisor } from "./hypervisor.ts";
 import { deriveMac, derivePoolVmId, hostOf, macAddresses, vmId } from "./identity.ts";
 import { known } from "./known.ts";
 import { resolveTaints } from "./labels.ts";
-import { type MetalSettings, NO_VM_ID } from "./metal.ts";
+import { type MetalSettings, NO_VM_ID, omitKernelName } from "./metal.ts";
 import { buildTopologyLabels } from "./node-labels.ts";
 import type { Group, Outline } from "./outline.ts";
 import { resolveProxmoxOptions } from "./proxmox-options.ts";
@@ -45,7 +45,7 @@ export function resolveNodes(
   const runsInQemu = (driver = labDriver) => hypervisor.kind === "lab" && driver === "qemu";
   return listMembers(spec, outline).map((member) => {
     const { group, index, name, pool, own } = member;
-    const metal = resolveMetal(member);
+    const metal = resolveMetal(member, draft.has(["adopted", "nodes", name, "like"]));
     const host = metal ? name : resolveHost(member, hypervisor);
     const sharesControlPlane = group.role === "controlplane" && spec.nodes?.controlPlanes?.workloads === true;
     const isLabVm = !metal && runsInQemu(own.driver ?? pool.driver);
@@ -85,8 +85,11 @@ export function resolveNodes(
   });
 }
 
-function resolveMetal({ pool, own }: Member): MetalSettings | undefined {
-  return (own.metal ?? pool.metal) && { ...pool.metal, ...own.metal };
+/** @param isAdded to a pool of adopted nodes, whose disk may describe only those machines */
+function resolveMetal({ pool, own }: Member, isAdded: boolean): MetalSettings | undefined {
+  return (
+    (own.metal ?? pool.metal) && { ...(isAdded ? omitKernelName(pool.metal) : pool.metal), ...own.metal }
+  );
 }
 
 function selectSize(

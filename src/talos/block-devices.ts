@@ -1,4 +1,4 @@
-import { type DiskSelector, parseSizeRange } from "../spec/metal.ts";
+import { type DiskSelector, diskPropertyPattern, parseSizeRange } from "../spec/metal.ts";
 import { matchesPattern } from "../support/pattern.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { blockDisks, discoveredVolumes, systemDisks } from "./kinds.ts";
@@ -83,10 +83,18 @@ export function matchesDisk(disk: BlockDevice, selector: DiskSelector): boolean 
 /** A name that means the same disk in every boot, if it has one. Disks in USB enclosures may share their links. */
 export function findStablePath(disk: BlockDevice, all: readonly BlockDevice[]): string {
   const isUnique = (link: string) => all.every((other) => other === disk || !other.symlinks.includes(link));
-  return (
-    disk.symlinks.toSorted().find((link) => link.startsWith("/dev/disk/by-id/") && isUnique(link)) ??
-    disk.path
-  );
+  const find = (folder: string) =>
+    disk.symlinks.toSorted().find((link) => link.startsWith(folder) && isUnique(link));
+  return find("/dev/disk/by-id/") ?? find("/dev/disk/by-path/") ?? disk.path;
+}
+
+/** The serial number or WWID of the disk with Talos; undefined if it has none of its own. */
+export function identifySystemDisk(disks: readonly BlockDevice[]): DiskSelector | undefined {
+  const system = disks.find(({ hasTalos }) => hasTalos);
+  return (["serial", "wwid"] as const)
+    .map((key) => ({ [key]: system?.[key]?.trim() ?? "" }))
+    .filter((selector) => diskPropertyPattern.test(Object.values(selector).join()))
+    .find((selector) => disks.filter((disk) => matchesDisk(disk, selector)).length === 1);
 }
 
 /** What a reset leaves of an installation. */

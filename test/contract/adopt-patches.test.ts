@@ -197,9 +197,9 @@ describe("the patches of an adopted cluster", () => {
     const { castle } = await adopt({
       ...CLASSIC,
       physical,
-      live: { platform: "metal", architecture: "arm64" },
+      live: { platform: "metal", architecture: "arm64", diskIdentity: { serial: "0042" } },
     });
-    const metal = { disk: "/dev/sda", architecture: "arm64" };
+    const metal = { disk: { serial: "0042" }, architecture: "arm64" };
     expect(castle.hypervisor.kind).toBe(kind);
     expect(castle.nodes.filter((node) => node.metal !== undefined)).toMatchObject(
       physical.map((name) => ({ name, metal })),

@@ -16,7 +16,7 @@ interface Member {
 
 /** Every node has them, so a pool can have the most common value and an override the exception. */
 const SIZES = new Set(["cores", "memory", "disk"]);
-const OF_ONE_NODE = new Set(["vmid", "mac", "nics"]);
+const OF_ONE_NODE = new Set(["vmid", "mac", "nics", "metal.disk"]);
 
 export function findMostCommon<T>(values: readonly T[]): T | undefined {
   const count = (value: T) => values.filter((other) => isDeepStrictEqual(other, value)).length;
@@ -40,7 +40,7 @@ export function draftNodes(
     const machine = machines.get(node.name);
     const architecture = node.architecture === "amd64" ? undefined : node.architecture;
     const settings = {
-      ...(machine?.settings ?? { mac: node.mac, metal: { disk: node.systemDisk, architecture } }),
+      ...(machine?.settings ?? { mac: node.mac, metal: { architecture }, "metal.disk": node.diskIdentity }),
       ...(machine !== undefined &&
         machine.datastore !== common.datastore && { datastore: machine.datastore }),
       ...(node.secureBoot && { secureBoot: true }),

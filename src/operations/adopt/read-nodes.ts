@@ -10,9 +10,11 @@ import { addressPattern, parseAddress } from "../../spec/address.ts";
 import type { Role } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
+import type { DiskSelector } from "../../spec/metal.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
+import { identifySystemDisk, listBlockDevices } from "../../talos/block-devices.ts";
 import { TalosClient } from "../../talos/client.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import { hasSecureBoot, listExtensions, readSchematic } from "../../talos/extensions.ts";
@@ -46,6 +48,8 @@ export interface LiveNode extends MachineVersion, NodeCards {
   readonly secureBoot: boolean;
   /** For example /dev/sda. A container has none. */
   readonly systemDisk: string | undefined;
+  /** Its serial number or WWID, if the node reports one. */
+  readonly diskIdentity?: DiskSelector | undefined;
 }
 
 export interface ClusterEntry {
@@ -177,5 +181,6 @@ async function readNode(
     extensions: extensions.map((extension) => `siderolabs/${extension}`).sort(),
     secureBoot,
     systemDisk: disk?.spec.devPath,
+    diskIdentity: disk && identifySystemDisk(await listBlockDevices(client, settings)),
   };
 }
