@@ -1,23 +1,33 @@
 import { z } from "zod";
 import type { Adoption, Castle, CastleNode } from "./castle.ts";
-import { Draft } from "./draft.ts";
-import type { Path } from "./fault.ts";
+import type { Draft } from "./draft.ts";
+import { formatPath, type Path } from "./fault.ts";
+import { dropDomain } from "./identity.ts";
 import { known } from "./known.ts";
 import { buildTopologyLabels } from "./node-labels.ts";
-import { section, text } from "./schema-parts.ts";
 import type { Spec } from "./schema.ts";
+import { section, text } from "./schema-parts.ts";
 import { toSuccessor } from "./successor.ts";
 import { patches, resolvePatches } from "./user-patches.ts";
 
 export const ADOPTED_NODES: Path = ["adopted", "nodes"];
 
+const kernelArgs = z.array(text(/^[!-~]{1,2048}$/, "a kernel argument without spaces"), {
+  error: "a list of kernel arguments",
+});
+
 const adoptedNode = section({
-  contract: text(/^v1\.\d{1,2}$/, "a minor version of Talos, such as v1.12").describe(
-    "The Talos version whose defaults the node's configuration starts from.",
-  ),
-  platform: text(/^[a-z][-a-zA-Z0-9]{0,31}$/, "a Talos platform, such as metal or nocloud").describe(
-    "The platform of the installer for upgrades.",
-  ),
+  contract: text(/^v1\.\d{1,2}$/, "a minor version of Talos, such as v1.12")
+    .describe(
+      "The Talos version whose defaults the node's configuration starts from. Required without `like`.",
+    )
+    .optional(),
+  platform: text(/^[a-z][-a-zA-Z0-9]{0,31}$/, "a Talos platform, such as metal or nocloud")
+    .describe("The platform of the node's image and installer. Required without `like`.")
+    .optional(),
+  like: text(/^[a-z0-9][-a-z0-9.]{0,252}$/i, "the name of an adopted node")
+    .describe("For a node that castle adds: the adopted node whose settings it gets, without its identity.")
+    .optional(),
   schematic: text(/^[0-9a-f]{64}$/, "the 64 hexadecimal digits of a schematic")
     .describe(
       "The Image Factory schematic for upgrades. Default: that of `extensions` and `talos.kernelArgs`.",
@@ -26,16 +36,26 @@ const adoptedNode = section({
   installer: text(/^[a-z0-9][-\w.]*(?::\d+)?(?:\/[-\w.]+)+$/, "an image without a tag")
     .describe("The installer image for upgrades, without a tag. Default: the Image Factory's.")
     .optional(),
-  kernelArgs: z
-    .array(text(/^[!-~]{1,2048}$/, "a kernel argument without spaces"), {
-      error: "a list of kernel arguments",
-    })
+  kernelArgs: kernelArgs
     .describe("The kernel arguments in the node's image. `talos.kernelArgs` are added to them.")
+    .optional(),
+  extraKernelArgs: kernelArgs
+    .describe(
+      "The kernel arguments that the node runs with although its image lacks them. A new machine's image has them.",
+    )
+    .optional(),
+  unlisted: kernelArgs
+    .describe(
+      "The names of what else the node boots with: arguments whose values castle does not store, and other parts of `schematic`.",
+    )
     .optional(),
   link: text(/^[-\w.]{1,15}$/, "the name of a link, such as ens18")
     .describe("The link that has the node's address.")
     .optional(),
-  dhcp: z.boolean({ error: "true or false" }).describe("Whether that link runs DHCP.").optional(),
+  dhcp: z
+    .boolean({ error: "true or false" })
+    .describe("Whether that link runs DHCP on a new machine. Default: as the patches say.")
+    .optional(),
   patches: patches
     .describe("Patches for this machine alone, such as its network and install disk.")
     .optional(),
@@ -50,11 +70,23 @@ export const adoptedSection = section({
 
 export function resolveAdoption({ adopted }: Spec, draft: Draft, name: string): Adoption | undefined {
   if (adopted === undefined || !Object.hasOwn(adopted.nodes, name)) return undefined;
-  const lists = [
-    ["adopted", "patches"],
-    [...ADOPTED_NODES, name, "patches"],
-  ];
-  return { ...known(adopted.nodes[name]), patches: lists.flatMap((path) => resolvePatches(draft, path)) };
+  const entry = [...ADOPTED_NODES, name];
+  // For a node with `like`, `addSiblingSettings` fills in the rest.
+  const { contract = "", platform = "", like, ...stated } = known(adopted.nodes[name]);
+  if (like === undefined && (contract === "" || platform === "")) {
+    draft.fault(entry, {
+      message: `${formatPath(entry)} lacks ${contract === "" ? "contract" : "platform"}`,
+      hint: "restore what castle adopt wrote; for a new node, name an adopted one in like",
+    });
+  }
+  const owners = like === undefined ? [["adopted"], entry] : [entry];
+  return {
+    ...stated,
+    contract,
+    platform,
+    ...(like !== undefined && { like: dropDomain(like.toLowerCase()) }),
+    patches: owners.flatMap((owner) => resolvePatches(draft, [...owner, "patches"])),
+  };
 }
 
 /** The node with castle's own defaults, as on a machine that was created without its entry in `adopted`. */

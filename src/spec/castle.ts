@@ -298,6 +298,10 @@ export interface Adoption {
   readonly installer?: string | undefined;
   /** Those of the image, before `talos.kernelArgs`. Undefined: unknown if `schematic` is set, and otherwise none. */
   readonly kernelArgs?: readonly string[] | undefined;
+  /** Those that the node runs with although its image lacks them. */
+  readonly extraKernelArgs?: readonly string[] | undefined;
+  /** The names of private arguments, and of the schematic's other parts, such as bootloader. */
+  readonly unlisted?: readonly string[] | undefined;
   /** The link with the node's address, such as ens18 or bond0.20. */
   readonly link?: string | undefined;
   /** That link runs DHCP. */

@@ -1,11 +1,19 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
-import type { MetalSettings } from "../spec/metal.ts";
+import { hasAdoptedMachine } from "../spec/adoption.ts";
 import { abortAfter } from "../support/abort-after.ts";
-import type { Castle, TalosSettings } from "../spec/castle.ts";
+import type { Castle } from "../spec/castle.ts";
 import { type Environment, LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../support/http.ts";
-import { schematic, schematicId, TALOS_FACTORY } from "./schematic.ts";
+import { sha256 } from "../support/sha256.ts";
+import {
+  type Customization,
+  describeImage,
+  describeInstaller,
+  formatCustomization,
+  schematicId,
+  TALOS_FACTORY,
+} from "./schematic.ts";
 import { STATUS_CODES } from "node:http";
 import { env as processEnv } from "node:process";
 
@@ -19,16 +27,15 @@ interface FactoryOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-type Customization = Pick<TalosSettings, "extensions" | "kernelArgs"> & Pick<MetalSettings, "overlay">;
-
-/** Registers each schematic that a node has, once. */
+/** Registers each schematic that a node boots or installs, once. A pinned one is registered already. */
 export async function registerSchematics(castle: Castle, options: FactoryOptions): Promise<void> {
-  const customizations = castle.nodes.map(({ extensions, metal }) => ({
-    ...castle.talos,
-    extensions,
-    overlay: metal?.overlay,
-  }));
-  const distinct = new Map(customizations.map((one) => [schematicId(one.extensions, [], one.overlay), one]));
+  const customizations = castle.nodes
+    .flatMap((node) => [
+      ...[describeInstaller(castle, node)].filter(({ installer }) => installer === undefined),
+      ...(hasAdoptedMachine(node) && !node.metal ? [] : [describeImage(castle, node)]),
+    ])
+    .filter((one) => one.schematic === sha256(formatCustomization(one)));
+  const distinct = new Map(customizations.map((one) => [one.schematic, one]));
   for (const customization of distinct.values()) await registerSchematic(customization, options);
 }
 
@@ -37,11 +44,12 @@ export async function registerSchematics(castle: Castle, options: FactoryOptions
  * @throws CastleError infra/image-factory
  */
 export async function registerSchematic(
-  { extensions, kernelArgs, overlay }: Customization,
+  customization: Customization,
   { factory = TALOS_FACTORY, env = processEnv, signal }: FactoryOptions = {},
 ): Promise<void> {
-  if (extensions.length + kernelArgs.length === 0 && overlay === undefined) return;
-  const expected = schematicId(extensions, kernelArgs, overlay);
+  const body = formatCustomization(customization);
+  const expected = sha256(body);
+  if (expected === schematicId([])) return;
   const hint =
     "check the extensions and talos.kernelArgs in castle.yaml, and that this machine can reach the factory";
   try {
@@ -49,11 +57,11 @@ export async function registerSchematic(
       method: "POST",
       env,
       connectTimeout: LONG_CONNECT_TIMEOUT_MS,
-      body: schematic(extensions, kernelArgs, overlay),
+      body,
       signal: abortAfter(signal, 20_000),
     });
     if (answer.statusCode >= 300) {
-      const message = `${factory} rejected the schematic of ${extensions.join(", ") || "talos.kernelArgs"}: ${answer.statusCode} ${await answer.body.text()}`;
+      const message = `${factory} rejected the schematic of ${customization.extensions.join(", ") || "talos.kernelArgs"}: ${answer.statusCode} ${await answer.body.text()}`;
       throw new CastleError("infra/image-factory", { message: message.trim(), hint });
     }
     const { id } = Registered.parse(await answer.body.json());

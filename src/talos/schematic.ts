@@ -1,9 +1,41 @@
 import { stringify } from "yaml";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { getArchitecture, type MetalSettings } from "../spec/metal.ts";
+import { minorOf } from "../spec/versions.ts";
 import { sha256 } from "../support/sha256.ts";
+import { type AdoptedNode, inheritImage, joinArgs } from "./inherited-image.ts";
+import { META_NETWORK_KEY } from "./meta-network.ts";
 
 export const TALOS_FACTORY = "https://factory.talos.dev";
+
+/**
+ * The factory builds every release with its own imager, whose disk images enroll their secure boot keys. For releases
+ * before this one, it may have cached an image that does not, so their schematic asks for the enrollment.
+ */
+const ENROLLING_MINOR = 14;
+
+/** What only a disk image has, and no installer. */
+interface FirstBoot {
+  /** The value of the META key with the network. */
+  readonly meta?: string | undefined;
+  readonly enrollsKeys?: boolean | undefined;
+}
+
+export interface Customization extends FirstBoot, Pick<MetalSettings, "overlay"> {
+  readonly extensions: readonly string[];
+  readonly kernelArgs: readonly string[];
+}
+
+export interface BootImage extends Customization {
+  readonly platform: "metal" | "nocloud";
+  /** The ID of the customization, or the pinned one. */
+  readonly schematic: string;
+  readonly secureBoot: boolean;
+}
+
+type ImageNode =
+  | CastleNode
+  | (Pick<CastleNode, "extensions" | "secureBoot" | "metal"> & { readonly adopted?: never });
 
 /**
  * The customization of a Talos image in the factory's canonical form. The factory names a schematic by the digest of
@@ -13,6 +45,7 @@ export function schematic(
   extensions: readonly string[],
   kernelArgs: readonly string[] = [],
   overlay?: MetalSettings["overlay"],
+  { meta, enrollsKeys }: FirstBoot = {},
 ): string {
   const args = kernelArgs.map((argument) => `        - ${formatScalar(argument)}`).join("");
   const items = [...new Set(extensions)]
@@ -21,7 +54,9 @@ export function schematic(
     .join("");
   const body =
     (args && `    extraKernelArgs:\n${args}`) +
-    (items && `    systemExtensions:\n        officialExtensions:\n${items}`);
+    (meta ? `    meta:\n        - key: ${META_NETWORK_KEY}\n          value: ${formatScalar(meta)}` : "") +
+    (items && `    systemExtensions:\n        officialExtensions:\n${items}`) +
+    (enrollsKeys ? "    secureboot:\n        enrollKeys: force\n" : "");
   const board = overlay ? `overlay:\n    image: ${overlay.image}\n    name: ${overlay.name}\n` : "";
   return board + (body === "" ? "customization: {}\n" : `customization:\n${body}`);
 }
@@ -36,11 +71,65 @@ export function schematicId(...customization: Parameters<typeof schematic>): str
   return sha256(schematic(...customization));
 }
 
-export function nodeSchematicId(
-  { talos }: Pick<Castle, "talos">,
-  { extensions, adopted, metal }: Pick<CastleNode, "extensions" | "adopted" | "metal">,
-): string {
-  return adopted?.schematic ?? schematicId(extensions, talos.kernelArgs, metal?.overlay);
+export function formatCustomization({
+  extensions,
+  kernelArgs,
+  overlay,
+  ...firstBoot
+}: Customization): string {
+  return schematic(extensions, kernelArgs, overlay, firstBoot);
+}
+
+function isAdopted(node: ImageNode): node is AdoptedNode {
+  return node.adopted !== undefined;
+}
+
+/** What upgrades install on the node. */
+export function describeInstaller(castle: Castle, node: ImageNode) {
+  const { extensions, metal, adopted } = node;
+  const source = isAdopted(node) && adopted?.isSuccessor ? inheritImage(castle, node) : adopted;
+  const kernelArgs = joinArgs(source?.kernelArgs ?? [], castle.talos.kernelArgs);
+  return {
+    platform: source?.platform ?? (metal ? "metal" : "nocloud"),
+    extensions,
+    kernelArgs,
+    overlay: metal?.overlay,
+    schematic: source?.schematic ?? schematicId(extensions, kernelArgs, metal?.overlay),
+    installer: source?.installer,
+  };
+}
+
+/** What a new machine for the node boots. */
+export function describeImage(castle: Castle, node: ImageNode): BootImage {
+  const { extensions, metal, secureBoot = false } = node;
+  const inherited = isAdopted(node) ? inheritImage(castle, node) : undefined;
+  const {
+    kernelArgs = castle.talos.kernelArgs,
+    meta,
+    platform = metal ? "metal" : "nocloud",
+  } = inherited ?? {};
+  const enrollsKeys = secureBoot && !metal && minorOf(castle.talos.version) < ENROLLING_MINOR;
+  const customization = { extensions, kernelArgs, overlay: metal?.overlay, meta, enrollsKeys };
+  const pinned =
+    inherited?.isBootable && meta === undefined && !enrollsKeys ? inherited.schematic : undefined;
+  return {
+    ...customization,
+    platform,
+    secureBoot,
+    schematic: pinned ?? sha256(formatCustomization(customization)),
+  };
+}
+
+export function nodeSchematicId(castle: Castle, node: ImageNode): string {
+  return describeInstaller(castle, node).schematic;
+}
+
+/** The ID of the node's installer if `running` is that of a disk image with the same system, and otherwise `running`. */
+export function normalizeSchematic(castle: Castle, node: CastleNode, running: string): string {
+  const mayLack = isAdopted(node) && inheritImage(castle, node).hasMore;
+  return !mayLack && running === describeImage(castle, node).schematic
+    ? nodeSchematicId(castle, node)
+    : running;
 }
 
 /** Changes whenever a node's schematic does. If no node has extensions of its own, it is the id of their schematic. */
@@ -56,12 +145,10 @@ export function digestSchematics(castle: Castle): string {
 /** Proxmox infers the format from the file extension, and does not decompress imports. */
 export const IMAGE_FORMAT = "qcow2";
 
-type ImageNode = Pick<CastleNode, "extensions" | "secureBoot" | "adopted" | "metal">;
-
 /** The factory's disk image for a node. */
-export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: ImageNode) {
+export function locateDiskImage(castle: Castle, node: ImageNode) {
   const { name, talos } = castle;
-  const [schematic, variant] = [nodeSchematicId(castle, node), nameVariant(node)];
+  const [{ schematic, platform }, variant] = [describeImage(castle, node), nameVariant(node)];
   const fullId = variant === "" ? schematic : sha256(schematic + variant);
   const id = fullId.slice(0, 12);
   return {
@@ -69,23 +156,23 @@ export function locateDiskImage(castle: Pick<Castle, "name" | "talos">, node: Im
     id,
     /** The node has neither extensions of its own nor secure boot. */
     isCommon: fullId === nodeSchematicId(castle, talos),
-    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/nocloud-amd64${variant}.${IMAGE_FORMAT}`,
+    url: `${TALOS_FACTORY}/image/${schematic}/${talos.version}/${platform}-amd64${variant}.${IMAGE_FORMAT}`,
     /** Includes the cluster name, so deleting one cluster never deletes another cluster's image. */
     baseName: `talos-${talos.version}-${id}-${name}`,
   };
 }
 
 /** What a physical machine boots into maintenance mode: an ISO, or the disk image of a single-board computer. */
-export function locateBootImage(castle: Pick<Castle, "talos">, node: ImageNode): string {
+export function locateBootImage(castle: Castle, node: ImageNode): string {
   const file = `metal-${getArchitecture(node)}${nameVariant(node)}.${node.metal?.overlay ? "raw.xz" : "iso"}`;
-  return `${TALOS_FACTORY}/image/${nodeSchematicId(castle, node)}/${castle.talos.version}/${file}`;
+  return `${TALOS_FACTORY}/image/${describeImage(castle, node).schematic}/${castle.talos.version}/${file}`;
 }
 
 /** The installers for the same image, whose tags are the Talos versions. */
-export function installerRepository(castle: Pick<Castle, "talos">, node: ImageNode): string {
-  const { installer, platform = node.metal ? "metal" : "nocloud" } = node.adopted ?? {};
+export function installerRepository(castle: Castle, node: ImageNode): string {
+  const { installer, platform, schematic } = describeInstaller(castle, node);
   const kind = `${platform}-installer${nameVariant(node)}`;
-  return installer ?? `${new URL(TALOS_FACTORY).host}/${kind}/${nodeSchematicId(castle, node)}`;
+  return installer ?? `${new URL(TALOS_FACTORY).host}/${kind}/${schematic}`;
 }
 
 function nameVariant({ secureBoot }: ImageNode): string {

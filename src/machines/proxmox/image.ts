@@ -23,7 +23,7 @@ const EARLIER_FORMAT = "raw";
 
 export function talosImage(
   castle: Castle,
-  node: Pick<CastleNode, "extensions" | "secureBoot" | "host">,
+  node: CastleNode | Pick<CastleNode, "extensions" | "secureBoot" | "host">,
 ): TalosImage {
   const { isCommon, ...image } = locateDiskImage(castle, node);
   const key = imageKey(node.host, isCommon ? undefined : image.id);

@@ -1,4 +1,6 @@
 import { Document, isMap, isScalar, isSeq, visit } from "yaml";
+import { z } from "zod";
+import type { Finding } from "../../doctor/finding.ts";
 import type { FoundMachine, MachineSurvey } from "../../machines/adoption.ts";
 import { formatAddress, isUsable, parseAddress, parseCidr } from "../../spec/address.ts";
 import type { MachinePatch } from "../../spec/castle.ts";
@@ -8,15 +10,13 @@ import { known } from "../../spec/known.ts";
 import { translatePatch } from "../../spec/patch-translation.ts";
 import { RENOVATE_COMMENTS } from "../../spec/renovate.ts";
 import { isOlder } from "../../support/version.ts";
-import { readComponentImages, readInstallerImage, versionOfImage } from "../../talos/component-images.ts";
+import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
-import { schematicId } from "../../talos/schematic.ts";
 import { ALL_CLAIMS } from "../../volumes/selection.ts";
+import { draftInstaller } from "./draft-image.ts";
 import { draftNodes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";
 import type { LiveNode } from "./read-nodes.ts";
-import { z } from "zod";
-import type { Finding } from "../../doctor/finding.ts";
 
 export interface LiveCluster {
   readonly nodes: readonly [LiveNode, ...LiveNode[]];
@@ -89,7 +89,12 @@ export function draftSections(
       nodes: Object.fromEntries(
         nodes.map((node) => [
           node.name,
-          { contract: contracts.get(node.name) ?? "v1.11", ...draftInstaller(node) },
+          {
+            contract: contracts.get(node.name) ?? "v1.11",
+            link: node.network.route?.link,
+            dhcp: node.usesDhcp || undefined,
+            ...draftInstaller(node),
+          },
         ]),
       ),
     },
@@ -122,25 +127,11 @@ function readDiscovery(node: LiveNode): unknown {
   return endpoint === "https://discovery.talos.dev/" ? undefined : endpoint;
 }
 
-/** The running system decides. The image in the configuration only tells whether it comes from elsewhere. */
-function draftInstaller({ platform, schematic, extensions, config, secureBoot }: LiveNode): MachinePatch {
-  const repository = readInstallerImage(config.reveal())?.replace(/(:[^/@]+)?(@.*)?$/, "");
-  const isPublic =
-    repository === undefined || /^(factory\.talos\.dev|ghcr\.io\/siderolabs)\//.test(repository);
-  const pinned = schematic === undefined || schematic === schematicId(extensions) ? undefined : schematic;
-  if (isPublic || platform === "container") return { platform, schematic: pinned };
-  const factory = /^(.+)\/[-\w]*installer[-\w]*\/[0-9a-f]{64}$/.exec(repository)?.[1];
-  const variant = `${platform}-installer${secureBoot ? "-secureboot" : ""}`;
-  const installer =
-    factory === undefined || schematic === undefined ? repository : `${factory}/${variant}/${schematic}`;
-  return { platform, schematic: pinned, installer };
-}
-
 const COMMENTS: Readonly<Record<string, string>> = {
-  network: "For castle and for new machines. An adopted node keeps the network settings in its own patch.",
+  network: "How castle reaches the nodes. Their links and routes are in the adopted patches.",
   nodes: "Overrides have what differs from the pool.",
   backup: `castle backup copies the data of these claims. "${ALL_CLAIMS}" selects all but file shares, which you include or exclude by name.`,
-  adopted: "Only for the machines that castle did not create. An entry has no effect after castle replace.",
+  adopted: "How each node was set up. A machine that replaces it inherits these settings.",
 };
 
 export function formatSpec(sections: MachinePatch, references: PatchDraft["references"] = []): string {

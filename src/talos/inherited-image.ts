@@ -1,0 +1,84 @@
+import type { Adoption, Castle, CastleNode } from "../spec/castle.ts";
+import { getList } from "../spec/config-tree.ts";
+import { listUserPatches } from "../spec/patch-translation.ts";
+import { buildMetaNetwork, hasLogicalLink } from "./meta-network.ts";
+import { isIdentityArg, isPrivateArg, KERNEL_LINK_NAMES } from "./own-args.ts";
+
+export type AdoptedNode = CastleNode & { readonly adopted: Adoption };
+
+/** The parts of a schematic that neither identify nor configure a node. */
+const NEUTRAL_PART = /^(bootloader|diskImage|secureboot|overlay)$/;
+/** The parts that have no effect on an installer. */
+const DISK_PART = /^(bootloader|diskImage|secureboot|meta)$/;
+
+/** What a new machine takes from the image of an adopted one. */
+export function inheritImage(castle: Castle, node: AdoptedNode) {
+  const { schematic, installer, like, unlisted = [], kernelArgs: recorded } = node.adopted;
+  const platform = selectPlatform(castle, node);
+  const inherited = joinArgs(recorded ?? [], listExtraArgs(castle, node));
+  const own = inherited.filter((one) => !isPrivateArg(one) && !(like !== undefined && isIdentityArg(one)));
+  const kernelArgs = joinArgs([...own, ...keepLinkNames(node, platform, own)], castle.talos.kernelArgs);
+  const isUnknown = schematic !== undefined && recorded === undefined;
+  const isNeutral = unlisted.every((part) => NEUTRAL_PART.test(part));
+  const mayShare = like === undefined || (!isUnknown && isNeutral && !recorded?.some(isIdentityArg));
+  const isSame = kernelArgs.join(" ") === (recorded ?? []).join(" ");
+  const hasMore = isUnknown || !unlisted.every((part) => DISK_PART.test(part));
+  const card = hasKernelLinkNames(platform, kernelArgs) ? "eth0" : undefined;
+  return {
+    platform,
+    kernelArgs,
+    meta: platform === "metal" && !node.metal ? buildMetaNetwork(castle, node, card) : undefined,
+    /** The pinned schematic, if upgrades keep it. */
+    schematic: mayShare && (isSame || hasMore) ? schematic : undefined,
+    installer: mayShare
+      ? installer?.replace(/\/\w+(?=-installer[-\w]*\/[0-9a-f]{64}$)/, `/${platform}`)
+      : undefined,
+    /** The public factory has the pinned schematic, and a machine that boots it waits for its configuration. */
+    isBootable: isSame && isNeutral && installer === undefined,
+    /** The installer may have more than the extensions and `kernelArgs`. */
+    hasMore: mayShare && (hasMore || installer !== undefined),
+  };
+}
+
+/** Repeats within a list stay, because they can have a meaning, as with hugepages. */
+export function joinArgs(first: readonly string[], second: readonly string[]): readonly string[] {
+  return [...first, ...second.filter((argument) => !first.includes(argument))];
+}
+
+function selectPlatform(castle: Castle, node: AdoptedNode): "metal" | "nocloud" {
+  const { platform } = node.adopted;
+  if (node.metal !== undefined || platform === "metal") return "metal";
+  // cloud-init would leave the address on the card below the link.
+  return platform !== "container" && hasLogicalLink(castle, node) ? "metal" : "nocloud";
+}
+
+/** If the entry records no arguments, those in the configuration count where GRUB certainly boots the node. */
+function listExtraArgs(castle: Castle, node: AdoptedNode): readonly string[] {
+  const { kernelArgs, extraKernelArgs, platform } = node.adopted;
+  const usesGrub = node.firmware !== "uefi" && node.metal === undefined && platform !== "container";
+  if ((extraKernelArgs ?? kernelArgs) !== undefined || !usesGrub) return extraKernelArgs ?? [];
+  return listUserPatches(castle, node)
+    .filter(({ encrypted }) => !encrypted)
+    .flatMap(({ content }) => getList(content, "machine.install.extraKernelArgs").map(String));
+}
+
+/** The arguments that a new machine needs besides `own` to name its links as the old one did. */
+function keepLinkNames(
+  { adopted, metal }: AdoptedNode,
+  platform: string,
+  own: readonly string[],
+): readonly string[] {
+  const { link = "", like } = adopted;
+  // A board names its card eth0 without any argument.
+  if (metal !== undefined && (adopted.platform === "metal" || like !== undefined)) return [];
+  const had = /^(eth\d|en[ospx])/.test(link)
+    ? link.startsWith("eth")
+    : hasKernelLinkNames(adopted.platform, own);
+  if (had === hasKernelLinkNames(platform, own)) return [];
+  return [had ? KERNEL_LINK_NAMES : "-net.ifnames"];
+}
+
+function hasKernelLinkNames(platform: string, kernelArgs: readonly string[]): boolean {
+  const last = kernelArgs.findLast((argument) => /^-?net\.ifnames\b/.test(argument));
+  return last === undefined ? platform !== "metal" : last === KERNEL_LINK_NAMES;
+}
