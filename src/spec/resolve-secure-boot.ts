@@ -5,10 +5,6 @@ import type { Draft } from "./draft.ts";
 import { isContainer } from "./driver.ts";
 import { formatPath, type Path } from "./fault.ts";
 import { listUserPatches } from "./patch-translation.ts";
-import { minorOf } from "./versions.ts";
-
-/** The disk images of earlier releases do not enroll their keys, so the firmware would not verify them. */
-export const SECURE_BOOT_MINOR = 14;
 
 const ENCRYPTION_KEY: Path = ["disks", "encryption", "key"];
 
@@ -35,12 +31,6 @@ export function addSecureBoot(castle: Castle, draft: Draft): Castle {
       draft.fault(path, {
         message: `${formatPath(path)} is ${String(draft.value(path))}, but ${reason}`,
         hint: `remove it, or set it to ${value}`,
-      });
-    }
-    if (minorOf(castle.talos.version) < SECURE_BOOT_MINOR && draft.isIntact(cause) && !node.adopted) {
-      draft.faultUnquoted(cause, {
-        message: `${reason}, which the disk image of Talos ${castle.talos.version} cannot turn on`,
-        hint: `use Talos 1.${SECURE_BOOT_MINOR} or later`,
       });
     }
     return { ...node, secureBoot: true, firmware: "uefi", machine: "q35" };

@@ -64,7 +64,7 @@ export const deviceKeys = {
     .enum(["uefi", "bios", "ovmf", "seabios"], { error: "uefi or bios" })
     .describe("The firmware; ovmf means uefi and seabios means bios. Default: bios."),
   secureBoot: yesOrNo.describe(
-    "Boot signed images, with uefi, q35 and a TPM. Needs Talos 1.14 or later. Default: true if a volume's key is in the TPM.",
+    "Boot signed images, with uefi, q35 and a TPM. Default: true if a volume's key is in the TPM.",
   ),
   driver: driverName.describe(
     "In a lab, whether the machines are containers or QEMU virtual machines. Default: `hypervisor.lab.driver`.",

@@ -79,12 +79,12 @@ it.each(["backup", "clone", "migrate", "snapshot-delete", "suspended"] as const)
   },
 );
 
-it("reports protection and secure boot together, and refuses an offline host", async () => {
+it("reports protection, and refuses an offline host", async () => {
   const { lab, manager, specify, offline } = await startOneMachine();
-  const node: CastleNode = { ...NODE, adopted, secureBoot: true };
+  const node: CastleNode = { ...NODE, adopted };
   const run = specify(node);
   lab.editAsRoot(vmid, { protection: "1" });
-  await expect(manager.assertDeletable(run, [node])).rejects.toThrow(/is protected.*remove secureBoot/s);
+  await expect(manager.assertDeletable(run, [node])).rejects.toThrow("is protected");
   offline.add("pve1");
   const refusal = { code: "infra/host-offline" };
   await expect(manager.assertDeletable(run, [node])).rejects.toMatchObject(refusal);

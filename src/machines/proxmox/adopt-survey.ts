@@ -11,7 +11,6 @@ import type { Machine } from "../provider.ts";
 import { describeMachine } from "./adopt-machine.ts";
 import { adaptHint } from "./fit/draft-spec.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
-import { findSecureBootFaults } from "./machine-faults.ts";
 import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { listOptionFaults, type OptionAccess, readOptionAccess } from "./option-faults.ts";
@@ -89,13 +88,10 @@ async function selectRunning(
 /** What would keep castle from creating these machines again. */
 function listRecreationNotes(castle: Castle, access: OptionAccess): readonly string[] {
   const nodes = listVirtual(castle).map((node) => toSuccessor(castle, node));
-  return [
-    ...listOptionFaults(
-      access,
-      nodes.map((node) => ({ node })),
-    ),
-    ...findSecureBootFaults({ ...castle, nodes }),
-  ].map(({ message }) => `${message}; castle replace and castle down refuse until that is corrected`);
+  return listOptionFaults(
+    access,
+    nodes.map((node) => ({ node })),
+  ).map(({ message }) => `${message}; castle replace and castle down refuse until that is corrected`);
 }
 
 function review(

@@ -1,7 +1,5 @@
 import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { SECURE_BOOT_MINOR } from "../../spec/resolve-secure-boot.ts";
-import { minorOf } from "../../spec/versions.ts";
 import type { PreflightFault } from "../plan.ts";
 import { ADOPTED_TAG, INHERITED_TAG, ownershipTag } from "./ownership.ts";
 import { type Guest, ProxmoxClient } from "./proxmox-client.ts";
@@ -89,15 +87,4 @@ export function findLockFaults(
 export function adviseUnlocking({ vmid, host, lock }: Pick<Guest, "vmid" | "host" | "lock">): string {
   if (lock === "suspended") return `it is hibernated; to resume it, run on ${host}: qm start ${vmid}`;
   return `wait until that task has ended; if Proxmox shows none, run on ${host}: qm unlock ${vmid}`;
-}
-
-/** castle.yaml accepts this for an adopted machine, which has its keys already. */
-export function findSecureBootFaults({ nodes, talos: { version } }: Castle): readonly PreflightFault[] {
-  if (minorOf(version) >= SECURE_BOOT_MINOR) return [];
-  return nodes
-    .filter((node) => node.secureBoot && !hasAdoptedMachine(node))
-    .map(({ name }) => ({
-      message: `a new machine for ${name} needs secure boot, which the disk image of Talos ${version} cannot turn on`,
-      hint: `while the cluster runs, upgrade it to Talos 1.${SECURE_BOOT_MINOR} or later with castle upgrade; or, to do without secure boot, remove secureBoot and any TPM key from castle.yaml`,
-    }));
 }

@@ -4,7 +4,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
 import type { Machine } from "../provider.ts";
 import { findCustomUserData, isCloudInitDrive } from "./cloud-init.ts";
-import { findDeletionFaults, findLockFaults, findSecureBootFaults } from "./machine-faults.ts";
+import { findDeletionFaults, findLockFaults } from "./machine-faults.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findOptionFaults } from "./option-faults.ts";
 import { formatParts, parseParts } from "./option-parts.ts";
@@ -29,7 +29,6 @@ export async function assertDeletable(
   );
   assertNoFaults([
     ...(await findDeletionFaults(client, guests, signal)),
-    ...findSecureBootFaults(recreated),
     ...(await findOptionFaults(
       query,
       recreated.nodes.map((node) => ({ node })),

@@ -7,7 +7,7 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
-import { findDeletionFaults, findOwnershipFaults, findSecureBootFaults } from "./machine-faults.ts";
+import { findDeletionFaults, findOwnershipFaults } from "./machine-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { findOptionFaults, type OptionTarget } from "./option-faults.ts";
 import { ownershipTag } from "./ownership.ts";
@@ -119,7 +119,6 @@ export async function preflight(
       signal,
     )),
     ...(await findOptionFaults(check, await listOptionTargets(check, staying))),
-    ...findSecureBootFaults(castle),
     ...(await findReturnFaults(check)),
     ...(await findStorageFaults(check, inventory, leaving)),
   ];

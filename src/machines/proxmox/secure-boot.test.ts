@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
-import { installerRepository } from "../../talos/schematic.ts";
+import { describeImage, formatCustomization, installerRepository } from "../../talos/schematic.ts";
 import { listImages } from "./image.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { known } from "../../spec/known.ts";
@@ -42,6 +42,15 @@ describe("secure boot", () => {
     );
   });
 
+  it("asks the factory to enroll the keys before Talos 1.14, and keeps the installer", () => {
+    const castle = parse("secureBoot: true", "talos: { version: v1.13.9 }");
+    expect(castle.nodes.map((node) => formatCustomization(describeImage(castle, node)))).toEqual([
+      "customization: {}\n",
+      "customization:\n    secureboot:\n        enrollKeys: force\n",
+    ]);
+    expect(installerRepository(castle, known(castle.nodes[1]))).toContain("-secureboot/3765");
+  });
+
   it("follows from disks.encryption.key: tpm, except in containers", () => {
     expect(listSecure("", TPM_KEY)).toEqual([true, true]);
     expect(listSecure("driver: qemu", TPM_KEY, LAB)).toEqual([false, true]);
@@ -67,7 +76,6 @@ describe("secure boot", () => {
     ],
     ["machine: pc", TPM_KEY, "nodes.workers.machine is pc, but disks.encryption.key needs"],
     ["secureBoot: false", TPM_KEY, "nodes.workers.secureBoot is false, but"],
-    ["secureBoot: true", "talos: { version: v1.13.9 }", "the disk image of Talos v1.13.9 cannot turn on"],
   ])("is refused with %s %s", (workers, rest, message) => {
     expect(() => parse(workers, rest)).toThrow(message);
   });
