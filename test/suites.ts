@@ -13,7 +13,7 @@ export const coreSuite: Suite = {
     "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,maintenance,operators-lock}",
     "test/contract/hypervisor-{adopted,api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
-    "test/contract/{claim-states,secret-*,sequences}",
+    "test/contract/{claim-states,secret-*,sequences,untested-releases}",
     "test/e2e/castle",
   ],
   covers: ["**"],

@@ -1,4 +1,4 @@
-import type { Examination } from "../doctor/examination.ts";
+import { type Examination, runningVersions } from "../doctor/examination.ts";
 import { examineClaims } from "../doctor/examine/examine.ts";
 import { selectObjects } from "../doctor/manifests/live-objects.ts";
 import type { PowerStates } from "../doctor/powered-off.ts";
@@ -22,7 +22,6 @@ import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
 import { openSecretStore } from "./secret-store.ts";
 import { warnOfUntested } from "./untested-warning.ts";
-import { runningVersions } from "../doctor/examination.ts";
 
 const POWER_TIMEOUT_MS = 1_000;
 const HOSTS_TIMEOUT_MS = 5_000;

@@ -64,7 +64,8 @@ export function describeUntested(...seen: readonly SeenVersions[]) {
 
 /** Why no consent lets castle configure machines with these versions. Undefined if there is no such reason. */
 export function explainUnusable(wanted: Versions, running: readonly SeenVersions[] = []) {
-  const distant = findUntested(wanted, ...running).find(({ isNext }) => !isNext);
+  const releases = findUntested(wanted, ...running);
+  const distant = releases.find(({ isNext }) => !isNext);
   if (distant !== undefined) {
     const { product, version } = distant;
     const isRunning = running.some((one) => one[product] === version);
@@ -74,11 +75,14 @@ export function explainUnusable(wanted: Versions, running: readonly SeenVersions
       hint: isRunning ? "update castle" : `update castle, or correct ${version} if it is a typo`,
     };
   }
-  if (!isUntested(wanted) || runsKubernetes(wanted.talos, wanted.kubernetes)) return undefined;
-  const outdated = isUntested({ kubernetes: wanted.kubernetes }) ? "talos" : "kubernetes";
+  const newest = { ...wanted };
+  for (const { product, version } of releases) newest[product] = version;
+  const { talos, kubernetes } = newest;
+  if (releases.length === 0 || runsKubernetes(talos, kubernetes)) return undefined;
+  const outdated = isUntested({ kubernetes }) ? "talos" : "kubernetes";
   return {
     product: "kubernetes" as const,
-    message: `Talos ${wanted.talos} does not support Kubernetes ${wanted.kubernetes}`,
+    message: `Talos ${talos} does not support Kubernetes ${kubernetes}`,
     hint: `upgrade ${TITLES[outdated]} first, or change both versions together`,
   };
 }

@@ -136,7 +136,7 @@ const reveal = (all: ReadonlyMap<string, Secret>) =>
   Object.fromEntries([...all].map(([key, value]) => [key, value.reveal()]));
 
 describe.skipIf(talosctl === undefined)("the rotation of a CA", () => {
-  let tool: Talosctl;
+  let tool: Talosctl & { readonly path: string };
   let bundle: Secret;
   let newer: Secret;
 

@@ -119,7 +119,7 @@ export async function runChange<P extends ChangePlan, T>(
     if (plan.isEmpty === true) return { plan, review, done: false };
     const effects = [...review.effects];
     // A missing talosctl must not stop a change halfway.
-    if (hasEffect(effects, ...CONFIGURING, "repair-members", "take-over"))
+    if (hasEffect(effects, ...CONFIGURING, "rotate", "repair-members", "take-over"))
       await findTalosctl(context, context.castle);
     const recovery = createRecovery(context, locked);
     const lostClaims = new LostClaims({ ...locked, recovery });
