@@ -3,10 +3,12 @@ import type { CallSettings, TalosClient } from "./client.ts";
 import { type Kind, listResources } from "./resources.ts";
 
 /** The system extensions of a node's image; the id is a number. */
-const extensionStatuses: Kind<{ metadata: { name: string; version: string } }> = {
+const extensionStatuses: Kind<{ metadata: { name: string; version: string; extraInfo: string } }> = {
   namespace: "runtime",
   type: "ExtensionStatuses.runtime.talos.dev",
-  spec: z.object({ metadata: z.object({ name: z.string(), version: z.string() }) }),
+  spec: z.object({
+    metadata: z.object({ name: z.string(), version: z.string(), extraInfo: z.string().catch("") }),
+  }),
 };
 
 /**
@@ -17,8 +19,7 @@ export async function readSchematic(
   client: TalosClient,
   settings: CallSettings = {},
 ): Promise<string | undefined> {
-  const extensions = await listResources(client, extensionStatuses, settings);
-  return extensions.find(({ spec }) => spec.metadata.name === "schematic")?.spec.metadata.version;
+  return (await readImageRecord(client, settings)).schematic;
 }
 
 /** Whether the running system has an extension. @param name without its vendor, such as qemu-guest-agent */
@@ -31,15 +32,19 @@ export async function hasExtension(
   return extensions.some(({ spec }) => spec.metadata.name === name);
 }
 
-/** The running system's extensions without their vendor, except those that the Image Factory and the imager add. */
-export async function listExtensions(
-  client: TalosClient,
-  settings: CallSettings,
-): Promise<readonly string[]> {
-  const extensions = await listResources(client, extensionStatuses, settings);
-  return extensions
-    .map(({ spec }) => spec.metadata.name)
-    .filter((name) => !/^(schematic|modules\.dep)$/.test(name));
+/** What the running system has recorded about its image. */
+export async function readImageRecord(client: TalosClient, settings: CallSettings) {
+  const all = (await listResources(client, extensionStatuses, settings)).map(({ spec }) => spec.metadata);
+  const { version, extraInfo } = all.find(({ name }) => name === "schematic") ?? {};
+  return {
+    schematic: version,
+    /** The schematic itself, which may have credentials. */
+    text: extraInfo === "" ? undefined : extraInfo,
+    /** The extensions without their vendor, except those that the Image Factory and the imager add. */
+    names: all
+      .map(({ name }) => name)
+      .filter((name) => !/^(schematic|modules\.dep|embedded-config)$/.test(name)),
+  };
 }
 
 /** Undefined: the image is not from the factory. */

@@ -80,6 +80,28 @@ export async function registerSchematic(
   }
 }
 
+const LOOKUP_TIMEOUT_MS = 5_000;
+
+/** The text of a schematic. Undefined: the factory does not know it, or does not respond. */
+export async function downloadSchematic(
+  id: string,
+  { factory = TALOS_FACTORY, env = processEnv, signal }: FactoryOptions,
+): Promise<string | undefined> {
+  try {
+    const url = new URL(`${factory}/schematics/${encodeURIComponent(id)}`);
+    const { statusCode, body } = await sendRequest(url, {
+      method: "GET",
+      env,
+      signal: abortAfter(signal, LOOKUP_TIMEOUT_MS),
+    });
+    const text = await body.text();
+    return statusCode === 200 ? text : undefined;
+  } catch {
+    signal?.throwIfAborted();
+    return undefined;
+  }
+}
+
 export interface ImageWait extends Pick<FactoryOptions, "env"> {
   readonly signal: AbortSignal;
   /** Called whenever the status changes. */

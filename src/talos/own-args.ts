@@ -31,7 +31,7 @@ export const KERNEL_LINK_NAMES = "net.ifnames=0";
  */
 export function listOwnArgs(commandLine: string, platform: string): readonly string[] {
   if (platform === "container") return [];
-  const all = commandLine.match(/(?:"[^"]*"|\S)+/g) ?? [];
+  const all = splitArgs(commandLine);
   const isConsole = (argument: string) => nameArg(argument) === "console";
   // One console argument replaces all of the platform's, so they are kept or left out together.
   const hasDefaultConsoles = (platform === "metal" ? METAL_CONSOLES : CLOUD_CONSOLES).test(
@@ -44,6 +44,10 @@ export function listOwnArgs(commandLine: string, platform: string): readonly str
       !(hasDefaultConsoles && isConsole(argument)) &&
       !(platform !== "metal" && argument === KERNEL_LINK_NAMES),
   );
+}
+
+export function splitArgs(commandLine: string): readonly string[] {
+  return commandLine.match(/(?:"[^"]*"|\S)+/g) ?? [];
 }
 
 /** The argument without its value. */

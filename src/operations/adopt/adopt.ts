@@ -17,6 +17,7 @@ import type { Credentials } from "../../talos/talosconfig.ts";
 import type { ClaimState } from "../../volumes/claim-text.ts";
 import { draftSections, formatSpec, type LiveCluster, readClusterName } from "./draft-spec.ts";
 import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
+import { downloadSchematic } from "../../talos/image-factory.ts";
 import { readLiveNodes } from "./read-nodes.ts";
 import { type AdoptionReview, reviewAdoption } from "./review.ts";
 import { warnOfUntested } from "../../context/untested-warning.ts";
@@ -72,7 +73,8 @@ async function readCluster(
     report,
     { id: "nodes", title: "Nodes read" },
     async () => {
-      const live = await readLiveNodes({ credentials, endpoints, reach, signal });
+      const findSchematic = lab ? undefined : (id: string) => downloadSchematic(id, context);
+      const live = await readLiveNodes({ credentials, endpoints, reach, findSchematic, signal });
       return { ...live, detail: live.nodes.map(({ name }) => name).join(", ") };
     },
   );

@@ -40,7 +40,11 @@ export function draftNodes(
     const machine = machines.get(node.name);
     const architecture = node.architecture === "amd64" ? undefined : node.architecture;
     const settings = {
-      ...(machine?.settings ?? { mac: node.mac, metal: { architecture }, "metal.disk": node.diskIdentity }),
+      ...(machine?.settings ?? {
+        mac: node.mac,
+        metal: { architecture, overlay: node.overlay },
+        "metal.disk": node.diskIdentity,
+      }),
       ...(machine !== undefined &&
         machine.datastore !== common.datastore && { datastore: machine.datastore }),
       ...(node.secureBoot && { secureBoot: true }),

@@ -1,10 +1,14 @@
 import { z } from "zod";
+import type { NodeState } from "../../doctor/examination.ts";
+import type { Finding } from "../../doctor/finding.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { withServer } from "../../kubernetes/kubeconfig.ts";
 import { type Node, Nodes } from "../../kubernetes/model/core.ts";
 import { list } from "../../kubernetes/model/read.ts";
+import { APID_PORT } from "../../lifecycle/infrastructure/client-config.ts";
+import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
 import type { NodeCards } from "../../machines/adoption.ts";
 import { addressPattern, parseAddress } from "../../spec/address.ts";
 import type { Role } from "../../spec/castle.ts";
@@ -12,29 +16,26 @@ import { getAt } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import type { DiskSelector } from "../../spec/metal.ts";
 import { mapLimit } from "../../support/map-limit.ts";
-import { Secret } from "../../support/secret.ts";
-import { activeConfig } from "../../talos/active-config.ts";
+import type { Secret } from "../../support/secret.ts";
 import { identifySystemDisk, listBlockDevices } from "../../talos/block-devices.ts";
 import { TalosClient } from "../../talos/client.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
-import { hasSecureBoot, listExtensions, readSchematic } from "../../talos/extensions.ts";
 import { downloadKubeconfig } from "../../talos/kubeconfig.ts";
 import { type NodeNetwork, readNetwork } from "../../talos/links.ts";
 import { getVersion, type MachineVersion } from "../../talos/machine.ts";
+import { readNodeState } from "../../talos/node-state.ts";
 import { type Kind, listResources } from "../../talos/resources.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
-import type { Infrastructure } from "../../lifecycle/infrastructure.ts";
-import { APID_PORT } from "../../lifecycle/infrastructure/client-config.ts";
 import { findClaimState } from "../../volumes/claim-states.ts";
 import type { ClaimState } from "../../volumes/claim-text.ts";
 import { ALL_CLAIMS, surveyClaims } from "../../volumes/selection.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
-import type { Finding } from "../../doctor/finding.ts";
+import { type FindSchematic, type LiveImage, readImage } from "./read-image.ts";
 
 const PARALLEL_NODES = 6;
 
 /** A node of a running cluster, as it describes itself. */
-export interface LiveNode extends MachineVersion, NodeCards {
+export interface LiveNode extends MachineVersion, NodeCards, LiveImage {
   readonly role: Role;
   readonly config: Secret;
   readonly kubelet: string;
@@ -43,8 +44,9 @@ export interface LiveNode extends MachineVersion, NodeCards {
   readonly prefix: string;
   readonly usesDhcp: boolean;
   readonly network: NodeNetwork;
-  readonly schematic: string | undefined;
-  readonly extensions: readonly string[];
+  /** For the comparison with a new machine. */
+  readonly state: NodeState;
+  readonly object?: Node;
   readonly secureBoot: boolean;
   /** For example /dev/sda. A container has none. */
   readonly systemDisk: string | undefined;
@@ -57,6 +59,8 @@ export interface ClusterEntry {
   /** HOST or HOST:PORT. One control plane is enough: it forwards the calls to the other nodes. */
   readonly endpoints: readonly string[];
   readonly reach: Infrastructure["reach"];
+  /** For a node that shows only the ID of its schematic. */
+  readonly findSchematic?: FindSchematic | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -80,7 +84,7 @@ export async function readLiveNodes(entry: ClusterEntry): Promise<{
     const listed = await list(api, Nodes, { signal: entry.signal });
     const silent: string[] = [];
     const nodes = await mapLimit(listed, PARALLEL_NODES, (node) =>
-      readNode(client, node, entry.signal).catch((error: unknown) => {
+      readNode(client, node, entry).catch((error: unknown) => {
         if (!isFailure(error)) throw error;
         silent.push(`${node.metadata.name}: ${error.message}`);
         return [];
@@ -137,18 +141,17 @@ async function connect({ credentials, endpoints, reach, signal }: ClusterEntry) 
 
 async function readNode(
   client: TalosClient,
-  { metadata: { name }, status }: Node,
-  signal: AbortSignal,
+  object: Node,
+  { signal, findSchematic }: ClusterEntry,
 ): Promise<LiveNode> {
+  const [{ name }, status] = [object.metadata, object.status];
   const internal = status.addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
   const settings = { signal, node: internal.find((one) => addressPattern.test(one)) ?? internal[0] ?? name };
-  const [version, config = "", network, schematic, extensions, secureBoot, [disk]] = await Promise.all([
+  const [version, state, network, [disk]] = await Promise.all([
     getVersion(client, settings),
-    activeConfig(client, settings),
+    readNodeState(client, settings),
     readNetwork(client, settings),
-    readSchematic(client, settings),
-    listExtensions(client, settings),
-    hasSecureBoot(client, settings),
+
     listResources(client, systemDisks, settings),
   ]);
   const onRoute = network.addresses.filter(({ link }) => link === network.route?.link);
@@ -158,14 +161,17 @@ async function readNode(
       message: "it has no IPv4 address with a default route",
     });
   const [address = "", prefix = ""] = first.address.split("/");
-  const isWorker = splitDocuments(config).some((document) =>
+  const { config, secureBoot } = state;
+  const isWorker = splitDocuments(config.reveal()).some((document) =>
     /^(worker|join)$/.test(String(getAt(document, "machine.type"))),
   );
   return {
     ...version,
     name,
     role: isWorker ? "worker" : "controlplane",
-    config: new Secret(config),
+    config,
+    state,
+    object,
     kubelet: status.nodeInfo.kubeletVersion,
     address,
     prefix,
@@ -177,8 +183,7 @@ async function readNode(
       address: network.addresses.find((one) => one.link === link)?.address,
     })),
     network,
-    schematic,
-    extensions: extensions.map((extension) => `siderolabs/${extension}`).sort(),
+    ...(await readImage(client, settings, version.platform, findSchematic)),
     secureBoot,
     systemDisk: disk?.spec.devPath,
     diskIdentity: disk && identifySystemDisk(await listBlockDevices(client, settings)),
