@@ -1,7 +1,7 @@
 import type { Adoption, Castle, CastleNode } from "../spec/castle.ts";
 import { getList } from "../spec/config-tree.ts";
 import { listUserPatches } from "../spec/patch-translation.ts";
-import { buildMetaNetwork, hasLogicalLink } from "./meta-network.ts";
+import { buildMetaNetwork, describeAddressLink } from "./meta-network.ts";
 import { isIdentityArg, isPrivateArg, KERNEL_LINK_NAMES } from "./own-args.ts";
 
 export type AdoptedNode = CastleNode & { readonly adopted: Adoption };
@@ -14,13 +14,19 @@ const DISK_PART = /^(bootloader|diskImage|secureboot|meta)$/;
 /** What a new machine takes from the image of an adopted one. */
 export function inheritImage(castle: Castle, node: AdoptedNode) {
   const { schematic, installer, like, unlisted = [], kernelArgs: recorded } = node.adopted;
-  const platform = selectPlatform(castle, node);
-  const inherited = joinArgs(recorded ?? [], listExtraArgs(castle, node));
-  const own = inherited.filter((one) => !isPrivateArg(one) && !(like !== undefined && isIdentityArg(one)));
-  const kernelArgs = joinArgs([...own, ...keepLinkNames(node, platform, own)], castle.talos.kernelArgs);
+  const link = describeAddressLink(castle, node);
+  const platform = selectPlatform(node, link.kind);
+  const own = joinArgs(recorded ?? [], listExtraArgs(castle, node))
+    .filter((one) => !isPrivateArg(one) && !(like !== undefined && isIdentityArg(one)))
+    .filter((one) => !one.startsWith("talos.platform=") || one.endsWith(`=${platform}`));
+  const naming = keepLinkNames(node, platform, own, link.name);
+  const kernelArgs = joinArgs([...own, ...naming], castle.talos.kernelArgs);
   const isUnknown = schematic !== undefined && recorded === undefined;
   const isNeutral = unlisted.every((part) => NEUTRAL_PART.test(part));
-  const mayShare = like === undefined || (!isUnknown && isNeutral && !recorded?.some(isIdentityArg));
+  const mayIdentify = isUnknown || !isNeutral || recorded?.some(isIdentityArg) === true;
+  // The old installer would rename the links of another platform.
+  const renamesLinks = naming.length > 0 && platform !== node.adopted.platform;
+  const mayShare = !renamesLinks && !(like !== undefined && mayIdentify);
   const isSame = kernelArgs.join(" ") === (recorded ?? []).join(" ");
   const hasMore = isUnknown || !unlisted.every((part) => DISK_PART.test(part));
   const card = hasKernelLinkNames(platform, kernelArgs) ? "eth0" : undefined;
@@ -45,11 +51,11 @@ export function joinArgs(first: readonly string[], second: readonly string[]): r
   return [...first, ...second.filter((argument) => !first.includes(argument))];
 }
 
-function selectPlatform(castle: Castle, node: AdoptedNode): "metal" | "nocloud" {
+function selectPlatform(node: AdoptedNode, linkKind: string): "metal" | "nocloud" {
   const { platform } = node.adopted;
   if (node.metal !== undefined || platform === "metal") return "metal";
   // cloud-init would leave the address on the card below the link.
-  return platform !== "container" && hasLogicalLink(castle, node) ? "metal" : "nocloud";
+  return platform !== "container" && linkKind !== "card" ? "metal" : "nocloud";
 }
 
 /** If the entry records no arguments, those in the configuration count where GRUB certainly boots the node. */
@@ -67,10 +73,10 @@ function keepLinkNames(
   { adopted, metal }: AdoptedNode,
   platform: string,
   own: readonly string[],
+  link = "",
 ): readonly string[] {
-  const { link = "", like } = adopted;
   // A board names its card eth0 without any argument.
-  if (metal !== undefined && (adopted.platform === "metal" || like !== undefined)) return [];
+  if (metal !== undefined && (adopted.platform === "metal" || adopted.like !== undefined)) return [];
   const had = /^(eth\d|en[ospx])/.test(link)
     ? link.startsWith("eth")
     : hasKernelLinkNames(adopted.platform, own);

@@ -73,6 +73,22 @@ export function passKernelArgs(
   return setAt(selected, EXTRA_ARGS, [...extra, ...kernelArgs]);
 }
 
+/** As `passKernelArgs`, but overrides `grubUseUKICmdline: false`. `restoreKernelArgs` reverts it. */
+export function forceKernelArgs(
+  document: MachinePatch,
+  talos: string,
+  kernelArgs: readonly string[],
+): MachinePatch {
+  const isOff = getAt(document, USES_IMAGE_ARGS) === false;
+  return passKernelArgs(isOff ? omitAt(document, USES_IMAGE_ARGS) : document, talos, kernelArgs);
+}
+
+/** @param original the documents before `forceKernelArgs` */
+export function restoreKernelArgs(document: MachinePatch, original: readonly MachinePatch[]): MachinePatch {
+  const install = original.map((one) => getAt(one, "machine.install")).find(Boolean);
+  return install && document["machine"] ? setAt(document, "machine.install", install) : document;
+}
+
 /** The arguments that a command line lacks. `-NAME` removes earlier ones, and a later `console` replaces the default. */
 export function findMissingArgs(commandLine: string, kernelArgs: readonly string[]): readonly string[] {
   const present = new Set(commandLine.trim().split(/\s+/));

@@ -24,10 +24,10 @@ interface Link {
   readonly settings?: unknown;
 }
 
-/** Whether the node's address is on a bond, bridge, or VLAN. */
-export function hasLogicalLink(castle: Castle, node: CastleNode): boolean {
-  const links = listLinks(castle, node, "eth0");
-  return findLink(links, findAddressLink(links, node) ?? "").kind !== "card";
+/** The link with the node's address. Its name is empty or incomplete if only a selector identifies the card. */
+export function describeAddressLink(castle: Castle, node: CastleNode): Pick<Link, "name" | "kind"> {
+  const links = listLinks(castle, node, "");
+  return findLink(links, findAddressLink(links, node) ?? "");
 }
 
 /**

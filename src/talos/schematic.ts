@@ -89,12 +89,17 @@ export function describeInstaller(castle: Castle, node: ImageNode) {
   const { extensions, metal, adopted } = node;
   const source = isAdopted(node) && adopted?.isSuccessor ? inheritImage(castle, node) : adopted;
   const kernelArgs = joinArgs(source?.kernelArgs ?? [], castle.talos.kernelArgs);
+  const own = schematicId(extensions, kernelArgs, metal?.overlay);
+  // A pinned schematic that the entry describes in full can take further arguments.
+  const isExtended = kernelArgs.length > (adopted?.kernelArgs?.length ?? Infinity) && !adopted?.unlisted;
+  const id = isExtended ? own : (source?.schematic ?? own);
+  const isOwn = id === own && source?.installer === undefined;
   return {
     platform: source?.platform ?? (metal ? "metal" : "nocloud"),
     extensions,
-    kernelArgs,
+    kernelArgs: isOwn ? kernelArgs : joinArgs(adopted?.kernelArgs ?? [], castle.talos.kernelArgs),
     overlay: metal?.overlay,
-    schematic: source?.schematic ?? schematicId(extensions, kernelArgs, metal?.overlay),
+    schematic: id,
     installer: source?.installer,
   };
 }

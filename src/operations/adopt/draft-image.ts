@@ -1,10 +1,11 @@
 import type { Adoption, Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt, getList, getMapping } from "../../spec/config-tree.ts";
+import { toSuccessor } from "../../spec/successor.ts";
 import { readInstallerImage } from "../../talos/component-images.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import { findMissingArgs } from "../../talos/install-config.ts";
 import { isPrivateArg, listOwnArgs, nameArg, splitArgs } from "../../talos/own-args.ts";
-import { describeImage, schematicId } from "../../talos/schematic.ts";
+import { describeImage, describeInstaller, schematicId } from "../../talos/schematic.ts";
 import { type LiveImage, parseSchematic } from "./read-image.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
@@ -43,6 +44,7 @@ export function draftInstaller(
 export function listImageNotes(castle: Castle, node: CastleNode, live: ImageSource): readonly string[] {
   const { schematic, installer, kernelArgs, unlisted = [] } = node.adopted ?? {};
   const image = describeImage(castle, node);
+  const next = describeInstaller(castle, toSuccessor(castle, node));
   const isRebuilt = image.schematic !== schematic;
   const commandLine = live.commandLine?.reveal();
   const unused = commandLine === undefined ? [] : findMissingArgs(commandLine, listConfiguredArgs(live));
@@ -52,9 +54,9 @@ export function listImageNotes(castle: Castle, node: CastleNode, live: ImageSour
     schematic !== undefined &&
       kernelArgs === undefined &&
       isRebuilt &&
-      "its schematic cannot be read, so a new machine boots with the extensions and kernel arguments that the node shows; castle upgrade then installs the schematic",
+      "its schematic cannot be read, so a new machine boots with the extensions and kernel arguments that the node shows",
     installer !== undefined &&
-      "has its own installer; a new machine boots the Image Factory's image until its next upgrade",
+      `has its own installer; a new machine runs the Image Factory's image${next.installer ? " until its next upgrade" : ""}`,
     unlisted.length > 0 && isRebuilt && `a new machine would boot without ${unlisted.join(", ")}`,
     exposed.length > 0 &&
       `its schematic has ${exposed.map(nameArg).join(", ")}, which the factory shows to anyone who knows the ID in castle.yaml; keep the repository private`,

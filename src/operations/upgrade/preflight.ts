@@ -18,6 +18,7 @@ import { findRemovedApis } from "./deprecated-apis.ts";
 import { findBlockingBudgets } from "../../lifecycle/drain/disruption-budgets.ts";
 import { findRequiredProblems } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
+import { selectKernelArgs } from "./schematics.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
 import { isSingleNode, listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -135,7 +136,8 @@ async function findIgnoredKernelArgs(
   const found = await Promise.all(
     castle.nodes.map(async (node): Promise<readonly Finding[]> => {
       const config = await activeConfig(await clients.trusted(node), { signal });
-      if (!ignoresKernelArgs(config ?? "", castle.talos.kernelArgs)) return [];
+      const passed = await selectKernelArgs({ run: { castle, signal }, clients }, node);
+      if (!ignoresKernelArgs(config ?? "", passed ?? [])) return [];
       const message =
         "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
       const fix = "move them to talos.kernelArgs, then: castle up";

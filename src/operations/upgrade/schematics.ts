@@ -1,9 +1,9 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { schematicId } from "../../talos/schematic.ts";
+import { describeInstaller, normalizeSchematic, schematicId } from "../../talos/schematic.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { minorOf } from "../../spec/versions.ts";
-import { readNodeFile } from "../../talos/files.ts";
+import { readCommandLine } from "../../talos/kernel-args.ts";
 import { findMissingArgs } from "../../talos/install-config.ts";
 import { readSchematic, schematicOfImage } from "../../talos/extensions.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -38,7 +38,9 @@ async function findChange(
   const wanted = schematicOfImage(image);
   if (wanted === undefined) return undefined;
   const running = await readRunningSchematic(context, node);
-  return running === wanted ? undefined : { running, wanted };
+  return [running, normalizeSchematic(context.run.castle, node, running)].includes(wanted)
+    ? undefined
+    : { running, wanted };
 }
 
 /**
@@ -93,6 +95,21 @@ export async function assertSchematic(
   });
 }
 
+/** The arguments that an upgrade has to pass to GRUB. Undefined: the configuration of an adopted machine decides. */
+export async function selectKernelArgs(
+  { run: { castle, signal }, clients }: SchematicContext,
+  node: CastleNode,
+): Promise<readonly string[] | undefined> {
+  const { kernelArgs } = describeInstaller(castle, node);
+  const { adopted } = node;
+  if (adopted === undefined || adopted.isSuccessor || castle.talos.kernelArgs.length > 0) return kernelArgs;
+  // Talos carries net.ifnames over only into a command line that is not the image's.
+  const namesLinks = adopted.extraKernelArgs?.some((argument) => argument.includes("net.ifnames"));
+  if (kernelArgs.length === 0 || namesLinks || isContainer(castle, node)) return undefined;
+  const commandLine = await readCommandLine(await clients.trusted(node), { signal });
+  return findMissingArgs(commandLine, kernelArgs).length === 0 ? kernelArgs : undefined;
+}
+
 /** The arguments in `talos.kernelArgs` that the node's kernel was not started with. */
 async function readMissingKernelArgs(
   { run: { castle, signal }, clients }: SchematicContext,
@@ -100,10 +117,7 @@ async function readMissingKernelArgs(
 ): Promise<readonly string[]> {
   const { kernelArgs } = castle.talos;
   if (kernelArgs.length === 0 || isContainer(castle, node)) return [];
-  return findMissingArgs(
-    await readNodeFile(await clients.trusted(node), "/proc/cmdline", { signal }),
-    kernelArgs,
-  );
+  return findMissingArgs(await readCommandLine(await clients.trusted(node), { signal }), kernelArgs);
 }
 
 /** @throws CastleError lifecycle/upgrade-failed */

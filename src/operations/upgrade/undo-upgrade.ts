@@ -1,5 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { nodeSchematicId } from "../../talos/schematic.ts";
+import { nodeSchematicId, normalizeSchematic } from "../../talos/schematic.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { runsKubernetes } from "../../spec/versions.ts";
@@ -232,7 +232,11 @@ export async function undoUpgrade(
 /** A schematic's id does not reveal its extensions, so castle cannot write them into castle.yaml. */
 function warnOfExtensions({ castle, report }: CastleRun, previous: readonly PreviousSystem[]): void {
   const differs = (node: CastleNode) =>
-    previous.some((kept) => kept.node === node.name && kept.schematic !== nodeSchematicId(castle, node));
+    previous.some(
+      (kept) =>
+        kept.node === node.name &&
+        normalizeSchematic(castle, node, kept.schematic ?? "") !== nodeSchematicId(castle, node),
+    );
   if (!castle.nodes.some(differs)) return;
   report({
     type: "warning",

@@ -8,7 +8,13 @@ import { activeConfig } from "../../talos/active-config.ts";
 import { readInstallerImage, withInstallerImage } from "../../talos/component-images.ts";
 import { joinDocuments, keepVolumesExecutable, splitDocuments } from "../../talos/config-text.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
-import { installerImage, passKernelArgs } from "../../talos/install-config.ts";
+import {
+  forceKernelArgs,
+  installerImage,
+  passKernelArgs,
+  restoreKernelArgs,
+  selectImageArgs,
+} from "../../talos/install-config.ts";
 import { applyConfig, getVersion } from "../../talos/machine.ts";
 import { digestSchematics } from "../../talos/schematic.ts";
 import { readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
@@ -24,6 +30,7 @@ import {
   assertSchematic,
   readRunningSchematic,
   type SchematicContext,
+  selectKernelArgs,
 } from "./schematics.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
 
@@ -89,13 +96,7 @@ async function upgradeNode(
   const hadGuestAgent = await runsGuestAgent(await clients.trusted(node), { signal });
   const needsGuestAgent = hasGuestAgent(node);
   if (hadGuestAgent || needsGuestAgent) await context.syncGuestAgent(node);
-  const { kernelArgs } = run.castle.talos;
-  const passArgs = (document: MachinePatch, talos: string) =>
-    node.adopted !== undefined && kernelArgs.length === 0
-      ? document
-      : passKernelArgs(document, talos, kernelArgs);
-  // Before the restart, because a pod keeps the mount flags that it started with.
-  await editConfig(context, node, (document) => passArgs(keepVolumesExecutable(document, to), from));
+  const finishConfig = await prepareConfig(context, node, { from, to });
   const begin = async (api: KubernetesApi, bootId: string) => {
     const wanted = digestSchematics(run.castle);
     // Recorded first: wherever this run is killed, `resumeNodes` prevents a second installation in this boot.
@@ -116,23 +117,47 @@ async function upgradeNode(
   }
   await assertSchematic(context, node, image);
   await assertKernelArgs(context, node);
-  // A version that did not know the setting has been replaced.
-  await editConfig(context, node, (document) => passArgs(document, to));
+  await finishConfig();
   if (hadGuestAgent && !needsGuestAgent) await context.syncGuestAgent(node);
 }
 
-/** Changes the documents of a virtual machine's configuration without a restart. A container needs no such change. */
+/** Adapts the configuration to the installer. @returns what to do once the new version runs */
+async function prepareConfig(
+  context: SchematicContext,
+  node: CastleNode,
+  { from, to }: { readonly from: string; readonly to: string },
+): Promise<() => Promise<unknown>> {
+  const kernelArgs = await selectKernelArgs(context, node);
+  const pass = node.adopted === undefined ? passKernelArgs : forceKernelArgs;
+  // Before the restart, because a pod keeps the mount flags that it started with.
+  const original = await editConfig(context, node, (document) =>
+    keepVolumesExecutable(kernelArgs ? pass(document, from, kernelArgs) : document, to),
+  );
+  return () =>
+    editConfig(context, node, (document) => {
+      // A version that did not know the setting has been replaced.
+      if (node.adopted === undefined) return passKernelArgs(document, to, kernelArgs ?? []);
+      const restored = restoreKernelArgs(document, original);
+      return context.run.castle.talos.kernelArgs.length === 0 ? restored : selectImageArgs(restored, to);
+    });
+}
+
+/**
+ * Changes the documents of a virtual machine's configuration without a restart. A container needs no such change.
+ * @returns the earlier documents
+ */
 export async function editConfig(
   { run: { castle, signal }, clients }: SchematicContext,
   node: CastleNode,
   edit: (document: MachinePatch) => MachinePatch,
-): Promise<void> {
-  if (isContainer(castle, node)) return;
+): Promise<readonly MachinePatch[]> {
+  if (isContainer(castle, node)) return [];
   const client = await clients.trusted(node);
   const documents = splitDocuments((await activeConfig(client, { signal })) ?? "");
   const edited = documents.map(edit);
   if (!isDeepStrictEqual(edited, documents))
     await applyConfig(client, joinDocuments(edited), { mode: "NO_REBOOT", signal });
+  return documents;
 }
 
 interface VersionStep {
