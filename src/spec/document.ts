@@ -11,6 +11,7 @@ import {
 } from "yaml";
 import { LineCounter, type Node, parseDocument, visit, type YAMLError, type YAMLMap } from "yaml";
 import type { Path } from "./fault.ts";
+import { normalizeNodeKeys } from "./node-names.ts";
 
 export interface Place {
   readonly line: number;
@@ -102,7 +103,10 @@ export function readDocument(text: string): SpecDocument {
   });
   keepLabelTexts(document);
   try {
-    return { value: document.toJS({ maxAliasCount: 100 }), faults, place };
+    const read = (): unknown => document.toJS({ maxAliasCount: 100 });
+    for (const { offset, ...fault } of normalizeNodeKeys(document, read()))
+      faults.push({ ...at(offset), ...fault });
+    return { value: read(), faults, place };
   } catch {
     const message = "the file has too many aliases: an anchor can be used about 100 times";
     return { value: undefined, faults: [{ ...at(0), message }], place };

@@ -15,8 +15,8 @@ import {
 } from "../flags.ts";
 
 function parseNodeName(text: string): string {
-  if (/^[a-z\d][a-z\d-]{0,62}$/.test(text)) return text;
-  throw new Error(`${text} is not a name of up to 63 lowercase letters, digits and hyphens`);
+  if (/^[a-z\d][a-z\d-]{0,62}(?:\.[a-z\d-]{1,63})*$/i.test(text)) return text.toLowerCase();
+  throw new Error(`${text} is not a name of up to 63 letters, digits and hyphens, with an optional domain`);
 }
 
 export const scaleCommand = buildCommand({

@@ -7,6 +7,7 @@ import { formatBytes } from "../../support/format.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
 
 interface VolumeFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;
@@ -14,8 +15,9 @@ interface VolumeFlags extends FileFlags, OutputFlags, YesFlags {
 
 export const remove = createCommand(
   async (context, flags: VolumeFlags & { readonly node?: string }, name: string) => {
-    const { file, dryRun, node } = flags;
+    const { file, dryRun } = flags;
     const castleContext = await loadCastle(context, file);
+    const node = flags.node && resolveNodeName(castleContext.castle, flags.node);
     const { plan } = await changeVolumes(castleContext, flags, {
       verb: "volumes delete",
       plan: (_, overview) => {
@@ -41,8 +43,9 @@ export const remove = createCommand(
 
 export const move = createCommand(
   async (context, flags: VolumeFlags & { readonly to: string }, name: string) => {
-    const { file, dryRun, to } = flags;
+    const { file, dryRun } = flags;
     const castleContext = await loadCastle(context, file);
+    const to = resolveNodeName(castleContext.castle, flags.to);
     const { plan } = await changeVolumes(castleContext, flags, {
       verb: "volumes move",
       plan: async (access, overview) => {

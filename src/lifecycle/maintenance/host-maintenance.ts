@@ -31,6 +31,7 @@ import { startNodes } from "./start-nodes.ts";
 import { takeDown } from "../drain/take-down.ts";
 import { forgetBaseline, loadBaseline, storeBaseline } from "./stored-baseline.ts";
 import { waitForRecovery } from "../drain/recovery.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
 
 export interface HostPlan {
   readonly host: string;
@@ -47,9 +48,9 @@ export async function findHost(run: CastleRun, name: string): Promise<HostPlan> 
   const locate = (node: CastleNode) =>
     maintenance.get(node.name) ?? machines.find(({ vmid }) => vmid === node.vmid)?.host ?? node.host;
   const hosts = [...new Set([...castle.hypervisor.hosts, ...castle.nodes.map(locate)])];
-  const host = hosts.find((one) => one.toLowerCase() === name.toLowerCase());
+  const node = castle.nodes.find((one) => one.name === resolveNodeName(castle, name));
+  const host = hosts.find((one) => one.toLowerCase() === name.toLowerCase()) ?? (node?.metal && locate(node));
   if (host === undefined) {
-    const node = castle.nodes.find((one) => one.name === name.toLowerCase());
     throw new CastleError("command/usage", {
       message:
         node === undefined

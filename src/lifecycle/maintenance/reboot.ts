@@ -35,7 +35,7 @@ interface RebootPlan {
  */
 export async function planReboot(run: CastleRun, names: readonly string[]): Promise<RebootPlan> {
   const { castle } = run;
-  const named = names.map((name) => getNode(run, name.toLowerCase()));
+  const named = names.map((name) => getNode(run, name));
   const maintenance = await findMaintenance(run);
   assertNoMaintenance(
     new Map([...maintenance].filter(([name]) => named.some((node) => node.name === name))),

@@ -8,10 +8,12 @@ import { assertUpWillSucceed } from "../up/preconditions.ts";
 import { queryNode, removeNode } from "./remove-node.ts";
 import type { Baseline } from "../drain/baseline.ts";
 import { bringBack } from "../drain/take-down.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
 
 /** @throws CastleError lifecycle/no-such-node */
 export function getNode({ castle }: Pick<CastleRun, "castle">, name: string): CastleNode {
-  const found = castle.nodes.find((node) => node.name === name);
+  const wanted = resolveNodeName(castle, name);
+  const found = castle.nodes.find((node) => node.name === wanted);
   if (found !== undefined) return found;
   throw new CastleError("lifecycle/no-such-node", {
     message: `Cluster ${castle.name} has no node ${name}, only ${castle.nodes.map((node) => node.name).join(", ")}`,

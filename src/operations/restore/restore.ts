@@ -17,6 +17,7 @@ import {
   type RestoreSource,
   type WipeFlags,
 } from "./plan.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
 
 export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">, VolumeFlags, WipeFlags {
   readonly file: string;
@@ -32,10 +33,11 @@ export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">,
  * Checks a backup, and restores the cluster from it. A dry run has no `result`.
  * @throws CastleError backup/… before anything is touched; lifecycle/…, talos/…
  */
-export async function restore(host: HostContext, name: string, options: RestoreOptions) {
-  const { spec, location, contents, missing, restored } = await openRestore(host, name, options);
+export async function restore(host: HostContext, name: string, given: RestoreOptions) {
+  const { spec, location, contents, missing, restored } = await openRestore(host, name, given);
   const context = { ...host, ...spec, restored };
   const { castle, report, signal } = context;
+  const options = { ...given, wipe: given.wipe?.map((node) => resolveNodeName(castle, node)) };
   assertWipesControlPlanes(castle, options);
   const { loss, keys } = await checkBackup(context, location, contents, options);
   const volumes = await checkVolumes(context, location, contents, options);

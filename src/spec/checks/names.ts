@@ -1,10 +1,10 @@
-import { ADOPTED_NODES } from "../adoption.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { dropDomain } from "../identity.ts";
 import { nearest } from "../nearest.ts";
 import { type Group, outline, POOLS } from "../outline.ts";
-import { listItems, OVERRIDES } from "./members.ts";
+import { listItems } from "./members.ts";
+import { NODE_SECTIONS } from "../node-names.ts";
 
 const MAX_NAME_LENGTH = 63;
 /** The schema does not see a key named __proto__. */
@@ -21,7 +21,7 @@ export function checkNames(draft: Draft): void {
   }
   for (const group of outline(draft).groups) checkGroup(draft, group);
   checkUnique(draft);
-  for (const section of [["nodes", "patches"], OVERRIDES, ADOPTED_NODES]) checkReferences(draft, section);
+  for (const section of NODE_SECTIONS) checkReferences(draft, section);
 }
 
 function checkGroup(draft: Draft, { section, names, addresses }: Group): void {

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
 import type { Pair, YAMLMap, YAMLSeq } from "yaml";
+import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isMapping } from "../config-tree.ts";
 import { formatPath, type Path } from "../fault.ts";
+import { toWrittenPath } from "../node-names.ts";
 
-type Value = string | number | readonly string[];
+type Value = string | number | boolean | readonly string[];
 
 /** The new value at a path of castle.yaml; undefined removes it. */
 export interface YamlChange {
@@ -24,11 +25,10 @@ interface Splice {
  * Sets values in YAML text, preserving all other bytes, including comments and style.
  * @throws CastleError spec/not-editable if a value is shared through an anchor or uses unsupported syntax
  */
-export function editYaml(text: string, changes: readonly YamlChange[]): string {
-  const wanted = changes.reduce(
-    (value, { path, value: put }) => withValue(value, path, put),
-    parseOrThrow(text).toJS() as unknown,
-  );
+export function editYaml(text: string, requested: readonly YamlChange[]): string {
+  const before: unknown = parseOrThrow(text).toJS();
+  const changes = requested.map((change) => ({ ...change, path: toWrittenPath(before, change.path) }));
+  const wanted = changes.reduce((value, { path, value: put }) => withValue(value, path, put), before);
   let edited = text;
   for (const change of changes) {
     for (const { start, end, text: put } of splicesOf(edited, change).toSorted((a, b) => b.start - a.start)) {
