@@ -1,5 +1,6 @@
 import type { ImageRecipe } from "../image/recipe.ts";
 import type { ADD_ONS } from "../platform/component.ts";
+import type { Customization } from "../talos/schematic.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**
@@ -59,15 +60,21 @@ export type PartSource =
   /** A mirror folder for Terraform's CLI configuration. */
   | { readonly kind: "provider-mirror"; readonly address: string; readonly program: string };
 
+/** The Talos in a disk image or an installer. */
+export interface VmSystem {
+  readonly platform: string;
+  readonly kernelArgs: readonly string[];
+  /** Default: that of the kernel arguments. The text of a pinned schematic is unknown. */
+  readonly schematic?: { readonly id: string; readonly text?: string };
+}
+
 /** A disk image of Talos for virtual machines. One that castle builds comes with its installer. */
-export interface VmImage {
+export interface VmImage extends VmSystem, Customization {
   /** Its address at the Image Factory. */
   readonly url: string;
-  readonly extensions: readonly string[];
-  readonly kernelArgs: readonly string[];
   readonly secureBoot: boolean;
-  /** Default: nocloud. */
-  readonly platform?: string;
+  /** Default: the same system as on the disk. */
+  readonly installer?: VmSystem;
 }
 
 /** An image that every node starts with. */

@@ -5,13 +5,15 @@ import { writeImageLayout } from "../image/image-layout.ts";
 import { writeLayer } from "../image/layer-writer.ts";
 import type { DebianBase } from "../image/recipe.ts";
 import { treeEntries } from "../image/tree-entries.ts";
+import { joinArgs } from "../talos/inherited-image.ts";
+import { META_NETWORK_KEY } from "../talos/meta-network.ts";
 import { schematic } from "../talos/schematic.ts";
 import { run } from "../support/run.ts";
 import { sha256 } from "../support/sha256.ts";
 import { vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";
 import { installTalos, type NodePieces } from "./node-rootfs.ts";
-import type { VmImage } from "./part.ts";
+import type { VmImage, VmSystem } from "./part.ts";
 import { DISK_FILE, INSTALLER_FOLDER } from "./vm-images.ts";
 
 export interface ImagerPieces extends NodePieces {
@@ -102,7 +104,7 @@ export async function generateSigningKeys(folder: string): Promise<void> {
 }
 
 /** What Debian's kernel and an emulated processor need. The files have no SELinux labels. */
-const KERNEL_ARGS = [
+export const LAB_KERNEL_ARGS = [
   "console=ttyS0 talos.dashboard.disabled=1 oops=panic -selinux lsm=yama",
   "nopti mitigations=off init_on_alloc=0 no_timer_check tsc=reliable nosoftlockup cryptomgr.notests",
 ].flatMap((line) => line.split(" "));
@@ -122,44 +124,46 @@ interface ImageBuild {
 
 /** Runs the Talos imager for the two files that the Image Factory would serve: the disk image and the installer. */
 export async function buildVmImage(
-  { kernelArgs, secureBoot, platform = "nocloud" }: Omit<VmImage, "url" | "extensions">,
+  image: Omit<VmImage, "url" | "extensions">,
   { version, imager, keys, folder, signal }: ImageBuild,
 ): Promise<void> {
+  const { platform, secureBoot, installer = image } = image;
   const [root, work] = [join(imager, "root"), join(folder, "work")];
   await mkdir(work, { mode: 0o700 });
-  await packSchematic(schematic([], kernelArgs), work);
   if (keys !== undefined) await cp(keys, work, { recursive: true });
   const signers = {
     secureBootSigner: { keyPath: "/tmp/uki.key", certPath: "/tmp/uki.crt" },
     pcrSigner: { keyPath: "/tmp/pcr.key" },
   };
-  const profile = {
-    arch: "amd64",
-    platform,
-    secureboot: secureBoot,
-    version,
-    input: {
-      baseInstaller: { imageRef: "installer", ociPath: "/tmp/base" },
-      systemExtensions: [{ tarballPath: "/tmp/schematic.tar" }],
-      ...(secureBoot && { secureboot: signers }),
-    },
-    customization: { extraKernelArgs: [...KERNEL_ARGS, ...kernelArgs] },
+  const input = {
+    baseInstaller: { imageRef: "installer", ociPath: "/tmp/base" },
+    systemExtensions: [{ tarballPath: "/tmp/schematic.tar" }],
+    ...(secureBoot && { secureboot: signers }),
   };
-  const runImager = (output: object) =>
-    runInRoot(root, {
+  const runImager = async (system: VmSystem, output: object, meta?: string) => {
+    await packSchematic(system, work);
+    const customization = {
+      // An adopted node has the lab's arguments as its own.
+      extraKernelArgs: joinArgs(LAB_KERNEL_ARGS, system.kernelArgs),
+      metaContents: meta === undefined ? [] : [{ key: META_NETWORK_KEY, value: meta }],
+    };
+    const profile = { arch: "amd64", platform: system.platform, secureboot: secureBoot, version, input };
+    await runInRoot(root, {
       command: ["imager", "--output", "/tmp", "-"],
-      input: JSON.stringify({ ...profile, output: { outFormat: "raw", ...output } }),
+      input: JSON.stringify({ ...profile, customization, output: { outFormat: "raw", ...output } }),
       mounts: { tmp: work, [ASSETS]: join(imager, "assets") },
       signal,
     });
+  };
   const variant = secureBoot ? "-secureboot" : "";
   const disk = join(work, `${platform}-amd64${variant}.raw`);
-  await runImager({ kind: "image", imageOptions: { diskSize: DISK_BYTES, diskFormat: "raw" } });
+  const imageOptions = { diskSize: DISK_BYTES, diskFormat: "raw" };
+  await runImager(image, { kind: "image", imageOptions }, image.meta);
   await run("qemu-img", ["convert", "-f", "raw", "-O", "qcow2", disk, join(folder, DISK_FILE)], {
     timeout: TIMEOUT_MS,
   });
   await writeEmptyLayout(join(work, "base"));
-  await runImager({ kind: "installer" });
+  await runImager(installer, { kind: "installer" });
   const assets = await unpackLastLayer(join(work, `installer-amd64${variant}.tar`), work);
   // Not compressed, because an emulated node would take minutes to unpack it.
   const layout = join(folder, INSTALLER_FOLDER);
@@ -193,8 +197,9 @@ async function unpackLastLayer(archive: string, work: string): Promise<string> {
 }
 
 /** The factory adds an empty extension whose version is the schematic's ID, with its text. castle reads it from the nodes. */
-async function packSchematic(extraInfo: string, folder: string): Promise<void> {
-  const id = sha256(extraInfo);
+async function packSchematic(system: VmSystem, folder: string): Promise<void> {
+  const text = schematic([], system.kernelArgs);
+  const { id, text: extraInfo } = system.schematic ?? { id: sha256(text), text };
   const compatibility = { talos: { version: ">= 1.0.0" } };
   const metadata = {
     name: "schematic",
@@ -205,6 +210,7 @@ async function packSchematic(extraInfo: string, folder: string): Promise<void> {
     extraInfo,
   };
   await writeFile(join(folder, "manifest.yaml"), JSON.stringify({ version: "v1alpha1", metadata }));
+  await rm(join(folder, "rootfs"), { recursive: true, force: true });
   await mkdir(join(folder, "rootfs/usr/local/share/schematic"), { recursive: true });
   await writeFile(join(folder, "rootfs/usr/local/share/schematic", id), "");
   await run("tar", ["-cf", "schematic.tar", "manifest.yaml", "rootfs"], { cwd: folder });

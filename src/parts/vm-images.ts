@@ -3,8 +3,16 @@ import type { Castle, CastleNode } from "../spec/castle.ts";
 import { listLabVms } from "../spec/driver.ts";
 import { minorOf } from "../spec/versions.ts";
 import { exists } from "../support/exists.ts";
-import { installerRepository, locateDiskImage } from "../talos/schematic.ts";
-import type { Part } from "./part.ts";
+import { sha256 } from "../support/sha256.ts";
+import {
+  type Customization,
+  describeImage,
+  describeInstaller,
+  formatCustomization,
+  installerRepository,
+  locateDiskImage,
+} from "../talos/schematic.ts";
+import type { Part, VmImage, VmSystem } from "./part.ts";
 import { talosReleases } from "./releases.ts";
 import type { PartsStore, StoreImage } from "./store.ts";
 
@@ -18,17 +26,36 @@ const OLDEST_BUILDABLE_MINOR = 13;
 
 /** The disk images that a lab's virtual machines boot from. */
 export function listVmImageParts(castle: Castle): readonly Part[] {
-  const parts = listLabVms(castle).map((node) => describeImage(castle, node));
+  const parts = listLabVms(castle).map((node) => describePart(castle, node));
   return [...new Map(parts.map((part) => [part.name, part])).values()];
 }
 
-function describeImage(castle: Castle, node: CastleNode): Part {
-  const { version, kernelArgs } = castle.talos;
-  const { extensions, secureBoot = false } = node;
-  const { url, id } = locateDiskImage(castle, node);
-  // Only the factory has the extensions.
+export function describeVmImage(castle: Castle, node: CastleNode): VmImage {
+  const image = describeImage(castle, node);
+  return {
+    ...image,
+    ...describeSystem(image),
+    extensions: image.extensions.toSorted(),
+    url: locateDiskImage(castle, node).url,
+    installer: describeSystem(describeInstaller(castle, node)),
+  };
+}
+
+function describeSystem(image: Customization & { platform: string; schematic: string }): VmSystem {
+  const { platform, kernelArgs, schematic: id } = image;
+  const text = formatCustomization(image);
+  return { platform, kernelArgs, schematic: { id, ...(sha256(text) === id && { text }) } };
+}
+
+function describePart(castle: Castle, node: CastleNode): Part {
+  const { version } = castle.talos;
+  const image = describeVmImage(castle, node);
+  const { extensions, secureBoot, enrollsKeys } = image;
+  const { id } = locateDiskImage(castle, node);
+  // Only the factory has the extensions, and an imager that enrolls the keys of older releases.
   const canBuild =
     extensions.length === 0 &&
+    !enrollsKeys &&
     minorOf(version) >= OLDEST_BUILDABLE_MINOR &&
     talosReleases.some((release) => release === version);
   return {
@@ -36,7 +63,7 @@ function describeImage(castle: Castle, node: CastleNode): Part {
     version,
     purpose: `The disk image of Talos for virtual machines${secureBoot ? " with secure boot" : ""}`,
     set: "vms",
-    source: { kind: "vm-image", url, extensions: extensions.toSorted(), kernelArgs, secureBoot },
+    source: { kind: "vm-image", ...image },
     needs: canBuild ? ["vm-imager", ...(secureBoot ? ["vm-keys"] : [])] : [],
     seconds: 30,
     wanted: true,
@@ -52,7 +79,7 @@ export async function resolveVmImages(store: PartsStore, castle: Castle) {
   const disks = new Map<string, { name: string; version: string; file: string }>();
   const installers = new Map<string, StoreImage>();
   for (const node of listLabVms(castle)) {
-    const { name, version } = describeImage(castle, node);
+    const { name, version } = describePart(castle, node);
     const folder = await store.resolve(name);
     disks.set(name, { name: locateDiskImage(castle, node).baseName, version, file: join(folder, DISK_FILE) });
     const layout = join(folder, INSTALLER_FOLDER);

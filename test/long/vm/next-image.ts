@@ -6,28 +6,28 @@ import type { CastleRun } from "../../../src/lifecycle/castle-run.ts";
 import type { Infrastructure } from "../../../src/lifecycle/infrastructure.ts";
 import { resolveImagerPieces } from "../../../src/parts/make-part.ts";
 import { assembleImager, buildVmImage } from "../../../src/parts/vm-imager.ts";
-import { DISK_FILE, INSTALLER_FOLDER } from "../../../src/parts/vm-images.ts";
+import { describeVmImage, DISK_FILE, INSTALLER_FOLDER } from "../../../src/parts/vm-images.ts";
 import { listLabVms } from "../../../src/spec/driver.ts";
 import { known } from "../../../src/spec/known.ts";
 import { installerRepository } from "../../../src/talos/schematic.ts";
 import { versions } from "../../../src/versions.ts";
 import type { CastleCommand } from "../../e2e/castle-command.ts";
 import { loadContext, nextPatch, replaceAll } from "../../e2e/next-patch.ts";
+import { openPartsStore } from "../../fixtures/parts.ts";
 
 /**
- * Assembles the imager of the next patch release from programs with another version number. It stays out of the parts
- * store, where it would pass for that release.
+ * Assembles the imager of the next patch release, or of `version`, from programs with another version number. It stays
+ * out of the parts store, where it would pass for that release.
  * @returns its folder
  */
-export async function buildNextImager(castle: CastleCommand): Promise<string> {
-  const context = await loadContext(castle);
-  const store = openCastleParts(context, context.castle);
+export async function buildNextImager(castle: CastleCommand, version = nextPatch.talos): Promise<string> {
+  const store = openPartsStore(versions);
   const at = (name: string) => join(castle.folder, "next-image", name);
   const renumber = async (source: string, files: readonly string[]) => {
     const copy = at(basename(source));
     await cp(source, copy, { recursive: true });
     for (const path of files.map((file) => join(copy, file)))
-      await writeFile(path, replaceAll(await readFile(path), versions.talos, nextPatch.talos));
+      await writeFile(path, replaceAll(await readFile(path), versions.talos, version));
     return copy;
   };
   const pieces = await resolveImagerPieces(store);
@@ -54,7 +54,7 @@ export async function buildNextImage(castle: CastleCommand): Promise<(run: Castl
   const { secureBoot = false } = node;
   const keys = secureBoot ? await store.resolve("vm-keys") : undefined;
   const version = nextPatch.talos;
-  await buildVmImage({ ...context.castle.talos, secureBoot }, { version, imager, keys, folder });
+  await buildVmImage(describeVmImage(context.castle, node), { version, imager, keys, folder });
 
   const wrap = (infrastructure: Infrastructure): Infrastructure => ({
     ...infrastructure,
