@@ -11,16 +11,17 @@ import { readDocument } from "./document.ts";
 import { Draft } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { outline } from "./outline.ts";
-import { addPodNetwork } from "./resolve-pod-network.ts";
+import { applyPatchFacts } from "./patch-facts.ts";
+import type { SpecFiles } from "./references.ts";
 import { resolve } from "./resolve.ts";
+import { addPodNetwork } from "./resolve-pod-network.ts";
+import { addSecureBoot } from "./resolve-secure-boot.ts";
+import { addStorage } from "./resolve-storage.ts";
 import { type Spec, specSchema } from "./schema.ts";
+import { addSiblingSettings } from "./siblings.ts";
 import { blameStrayCharacter } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
-import type { SpecFiles } from "./references.ts";
 import { checkPatchLists } from "./user-patches.ts";
-import { applyPatchFacts } from "./patch-facts.ts";
-import { addStorage } from "./resolve-storage.ts";
-import { addSecureBoot } from "./resolve-secure-boot.ts";
 
 /** Either the cluster that the text describes, or all its faults; `"faults" in parsed` says which. */
 export type ParsedSpec =
@@ -58,7 +59,10 @@ function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   if (typeof document.value === "object") checkDraft(draft);
   if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
-  const patched = applyPatchFacts(resolve(parsed.data, outline(draft), draft), draft);
+  const patched = applyPatchFacts(
+    addSiblingSettings(resolve(parsed.data, outline(draft), draft), draft),
+    draft,
+  );
   const stored = addStorage(addSecureBoot(patched, draft), parsed.data, draft);
   const castle = addBootstrap(addPodNetwork(stored, parsed.data, draft), parsed.data, draft);
   if (draft.faults.length > 0) return withFaults(draft);

@@ -1,11 +1,13 @@
 import { formatAddress, parseCidr } from "./address.ts";
-import type { Castle, CastleNode, UserPatch } from "./castle.ts";
+import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
+import { getAt, isDeletion, isMapping, omitAt } from "./config-tree.ts";
 import { controlPlanes } from "./control-planes.ts";
-import { isDeletion, isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
+import { mapContent } from "./patch-links.ts";
 import { listUserPatches } from "./patch-translation.ts";
 import { isJsonPatch, reportPatch } from "./user-patches.ts";
+import { minorOf } from "./versions.ts";
 
 /** What a patch does to a key: undefined if nothing, and an undefined value if it removes the key. */
 type Change = { readonly value: unknown } | undefined;
@@ -164,7 +166,12 @@ export function applyPatchFacts(castle: Castle, draft: Draft): Castle {
       (node) =>
         findLast(listUserPatches(castle, node), (patch) => readEnabled(patch, section, kind))?.fact ?? usual,
     );
-  const cnis = planes.map((node) => resolveCni(draft, listUserPatches(castle, node), network.cni));
+  const readCnis = (nodes: readonly CastleNode[]) =>
+    nodes.map((node) => resolveCni(draft, listEffectivePatches(castle, node), network.cni));
+  // A control plane that is added to adopted ones must not bring a second pod network.
+  const adopted = readCnis(planes.filter((node) => node.adopted !== undefined));
+  const created = readCnis(planes.filter((node) => node.adopted === undefined));
+  const cnis = adopted.length > 0 ? adopted : created;
   return {
     ...castle,
     network: {
@@ -176,9 +183,39 @@ export function applyPatchFacts(castle: Castle, draft: Draft): Castle {
     nodes: castle.nodes.map((node) =>
       node.role === "worker"
         ? node
-        : { ...node, workloads: resolveWorkloads(draft, listUserPatches(castle, node), node) },
+        : { ...node, workloads: resolveWorkloads(draft, listEffectivePatches(castle, node), node) },
     ),
   };
+}
+
+const DELETION = { $patch: "delete" };
+/** What a document means where it replaces a section of v1alpha1, because nothing generates its companions then. */
+const IMPLIED = new Map<unknown, MachinePatch>([
+  ["KubeNetworkConfig", { kind: "KubeFlannelCNIConfig", ...DELETION }],
+  ["KubeNodeConfig", { kind: "KubeNodeConfig", taints: DELETION }],
+]);
+const FIRST_CONTRACT_WITH_DOCUMENTS = 14;
+
+/** The node's patches, and what they imply for an adopted configuration that was written by hand. Only for reading. */
+export function listEffectivePatches(castle: Castle, node: CastleNode): readonly UserPatch[] {
+  const patches = listUserPatches(castle, node);
+  if (node.adopted === undefined) return patches;
+  if (minorOf(`${node.adopted.contract}.0`) >= FIRST_CONTRACT_WITH_DOCUMENTS) {
+    // Without these documents, Talos reads v1alpha1, whose defaults are flannel and the taint.
+    return patches.flatMap((patch) => {
+      if (!isDeletion(patch.content)) return [patch];
+      const kind = getAt(patch.content, "kind");
+      const hasSection = patches.some(({ content }) => getAt(content, "cluster.network") !== undefined);
+      return kind === "KubeNodeConfig" || (kind === "KubeFlannelCNIConfig" && hasSection) ? [] : [patch];
+    });
+  }
+  const isMoved = patches.some(({ content }) => getAt(content, "kind") === "KubeNetworkConfig");
+  const implied = patches.flatMap((patch) => {
+    const content = IMPLIED.get(getAt(patch.content, "kind"));
+    return content === undefined ? [] : [{ ...patch, content }];
+  });
+  const written = patches.map((patch) => mapContent(patch, (tree) => omitAt(tree, "cluster.network")));
+  return [...implied, ...(isMoved ? written : patches)];
 }
 
 const FITTING_CNIS = { flannel: ["flannel"], cilium: ["none"], none: ["none", "custom"] };

@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, isDeletion, isMapping, mergeTrees, nestAt, omitAt } from "./config-tree.ts";
+import { omitIdentity } from "./node-identity.ts";
 
 // castle generates the v1alpha1 document, and Talos refuses a newer document next to the section that it replaces. So a
 // patch of such a document is translated. For fields that v1alpha1 lacks, see src/talos/move-sections.ts.
@@ -122,6 +123,9 @@ export function splitPatch(patch: MachinePatch, kinds: ReadonlySet<unknown>): re
   move("cluster.allowSchedulingOnControlPlanes", "KubeNodeConfig", () => ({
     taints: { "node-role.kubernetes.io/control-plane": { $patch: "delete" } },
   }));
+  move("machine.network.nameservers", "ResolverConfig", (servers) => ({
+    nameservers: [servers].flat().map((address) => ({ address })),
+  }));
   move("machine.features.kubernetesTalosAPIAccess", "KubeTalosAPIAccessConfig", (access) =>
     isMapping(access) ? omitAt(access, "enabled") : {},
   );
@@ -130,7 +134,11 @@ export function splitPatch(patch: MachinePatch, kinds: ReadonlySet<unknown>): re
 
 /** In the order in which they apply. */
 export function listUserPatches({ talos }: Castle, node: CastleNode): readonly UserPatch[] {
-  return [...(node.adopted?.patches ?? []), ...talos.patches, ...node.patches];
+  const shared =
+    node.adopted?.like === undefined
+      ? talos.patches
+      : talos.patches.map((patch) => omitIdentity(patch, node));
+  return [...(node.adopted?.patches ?? []), ...shared, ...node.patches];
 }
 
 /** Keeps the order, except that deleting a v1alpha1 section does not delete what an earlier document has set. */

@@ -1,7 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
-import type { Castle, CastleNode } from "../spec/castle.ts";
+import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
+import { getAt, omitAt, setAt } from "../spec/config-tree.ts";
 import { Secret } from "../support/secret.ts";
 import {
   readComponentImages,
@@ -10,6 +11,7 @@ import {
   withComponentImages,
   withInstallerImage,
 } from "./component-images.ts";
+import { formatDocuments, splitDocuments } from "./config-text.ts";
 import { installerImage } from "./install-config.ts";
 import { type Talosctl, tryTalosctl, withScratchFolder } from "./talosctl.ts";
 /*
@@ -61,4 +63,31 @@ export function normalizeConfig(tool: Talosctl, config: string): Promise<string>
       hint: "set talos.version in castle.yaml to the newest version that a node runs",
     });
   });
+}
+
+const HOSTNAME = "machine.network.hostname";
+
+export function findHostname(documents: readonly MachinePatch[]): string | undefined {
+  return documents
+    .map((document) => getAt(document, document["kind"] === "HostnameConfig" ? "hostname" : HOSTNAME))
+    .find((name) => typeof name === "string");
+}
+
+/** A name that Talos generated, or that came from DHCP or cloud-init, does not survive a wipe or a new machine. */
+export function stateHostname(config: Secret, { name, hostname = name }: CastleNode): Secret {
+  const documents = splitDocuments(config.reveal());
+  if (findHostname(documents) !== undefined) return config;
+  const kind = documents.some((document) => document["kind"] === "HostnameConfig")
+    ? "HostnameConfig"
+    : undefined;
+  const state = (document: MachinePatch) =>
+    kind === undefined ? setAt(document, HOSTNAME, hostname) : { ...omitAt(document, "auto"), hostname };
+  return formatDocuments(
+    documents.map((document) => (document["kind"] === kind ? state(document) : document)),
+  );
+}
+
+/** Keeps the name that `stateHostname` has given to an adopted machine after a wipe. */
+export function keepHostname(wanted: Secret, node: CastleNode, active: string): Secret {
+  return findHostname(splitDocuments(active)) === undefined ? wanted : stateHostname(wanted, node);
 }

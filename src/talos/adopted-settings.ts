@@ -1,8 +1,7 @@
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
-import { setAt } from "../spec/config-tree.ts";
+import { getAt, setAt } from "../spec/config-tree.ts";
 import { canTalosSetLabel } from "../spec/node-labels.ts";
-import { readWorkloads } from "../spec/patch-facts.ts";
-import { listUserPatches } from "../spec/patch-translation.ts";
+import { listEffectivePatches, readWorkloads } from "../spec/patch-facts.ts";
 import { monitoringAccess, monitoringArgs } from "./monitoring.ts";
 import { vipWarden } from "./vip-warden.ts";
 
@@ -10,9 +9,17 @@ import { vipWarden } from "./vip-warden.ts";
 export function buildStatedSettings(castle: Castle, node: CastleNode): MachinePatch {
   const isPlane = node.role === "controlplane";
   const { etcd, components } = monitoringArgs(castle, node);
-  const isOpenedByPatch = listUserPatches(castle, node).some((patch) => readWorkloads(patch) === true);
+  const patches = listEffectivePatches(castle, node);
+  const isOpenedByPatch = patches.some((patch) => readWorkloads(patch) === true);
+  const hasNameServers = patches.some(
+    ({ content }) =>
+      (getAt(content, "machine.network.nameservers") ?? getAt(content, "nameservers")) !== undefined,
+  );
   const labels = Object.entries(node.labels).filter(([key]) => canTalosSetLabel(node, key));
   const settings = {
+    // In place of those that DHCP gave.
+    "machine.network.nameservers":
+      node.adopted?.isSuccessor && node.adopted.dhcp === false && !hasNameServers ? castle.network.dns : [],
     "machine.nodeLabels": Object.fromEntries(labels),
     "machine.kubelet.extraConfig.registerWithTaints": node.taints,
     "machine.features": monitoringAccess(castle, node)["features"],

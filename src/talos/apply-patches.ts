@@ -1,9 +1,10 @@
 import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import type { CastleNode, Role, UserPatch } from "../spec/castle.ts";
-import { getAt, isDeletion, isMapping } from "../spec/config-tree.ts";
-import { splitPatch } from "../spec/patch-translation.ts";
+import type { CastleNode, MachinePatch, Role, UserPatch } from "../spec/castle.ts";
+import { getAt, isDeletion, isMapping, mergeTrees, valueAt } from "../spec/config-tree.ts";
+import { identifyDocument, splitPatch } from "../spec/patch-translation.ts";
+import { indexDocuments } from "./config-edits.ts";
 import { joinDocuments, splitDocuments } from "./config-text.ts";
 import { moveSections, needsMove } from "./move-sections.ts";
 import { type Talosctl, type TalosctlAnswer, tryTalosctl } from "./talosctl.ts";
@@ -32,7 +33,11 @@ export async function patchRole(
     return tryTalosctl(tool, ["machineconfig", "patch", config, ...files.map((file) => `--patch=@${file}`)]);
   };
   const generated = locateRole(folder, node.role, node.adopted?.contract);
-  if (node.adopted !== undefined) return apply(generated, await fitToContract(generated, patches));
+  if (node.adopted !== undefined) {
+    const defaults = await readFile(generated, "utf8");
+    const fitted = fitToContract(defaults, patches);
+    return apply(generated, node.adopted.like === undefined ? fitted : omitIdleDeletions(defaults, fitted));
+  }
   const ofDocuments = patches.filter((patch) => getAt(patch, "kind") !== undefined);
   const ofV1alpha1 = [...patches.filter((patch) => !ofDocuments.includes(patch)), EMPTY_PATCH];
   const moving = ofDocuments.filter(needsMove);
@@ -52,14 +57,39 @@ export function locateRole(folder: string, role: Role, contract?: string): strin
 }
 
 /** Moves the settings of the first patch, which is castle's own, to the documents that the configuration will have. */
-async function fitToContract(
-  generated: string,
+function fitToContract(
+  defaults: string,
   [own, ...others]: readonly UserPatch["content"][],
-): Promise<readonly unknown[]> {
+): readonly unknown[] {
   const kinds = new Set<unknown>();
-  for (const document of [...splitDocuments(await readFile(generated, "utf8")), ...others]) {
+  for (const document of [...splitDocuments(defaults), ...others]) {
     if (isDeletion(document)) kinds.delete(getAt(document, "kind"));
     else kinds.add(getAt(document, "kind"));
   }
   return [...splitPatch(isMapping(own) ? own : {}, kinds), ...others, EMPTY_PATCH];
+}
+
+/** talosctl refuses to delete what does not exist, and a worker lacks many defaults of a control plane. */
+function omitIdleDeletions(defaults: string, patches: readonly unknown[]): readonly unknown[] {
+  const documents = new Map(indexDocuments(defaults));
+  return patches.flatMap((patch) => {
+    if (!isMapping(patch)) return [patch];
+    const id = identifyDocument(patch);
+    if (isDeletion(patch)) return documents.delete(id) ? [patch] : [];
+    const present = documents.get(id) ?? {};
+    const kept = keepEffective(patch, present);
+    documents.set(id, mergeTrees(present, kept));
+    return Object.keys(kept).length === 0 ? [] : [kept];
+  });
+}
+
+function keepEffective(patch: MachinePatch, present: unknown): MachinePatch {
+  const entries = Object.entries(patch).flatMap(([key, value]): [string, unknown][] => {
+    const old = valueAt(present, [key]);
+    if (isDeletion(value)) return old === undefined || isDeletion(old) ? [] : [[key, value]];
+    if (!isMapping(value) || Object.keys(value).length === 0) return [[key, value]];
+    const inner = keepEffective(value, old);
+    return Object.keys(inner).length === 0 ? [] : [[key, inner]];
+  });
+  return Object.fromEntries(entries);
 }

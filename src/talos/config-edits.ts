@@ -17,6 +17,8 @@ const DELETION = { $patch: "delete" };
 const HEADER = new Set(["apiVersion", "kind", "name"]);
 /** Talos replaces these values. It appends to other lists, and merges other mappings. */
 const REPLACED = /[.:](podSubnets|serviceSubnets|auditPolicy)$|^KubeAuditPolicyConfig:configuration$/;
+/** Documents that mix the settings of one node with those of all. */
+const SPLIT = /^(KubeNode|Kubelet|KubeAPIServer|Resolver|Sysctl)Config$/;
 /** Plain maps, which Talos omits when they are empty. */
 const MAPS = /[.:](nodeLabels|labels|taints)$/;
 
@@ -45,8 +47,9 @@ export function listEdits(
     const header = Object.fromEntries(Object.entries(document).filter(isHeader));
     const body = Object.fromEntries(Object.entries(document).filter((entry) => !isHeader(entry)));
     if (!after.has(id)) return [{ header, path: [], value: DELETION }];
-    if (!before.has(id)) return [{ header, path: [], value: body }];
-    return compare(before.get(id), document, { header, path: [] }, forced);
+    const isSplit = SPLIT.test(id) && Object.keys(body).length > 0;
+    if (!before.has(id) && !isSplit) return [{ header, path: [], value: body }];
+    return compare(before.get(id) ?? header, document, { header, path: [] }, forced);
   });
 }
 

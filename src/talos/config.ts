@@ -4,10 +4,13 @@ import { dirname, join } from "node:path";
 import { CastleError } from "../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import { apiEndpoint } from "../spec/control-planes.ts";
+import { isContainer } from "../spec/driver.ts";
+import { assertUnlocked } from "../spec/locked-files.ts";
+import { minorOf } from "../spec/versions.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { setVersions } from "./adopted-config.ts";
+import { setVersions, stateHostname } from "./adopted-config.ts";
 import { locateRole, patchRole } from "./apply-patches.ts";
 import { formatDocuments, splitDocuments } from "./config-text.ts";
 import { encryptSeparateVolume } from "./disk-encryption.ts";
@@ -15,10 +18,7 @@ import { getInstallDisk, pinInstallDisk, selectImageArgs } from "./install-confi
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
 import { hidePatchValues } from "./rejections.ts";
-import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
-import { minorOf } from "../spec/versions.ts";
-import { assertUnlocked } from "../spec/locked-files.ts";
-import { isContainer } from "../spec/driver.ts";
+import { runTalosctl, type Talosctl, withScratchFolder } from "./talosctl.ts";
 
 /** Inputs of the configurations that must not change between runs. */
 export interface ConfigSecrets {
@@ -143,7 +143,11 @@ async function renderNode(
         : splitDocuments(setVersions(stdout, castle, node).reveal()).map((document) =>
             kernelArgs.length === 0 ? document : selectImageArgs(document, version),
           );
-    return formatDocuments(documents);
+    const isAdded = node.metal !== undefined && node.adopted?.like !== undefined;
+    const config = formatDocuments(
+      isAdded ? documents.map((one) => pinInstallDisk(one, getInstallDisk(node))) : documents,
+    );
+    return node.adopted?.isSuccessor ? stateHostname(config, node) : config;
   }
   const reasons = rejections.map((reason) => hidePatchValues(reason, patches));
   throw new CastleError("talos/render-failed", {

@@ -3,7 +3,7 @@ import { getAt, getList, mergeTrees, nestAt, setAt } from "../spec/config-tree.t
 import { apiAddress } from "../spec/control-planes.ts";
 import { isContainer } from "../spec/driver.ts";
 import { canTalosSetLabel } from "../spec/node-labels.ts";
-import { translatePatches } from "../spec/patch-translation.ts";
+import { listUserPatches, translatePatches } from "../spec/patch-translation.ts";
 import { choosesKubeletAddress, KUBELET_SUBNETS } from "../spec/patched-subnets.ts";
 import type { Secret } from "../support/secret.ts";
 import { buildStatedSettings } from "./adopted-settings.ts";
@@ -28,18 +28,18 @@ export function buildPatches(
   environment: NodeEnvironment,
   diskKey?: Secret,
 ): readonly [MachinePatch, ...UserPatch["content"][]] {
-  const shared = castle.talos.patches.filter(
-    ({ content }) => node.role === "controlplane" || !isForControlPlanes(content),
+  const written = listUserPatches(castle, node).filter(
+    (patch) =>
+      node.role === "controlplane" || node.patches.includes(patch) || !isForControlPlanes(patch.content),
   );
   const ofDisks = [
     ...buildVolumePatches(castle, node, diskKey),
     ...buildStoragePatches(castle, node, diskKey),
   ];
   if (node.adopted !== undefined) {
-    const written = [...node.adopted.patches, ...shared, ...node.patches];
     return [buildStatedSettings(castle, node), ...ofDisks, ...written.map(({ content }) => content)];
   }
-  const ofUser = translatePatches([...shared, ...node.patches]);
+  const ofUser = translatePatches(written);
   const own = mergeTrees(
     { machine: machine(castle, node, environment), cluster: cluster(castle, node, environment) },
     buildLabels(node, ofUser),

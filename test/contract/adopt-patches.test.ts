@@ -1,141 +1,18 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { runTalosctl } from "../../src/talos/talosctl.ts";
-import {
-  draftSections,
-  formatSpec,
-  type LiveCluster,
-  readClusterName,
-} from "../../src/operations/adopt/draft-spec.ts";
-import { draftAdoption, parseDraft } from "../../src/operations/adopt/draft.ts";
-import type { LiveNode } from "../../src/operations/adopt/read-nodes.ts";
-import { reviewAdoption } from "../../src/operations/adopt/review.ts";
 import { withNewMachines } from "../../src/spec/adoption.ts";
-import type { Castle, Role } from "../../src/spec/castle.ts";
 import { minorOf } from "../../src/spec/versions.ts";
-import { Secret } from "../../src/support/secret.ts";
 import { splitDocuments } from "../../src/talos/config-text.ts";
-import { renderConfigs } from "../../src/talos/config.ts";
 import { installerImage } from "../../src/talos/install-config.ts";
 import { RACK_ENVIRONMENT } from "../../src/talos/node-environment.ts";
 import { findConfigFaults } from "../../src/talos/validate.ts";
-import { partOrSkip, partsStore } from "../fixtures/parts.ts";
+import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
 
-const folder = await mkdtemp(join(tmpdir(), "castle-adopt-"));
-afterAll(() => rm(folder, { recursive: true }));
-const tool = { path: (await partOrSkip("talosctl")) ?? "talosctl", folder };
-const secrets = join(folder, "secrets.yaml");
-await runTalosctl(tool, ["gen", "secrets", "--output-file", secrets]);
-const talos = partsStore.part("talosctl").version;
-const review = () => ({ obstacles: [], notes: [], suggestions: [] });
 const SCHEMATIC = "ab".repeat(32);
-
-interface Home {
-  readonly contract: string;
-  readonly endpoint?: string;
-  /** One patch a line, without its braces. NAME and ADDRESS are the node's. */
-  readonly all?: string;
-  readonly controlplane?: string;
-  readonly worker?: string;
-  readonly live?: Partial<LiveNode>;
-  /** The nodes that have no VM. */
-  readonly physical?: readonly string[];
-}
-
-/** A control plane and two workers on Proxmox, configured by talosctl alone. */
-async function describeHome(home: Home): Promise<LiveCluster> {
-  const generate = async (name: string, role: Role, index: number): Promise<LiveNode> => {
-    const [address, mac] = [`192.0.2.${11 + index}`, `02:00:00:00:00:0${index}`];
-    const toFlags = (flag: string, lines = "") =>
-      (lines.replaceAll("NAME", name).replaceAll("ADDRESS", address).match(/\S.*/g) ?? []).map(
-        (line) => `${flag}={ ${line.replace(/^(\w+Config)\b/, "apiVersion: v1alpha1, kind: $1")} }`,
-      );
-    const patches = [
-      ...toFlags("--config-patch", home.all),
-      ...toFlags(`--config-patch-${role === "worker" ? role : "control-plane"}`, home[role]),
-    ];
-    const file = join(await mkdtemp(join(folder, "node-")), "config.yaml");
-    await runTalosctl(tool, [
-      "gen",
-      "config",
-      "Our Home",
-      home.endpoint ?? "https://192.0.2.11:6443",
-      `--with-secrets=${secrets}`,
-      `--talos-version=${home.contract}`,
-      "--kubernetes-version=1.34.4",
-      `--output-types=${role}`,
-      `--output=${file}`,
-      ...patches,
-    ]);
-    const route = { gateway: "192.0.2.1", link: "eth0" };
-    return {
-      name,
-      role,
-      address,
-      mac,
-      prefix: "24",
-      cards: [],
-      usesDhcp: false,
-      talos,
-      kubelet: "v1.34.4",
-      architecture: "amd64",
-      platform: "nocloud",
-      schematic: undefined,
-      extensions: [],
-      secureBoot: false,
-      config: new Secret(await readFile(file, "utf8")),
-      network: { addresses: [], macs: new Map(), dhcpLinks: [], vips: [], route, nameServers: ["192.0.2.2"] },
-      systemDisk: "/dev/sda",
-      ...home.live,
-    };
-  };
-  const nodes = await Promise.all([
-    generate("oak", "controlplane", 0),
-    generate("elm", "worker", 1),
-    generate("ash", "worker", 2),
-  ]);
-  const machines = nodes.map(({ name, mac }, index) => {
-    const settings = { vmid: 300 + 7 * index, mac, cores: 2, memory: "4GiB", disk: "20GiB" };
-    const machine = {
-      host: "pve1",
-      bridge: "vmbr0",
-      datastore: "tank",
-      vlan: undefined,
-      mtu: undefined,
-      omitted: [],
-    };
-    return [name, { ...machine, settings }] as const;
-  });
-  const survey = {
-    machines: new Map(machines.filter(([name]) => !home.physical?.includes(name))),
-    hosts: ["pve1"],
-    imageDatastore: "local",
-    review,
-  };
-  if (survey.machines.size === 0) return { nodes, survey: undefined };
-  return { nodes, survey, proxmox: { endpoint: "https://pve.invalid:8006" } };
-}
-
-async function adopt(home: Home) {
-  const cluster = await describeHome(home);
-  const outline = parseDraft(
-    formatSpec(draftSections(readClusterName(cluster.nodes[0]), cluster, new Map())),
-  );
-  const draft = await draftAdoption(tool, cluster, outline);
-  const found = await reviewAdoption(tool, cluster, draft);
-  expect(found.obstacles).toEqual([]);
-  expect(found.notes.filter((note) => note.includes("before castle replace"))).toEqual([]);
-  const render = async (castle: Castle, name: string) =>
-    (await renderConfigs(tool, castle, RACK_ENVIRONMENT, draft)).nodes.get(name)?.reveal() ?? "";
-  const read = (name: string) => draft.patches.files.get(`our-home.patches/${name}.yaml`) ?? "";
-  return { ...draft, ...found, spec: parse(draft.text), read, render };
-}
 
 const CLASSIC: Home = {
   contract: "v1.9",
+  link: "ens18",
   endpoint: "https://k8s.home.example:6443",
   all: `
     machine: { network: { hostname: NAME, nameservers: [192.0.2.2], interfaces: [{ interface: ens18, addresses: [ADDRESS/24], routes: [{ network: 0.0.0.0/0, gateway: 192.0.2.1 }] }] } }
@@ -160,6 +37,7 @@ describe("the patches of an adopted cluster", () => {
     expect(spec.adopted.nodes.oak).toEqual({
       contract: expect.stringMatching(/^v1\.1[23]$/),
       platform: "nocloud",
+      link: "eth0",
     });
     expect(parse(read("all"))).toEqual({ cluster: { clusterName: "Our Home" } });
     expect(spec.network).toMatchObject({ vip: "off", dns: ["192.0.2.2"] });
@@ -185,7 +63,7 @@ describe("the patches of an adopted cluster", () => {
     const replaced = await render(withNewMachines(castle, ["oak"]), "oak");
     for (const kept of ["hunter2-registry", "echo ${HOME} ${secret:x}", "10.42.0.0/16"])
       expect(replaced).toContain(kept);
-    for (const dropped of ["ens18", "/dev/vda", "metal-installer"]) expect(replaced).not.toContain(dropped);
+    expect(replaced).toBe(await render(castle, "oak"));
     expect(replaced.match(/- kube-system/g)).toHaveLength(1);
   });
 

@@ -1,4 +1,5 @@
-import { labFoldersFor, type CastleContext } from "../../context/context.ts";
+import { type CastleContext, labFoldersFor } from "../../context/context.ts";
+import { checkSecrets } from "../../context/current-secrets.ts";
 import { ensureTerraform } from "../../context/prerequisites.ts";
 import { needsTerraform } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
@@ -7,11 +8,12 @@ import {
   assertNoMistakes,
   validateConfigsIfPossible,
 } from "../../context/validate-configs.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { formatShownPlan } from "../../lifecycle/effects.ts";
 import { assertNoCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
 import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
 import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
@@ -26,19 +28,17 @@ import {
 } from "../../lifecycle/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../machines/plan.ts";
 import { inspectCastle } from "../../operations/change/change-castle.ts";
-import { reviewPlan } from "../../operations/change/review.ts";
+import { type ChangeReview, reviewPlan } from "../../operations/change/review.ts";
 import { reviewValues } from "../../operations/change/values.ts";
-import { formatShownPlan } from "../../lifecycle/effects.ts";
+import { assertVersionsAllowed, openVersionGuard } from "../../operations/change/version-guard.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { notes } from "../../spec/notes.ts";
 import { type SpecWarning, warnings } from "../../spec/warnings.ts";
 import type { Context } from "../context.ts";
-import type { FileFlags, OutputFlags, RegistryFlags, BudgetFlags } from "../flags.ts";
+import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { checkSecrets } from "../../context/current-secrets.ts";
-import { assertVersionsAllowed, openVersionGuard } from "../../operations/change/version-guard.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;
@@ -80,14 +80,18 @@ export async function describePlan(
     const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Configuration compared with hypervisor and nodes" };
     const { plan } = await runStep(report, step, async () => {
-      const [refusal] = await reviewUp(castleContext, { ...opened, ignoredBudgets: ignoreBudgets });
+      const {
+        refusals: [refusal],
+        differences = [],
+      } = await reviewUp(castleContext, { ...opened, ignoredBudgets: ignoreBudgets });
       // Until the rotation has finished, the nodes cannot be compared with the stored CAs.
       if (refusal?.code === "lifecycle/unfinished") await assertNoCaRotation(run);
       const compared = await planCastle(run).catch((error: unknown) => {
         // `up` would not get as far as this failure.
         throw isFailure(error) ? (refusal ?? error) : error;
       });
-      const plan = addRefusal(compared, refusal);
+      const remarked = [...(compared.machines.notes ?? []), ...(dryRun === true ? [] : differences)];
+      const plan = addRefusal({ ...compared, machines: { ...compared.machines, notes: remarked } }, refusal);
       return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
     });
     return formatPlan(run.castle, plan, false, remarks);
@@ -96,12 +100,12 @@ export async function describePlan(
 
 const RECONCILE = { kind: "reconcile" } as const;
 
-/** The same plan and guards as in `castle up`. @returns the refusals */
-async function reviewUp(context: CastleContext, run: CastleRun): Promise<readonly CastleError[]> {
+/** The same plan and guards as in `castle up`. */
+async function reviewUp(context: CastleContext, run: CastleRun): Promise<ChangeReview> {
   const plan = await planUp(run);
   const review = await reviewPlan(context, run, { ...plan, effects: [...plan.effects, RECONCILE] });
   context.showPlan?.(review);
-  return review.refusals;
+  return review;
 }
 
 /** Adds a guard's refusal, unless the comparison already explains why `up` would stop. */

@@ -1,16 +1,17 @@
 import { readFile, stat } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
-import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import { recordInheritance } from "../../spec/edit/inheritance.ts";
+import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
 import { listPoolSections } from "../../spec/edit/pool-section.ts";
-import { parseOrThrow, smallestEdit, type EditedSpec } from "../../spec/edit/spec-edit.ts";
+import { type EditedSpec, parseOrThrow, smallestEdit } from "../../spec/edit/spec-edit.ts";
 import { dropDomain } from "../../spec/identity.ts";
-import type { CastleRun } from "../castle-run.ts";
-import { previousTexts, readLedger, recordEdit, changeLedger } from "../infrastructure/ledger/ledger.ts";
-import { listQuarantinedAddresses } from "../infrastructure/ledger/address-guard.ts";
-import { findOccupants } from "../infrastructure/occupied-addresses.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { listQuarantinedAddresses } from "../infrastructure/ledger/address-guard.ts";
+import { changeLedger, previousTexts, readLedger, recordEdit } from "../infrastructure/ledger/ledger.ts";
+import { findOccupants } from "../infrastructure/occupied-addresses.ts";
 
 /** The castle.yaml to edit. */
 export interface SpecSource {
@@ -88,12 +89,17 @@ export function planShiftEdit(
 }
 
 async function toSpecEdit(
-  { home, castle: { talos, kubernetes, files } }: Pick<CastleRun, "castle" | "home">,
+  { home, castle }: Pick<CastleRun, "castle" | "home">,
   { path, text, file }: SpecSource,
   layout: Layout,
 ): Promise<SpecEdit> {
   const previous = previousTexts(await readLedger(home), text);
-  const edited = smallestEdit({ text, former: previous }, file, layout, files);
+  const { talos, kubernetes, files } = castle;
+  const edited = recordInheritance(
+    smallestEdit({ text, former: previous }, file, layout, files),
+    castle,
+    file,
+  );
   // If the text pins no versions, it describes the defaults instead of those that run.
   return { text: edited.text, castle: { ...edited.castle, talos, kubernetes }, path, before: text };
 }

@@ -2,17 +2,17 @@ import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { poll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
+import { stateHostname } from "../../talos/adopted-config.ts";
 import { TalosClient } from "../../talos/client.ts";
 import { applyConfig } from "../../talos/machine.ts";
 import { type NodeOwnership, queryOwnership } from "../../talos/node-ownership.ts";
-import { pinHardware } from "../../talos/physical-config.ts";
 import type { CastleRun } from "../castle-run.ts";
-import { adviseBoot, explainForeign, PhysicalInstaller } from "../infrastructure/physical/installer.ts";
-import type { Installation } from "../infrastructure/physical/survey.ts";
-import type { JoinQueue } from "./join-queue.ts";
+import { type BootWatch, withBootWatchdog } from "../infrastructure/boot-watchdog.ts";
 import { describeConsole } from "../infrastructure/console-hint.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { type BootWatch, withBootWatchdog } from "../infrastructure/boot-watchdog.ts";
+import { adviseBoot, explainForeign, type PhysicalInstaller } from "../infrastructure/physical/installer.ts";
+import type { Installation } from "../infrastructure/physical/survey.ts";
+import type { JoinQueue } from "./join-queue.ts";
 
 export type ConfigureOutcome = "new" | "already-ours";
 
@@ -106,16 +106,16 @@ export async function configureNode(
   // Attaching a data disk restarts the machine.
   if (node.storage !== undefined) await waitForBoot(() => true);
   return joinQueue.join(node, async () => {
-    let installation: Installation | undefined;
+    let installation: (Installation & { readonly config: Secret }) | undefined;
     const outcome = await whenAnswering<ConfigureOutcome>(async (now) => {
       if (now === "ours") return installation === undefined ? "already-ours" : "new";
       // Every attempt uses a new survey: the machine may have restarted, and its disks have other names then.
       if (node.metal !== undefined) {
-        const current = await installer.prepare(node).catch(ignorePassing);
+        const current = await installer.prepare(node, config).catch(ignorePassing);
         if (current === undefined) return undefined;
         installation = current;
       }
-      const first = installation === undefined ? config : pinHardware(config, node, installation);
+      const first = installation?.config ?? config;
       return (await applyFirstConfig(endpoint, node, first, signal)) ? "new" : undefined;
     });
     if (installation?.runsInstaller === true) await installer.waitUntilInstalled(clients, node);
@@ -134,7 +134,7 @@ async function applyFirstConfig(
 ): Promise<boolean> {
   const client = new TalosClient({ endpoint, name: node.name });
   try {
-    await applyConfig(client, config, { signal });
+    await applyConfig(client, node.adopted ? stateHostname(config, node) : config, { signal });
     return true;
   } catch (error) {
     ignorePassing(error);

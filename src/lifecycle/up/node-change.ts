@@ -6,20 +6,20 @@ import { hasGuestAgent } from "../../spec/driver.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig, savedConfig } from "../../talos/active-config.ts";
-import { keepInstaller, normalizeConfig } from "../../talos/adopted-config.ts";
+import { keepHostname, keepInstaller, normalizeConfig } from "../../talos/adopted-config.ts";
+import { assertAuthoritiesCurrent } from "../../talos/authorities.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
 import { keepPlainVolumes } from "../../talos/disk-encryption.ts";
-import { getVersion } from "../../talos/machine.ts";
 import { runsGuestAgent } from "../../talos/guest-agent.ts";
+import { getVersion } from "../../talos/machine.ts";
 import { keepHardware } from "../../talos/physical-config.ts";
 import { listPatchValues } from "../../talos/rejections.ts";
 import { machineState } from "../../talos/stage.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { planMachineChange } from "../infrastructure/machines.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
-import { compareConfigs, type ConfigDifference, needsReboot } from "./config-diff.ts";
-import { assertAuthoritiesCurrent } from "../../talos/authorities.ts";
+import { type ConfigDifference, compareConfigs, needsReboot } from "./config-diff.ts";
 
 /** The difference between a configured node and the spec. `plan` prints it, and `up` applies it. */
 export interface NodeChange {
@@ -102,8 +102,9 @@ export async function planNodeChange(
 }
 
 /** Leaves out what `up` must not change on a running node. */
-function adaptConfig({ adopted }: CastleNode, config: Secret, active: string) {
-  const wanted = keepComponentVersions(adopted ? keepInstaller(config, active) : config, active);
+function adaptConfig(node: CastleNode, config: Secret, active: string) {
+  const kept = node.adopted ? keepHostname(keepInstaller(config, active), node, active) : config;
+  const wanted = keepComponentVersions(kept, active);
   if (wanted.reveal() === active) return { wanted };
   const { documents, names } = keepPlainVolumes(splitDocuments(wanted.reveal()), splitDocuments(active));
   return { wanted: names.length === 0 ? wanted : joinDocuments(documents), plainVolumes: names };

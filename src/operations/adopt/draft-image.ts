@@ -6,7 +6,7 @@ import { splitDocuments } from "../../talos/config-text.ts";
 import { findMissingArgs } from "../../talos/install-config.ts";
 import { isPrivateArg, listOwnArgs, nameArg, splitArgs } from "../../talos/own-args.ts";
 import { describeImage, describeInstaller, schematicId } from "../../talos/schematic.ts";
-import { type LiveImage, parseSchematic } from "./read-image.ts";
+import { type LiveImage, parseSchematic } from "../../talos/read-image.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
 type ImageSource = LiveImage & Pick<LiveNode, "platform" | "config" | "secureBoot">;

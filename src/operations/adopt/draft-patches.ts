@@ -1,17 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
-import type { CastleNode } from "../../spec/castle.ts";
 import { isDeletion } from "../../spec/config-tree.ts";
 import { locatePool } from "../../spec/edit/pool-section.ts";
-import { dropDomain } from "../../spec/identity.ts";
 import type { Secret } from "../../support/secret.ts";
 import { type ConfigEdit, locateEdit } from "../../talos/config-edits.ts";
 import { isForControlPlanes } from "../../talos/document-kinds.ts";
+import { type EditedNode, identifiesNode } from "./node-settings.ts";
 import { writePatchFile } from "./patch-files.ts";
-
-/** A node, and what its configuration has beyond the defaults of its contract. */
-export interface EditedNode extends Pick<CastleNode, "name" | "role" | "pool" | "address"> {
-  readonly edits: readonly ConfigEdit[];
-}
 
 export interface PatchDraft {
   /** The text of each file, by its path from castle.yaml. */
@@ -22,7 +16,7 @@ export interface PatchDraft {
   readonly values: ReadonlyMap<string, Secret>;
 }
 
-/** What castle sets in its own way on a machine that it creates. */
+/** What castle sets in its own way on a node without an entry in `adopted`. */
 const OF_MACHINE = [
   /^:machine\.(install|network\.(hostname|interfaces|nameservers))\b/,
   /^:cluster\.discovery\b/,
@@ -37,7 +31,7 @@ const SHARED_DELETIONS = [
   /^Kube(AdmissionControlConfig\/PodSecurity|FlannelCNIConfig|PrismConfig):$/,
 ];
 const OF_CONTROL_PLANES =
-  /^:cluster\.(?!network|clusterName|controlPlane\.endpoint|externalCloudProvider)|Manifest|TalosAPIAccess|load-balancers|control-plane/;
+  /^:cluster\.(?!network|clusterName|controlPlane\.endpoint|externalCloudProvider|id$|secret$)|CAConfig|Manifest|TalosAPIAccess|load-balancers|control-plane/;
 
 function staysWithMachine(edit: ConfigEdit): boolean {
   const where = locateEdit(edit);
@@ -46,7 +40,7 @@ function staysWithMachine(edit: ConfigEdit): boolean {
 }
 
 /**
- * Writes each edit once, at the widest level whose nodes all have it. One that names its node stays with that node, so that
+ * Writes each edit once, at the widest level whose nodes all have it. One that identifies its node stays with that node, so that
  * a pool of one can grow.
  * @param folder of the files
  */
@@ -72,7 +66,7 @@ export function draftPatches(folder: string, nodes: readonly EditedNode[]): Patc
     references.push([[...list, "patches"], `@${folder}/${file}.yaml`]);
   };
   const hasWorkers = nodes.some(({ role }) => role === "worker");
-  const isShared: Filter = (edit, node) => !staysWithMachine(edit) && !namesNode(edit, node);
+  const isShared: Filter = (edit, node) => !staysWithMachine(edit) && !identifiesNode(edit, node, nodes);
   const fitsWorkers = (edit: ConfigEdit) =>
     hasWorkers || !(isForControlPlanes(edit.header) || OF_CONTROL_PLANES.test(locateEdit(edit)));
   take(["talos"], "all", nodes, (edit, node) => isShared(edit, node) && fitsWorkers(edit));
@@ -94,8 +88,3 @@ export function draftPatches(folder: string, nodes: readonly EditedNode[]): Patc
 }
 
 type Filter = (edit: ConfigEdit, node: EditedNode) => boolean;
-
-function namesNode({ value }: ConfigEdit, { name, address }: EditedNode): boolean {
-  const words: readonly string[] = JSON.stringify(value).match(/[\w.-]+/g) ?? [];
-  return words.includes(address) || words.some((word) => dropDomain(word) === name);
-}

@@ -1,6 +1,7 @@
-import { availableParallelism } from "node:os";
 import { readFile } from "node:fs/promises";
+import { availableParallelism } from "node:os";
 import { CastleError } from "../../errors/castle-error.ts";
+import { getNodeConfig } from "../../lifecycle/up/identity.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { isDeletion } from "../../spec/config-tree.ts";
 import { formatFaults } from "../../spec/fault-text.ts";
@@ -14,16 +15,20 @@ import { Secret } from "../../support/secret.ts";
 import { keepInstaller, normalizeConfig, retagComponents } from "../../talos/adopted-config.ts";
 import { locateRole } from "../../talos/apply-patches.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
-import { listEdits, locateEdit, locateSection } from "../../talos/config-edits.ts";
 import { generateRoles, renderConfigs } from "../../talos/config.ts";
+import { listEdits, locateEdit, locateSection } from "../../talos/config-edits.ts";
 import { RACK_ENVIRONMENT } from "../../talos/node-environment.ts";
 import { extractSecrets } from "../../talos/secrets.ts";
 import { type Talosctl, withScratchFolder } from "../../talos/talosctl.ts";
-import { getNodeConfig } from "../../lifecycle/up/identity.ts";
 import { draftPatches, type PatchDraft } from "./draft-patches.ts";
 import { draftSections, formatSpec, type LiveCluster } from "./draft-spec.ts";
+
 /** The oldest contract that talosctl still generates as that version did. */
 const OLDEST_CONTRACT_MINOR = 2;
+
+/** Copies of these in a patch would not follow a rotation, so the contract has to generate them in the node's form. */
+const OF_SECRETS =
+  /^(:cluster\.(ca|aggregatorCA|serviceAccount)|Kube(APIServerCA|AggregatorCA|ServiceAccount)Config:)$/;
 
 export interface AdoptionDraft {
   readonly castle: Castle;
@@ -124,7 +129,8 @@ function compareWithContracts(
           const base = keepInstaller(new Secret(generated), active).reveal();
           // A default that the node lacks is the better sign of another contract than a setting that it has.
           const cost = listEdits(base, retagged).reduce(
-            (sum, { value }) => sum + (isDeletion(value) ? 1.5 : 1),
+            (sum, edit) =>
+              sum + (OF_SECRETS.test(locateEdit(edit)) ? 100 : 1) * (isDeletion(edit.value) ? 1.5 : 1),
             0,
           );
           return { contract, base, cost };

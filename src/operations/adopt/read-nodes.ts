@@ -1,5 +1,4 @@
 import { z } from "zod";
-import type { NodeState } from "../../doctor/examination.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
@@ -16,38 +15,35 @@ import { getAt } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import type { DiskSelector } from "../../spec/metal.ts";
 import { mapLimit } from "../../support/map-limit.ts";
-import type { Secret } from "../../support/secret.ts";
 import { identifySystemDisk, listBlockDevices } from "../../talos/block-devices.ts";
 import { TalosClient } from "../../talos/client.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import { downloadKubeconfig } from "../../talos/kubeconfig.ts";
 import { type NodeNetwork, readNetwork } from "../../talos/links.ts";
-import { getVersion, type MachineVersion } from "../../talos/machine.ts";
-import { readNodeState } from "../../talos/node-state.ts";
+import { type EffectiveState, readNodeState } from "../../talos/node-state.ts";
+import type { FindSchematic } from "../../talos/read-image.ts";
 import { type Kind, listResources } from "../../talos/resources.ts";
 import type { Credentials } from "../../talos/talosconfig.ts";
 import { findClaimState } from "../../volumes/claim-states.ts";
 import type { ClaimState } from "../../volumes/claim-text.ts";
 import { ALL_CLAIMS, surveyClaims } from "../../volumes/selection.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
-import { type FindSchematic, type LiveImage, readImage } from "./read-image.ts";
 
 const PARALLEL_NODES = 6;
 
 /** A node of a running cluster, as it describes itself. */
-export interface LiveNode extends MachineVersion, NodeCards, LiveImage {
+export interface LiveNode extends EffectiveState, NodeCards {
   readonly role: Role;
-  readonly config: Secret;
+
   readonly kubelet: string;
   /** Without the prefix. */
   readonly address: string;
   readonly prefix: string;
   readonly usesDhcp: boolean;
   readonly network: NodeNetwork;
-  /** For the comparison with a new machine. */
-  readonly state: NodeState;
+
   readonly object?: Node;
-  readonly secureBoot: boolean;
+
   /** For example /dev/sda. A container has none. */
   readonly systemDisk: string | undefined;
   /** Its serial number or WWID, if the node reports one. */
@@ -147,9 +143,8 @@ async function readNode(
   const [{ name }, status] = [object.metadata, object.status];
   const internal = status.addresses.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
   const settings = { signal, node: internal.find((one) => addressPattern.test(one)) ?? internal[0] ?? name };
-  const [version, state, network, [disk]] = await Promise.all([
-    getVersion(client, settings),
-    readNodeState(client, settings),
+  const [state, network, [disk]] = await Promise.all([
+    readNodeState(client, settings, findSchematic),
     readNetwork(client, settings),
 
     listResources(client, systemDisks, settings),
@@ -161,16 +156,14 @@ async function readNode(
       message: "it has no IPv4 address with a default route",
     });
   const [address = "", prefix = ""] = first.address.split("/");
-  const { config, secureBoot } = state;
-  const isWorker = splitDocuments(config.reveal()).some((document) =>
+
+  const isWorker = splitDocuments(state.config.reveal()).some((document) =>
     /^(worker|join)$/.test(String(getAt(document, "machine.type"))),
   );
   return {
-    ...version,
+    ...state,
     name,
     role: isWorker ? "worker" : "controlplane",
-    config,
-    state,
     object,
     kubelet: status.nodeInfo.kubeletVersion,
     address,
@@ -183,8 +176,7 @@ async function readNode(
       address: network.addresses.find((one) => one.link === link)?.address,
     })),
     network,
-    ...(await readImage(client, settings, version.platform, findSchematic)),
-    secureBoot,
+
     systemDisk: disk?.spec.devPath,
     diskIdentity: disk && identifySystemDisk(await listBlockDevices(client, settings)),
   };

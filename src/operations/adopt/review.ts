@@ -1,3 +1,6 @@
+import { availableParallelism } from "node:os";
+import { groupByText, listNodeDifferences } from "../../lifecycle/nodes/node-differences.ts";
+import { getNodeConfig } from "../../lifecycle/up/identity.ts";
 import { dropAdoption, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
@@ -6,14 +9,19 @@ import { formatPath } from "../../spec/fault.ts";
 import { known } from "../../spec/known.ts";
 import { splitPatch } from "../../spec/patch-translation.ts";
 import { warnings } from "../../spec/warnings.ts";
+import { mapLimit } from "../../support/map-limit.ts";
+import { Secret } from "../../support/secret.ts";
+import { normalizeConfig } from "../../talos/adopted-config.ts";
+import { renderConfigs } from "../../talos/config.ts";
 import { type ConfigEdit, listEdits, locateEdit, toPatches } from "../../talos/config-edits.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import { RACK_ENVIRONMENT } from "../../talos/node-environment.ts";
 import { buildPatches } from "../../talos/patches.ts";
 import type { Talosctl } from "../../talos/talosctl.ts";
 import { findConfigFaults } from "../../talos/validate.ts";
-import { type LiveCluster, readSetting } from "./draft-spec.ts";
 import type { AdoptionDraft } from "./draft.ts";
+import { listImageNotes } from "./draft-image.ts";
+import { type LiveCluster, readSetting } from "./draft-spec.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
 export interface AdoptionReview {
@@ -28,9 +36,6 @@ export interface AdoptionReview {
 /** Pairs of node name and text. */
 type Findings = readonly (readonly [string, string])[];
 
-/** Links that castle does not build on a new machine. */
-const OTHER_LINKS =
-  /"(bond|bridge|vlans|wireguard)":|"(Bond|Bridge|VLAN|Ethernet)Config"|"(network|destination)":"(?!0\.0\.0\.0\/0)[\d:]/;
 /** They describe a machine or a lab, or castle.yaml has a key for them. */
 const NOT_SUGGESTED =
   /^:(machine\.(install|network|certSANs|registries|time)|cluster\.(discovery|network|proxy|allowScheduling|apiServer\.certSANs))|evictionHard|imageGC|failCgroup|load-balancers/;
@@ -54,11 +59,14 @@ export async function reviewAdoption(
   return {
     obstacles: [...draft.obstacles, ...(ofMachines?.obstacles ?? [])],
     notes: [
-      ...merge(
+      ...groupByText(
         pairs.flatMap(([node, live]) =>
           listNotes(castle, node, live, cluster).map((note) => [node.name, note] as const),
         ),
       ),
+      ...(faults.length > 0
+        ? []
+        : groupByText(await compareSuccessors(tool, cluster, { ...draft, castle: replaced }))),
       ...(ofMachines?.notes ?? []),
       ...faults.map(
         ({ node, origin, keys, by, reason }) =>
@@ -70,7 +78,7 @@ export async function reviewAdoption(
       ...warnings(castle).map(({ message, hint }) => (hint === undefined ? message : `${message} (${hint})`)),
     ],
     suggestions: [
-      ...merge([
+      ...groupByText([
         ...(ofMachines?.suggestions ?? []),
         ...pairs.flatMap(([node, live]) => listDefaults(castle, node, live)),
       ]),
@@ -88,30 +96,18 @@ function listNotes(
   { survey }: LiveCluster,
 ): readonly string[] {
   const machine = survey?.machines.get(node.name);
-  const { bridge } = castle.hypervisor;
-  const own = JSON.stringify(node.adopted?.patches.map(({ content }) => content));
-  const hasOtherPort =
-    machine !== undefined && (machine.bridge !== bridge || machine.vlan !== castle.network.vlan);
   return [
     survey !== undefined &&
       machine === undefined &&
       "no running VM has its MAC address, so it is described as a physical machine. If it is a VM, the token cannot see it",
+    node.metal !== undefined &&
+      node.metal.disk === undefined &&
+      "reports no serial number or WWID for its system disk, so castle.yaml selects none; set metal.disk in its override before you install Talos on it again",
     live.usesDhcp &&
       "has its address from DHCP; keep a reservation in the router, because castle finds the node by it",
     live.talos !== castle.talos.version &&
       `runs Talos ${live.talos}; castle upgrade brings it to ${castle.talos.version}`,
-    node.adopted?.schematic !== undefined &&
-      "its schematic has more than the sorted extensions, such as kernel arguments. Upgrades keep it; a new machine gets only extensions and talos.kernelArgs",
-    node.adopted?.installer !== undefined &&
-      "has its own installer, which upgrades keep; a new machine gets the Image Factory's",
-    machine !== undefined &&
-      machine.omitted.length > 0 &&
-      `a new machine would lack ${machine.omitted.join(", ")}`,
-    hasOtherPort && `a new machine would be on the cluster's bridge and VLAN, not on ${machine.bridge}`,
-    OTHER_LINKS.test(own) &&
-      "a new machine would lack the bonds, bridges, VLANs or routes in its adopted patch",
-    /"(image|extraKernelArgs)":/.test(own) &&
-      "a new machine would lack the images and kernel arguments in its adopted patch",
+    ...listImageNotes(castle, node, live),
   ].filter((note) => note !== false);
 }
 
@@ -137,9 +133,20 @@ function listDefaults(castle: Castle, node: CastleNode, live: LiveNode): Finding
     );
 }
 
-/** One line for each text, with the nodes that it applies to. */
-function merge(findings: Findings): readonly string[] {
-  const nodes = new Map<string, string[]>();
-  for (const [node, text] of findings) nodes.set(text, [...(nodes.get(text) ?? []), node]);
-  return [...nodes].map(([text, names]) => `${names.join(", ")}: ${text}`);
+/** @param draft with the nodes on new machines */
+async function compareSuccessors(
+  tool: Talosctl,
+  cluster: LiveCluster,
+  { castle, bundle }: AdoptionDraft,
+): Promise<Findings> {
+  const configs = await renderConfigs(tool, castle, RACK_ENVIRONMENT, { bundle });
+  const findings = await mapLimit(castle.nodes, availableParallelism(), async (node) => {
+    const state = known(cluster.nodes.find(({ name }) => name === node.name));
+    const active = new Secret(await normalizeConfig(tool, state.config.reveal()));
+    return listNodeDifferences(
+      { node, state: { ...state, config: active }, object: state.object },
+      { castle, node, config: getNodeConfig({ configs }, node), keepsMachine: false },
+    ).map((phrase) => [node.name, `a new machine ${phrase}`] as const);
+  });
+  return findings.flat();
 }

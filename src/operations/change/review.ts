@@ -1,16 +1,19 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CastleContext } from "../../context/context.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import type { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type ShownPlan, describeEffects } from "../../lifecycle/effects.ts";
+import { describeEffects, type ShownPlan } from "../../lifecycle/effects.ts";
 import { runForCastle } from "../../lifecycle/nodes/spec-edit.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import { findDifferences } from "./differences.ts";
 import { findRefusals } from "./guards.ts";
 import { findLosses } from "./losses.ts";
 import { reviewValues } from "./values.ts";
 
 export interface ChangeReview extends ShownPlan {
   readonly refusals: readonly CastleError[];
+  /** The notes on what new nodes would lack. They are shown even if nobody is asked. */
+  readonly differences?: readonly string[];
 }
 
 /**
@@ -23,10 +26,11 @@ export async function reviewPlan(
   plan: ChangePlan,
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
-  const [guarded, losses, values] = await Promise.all([
+  const [guarded, losses, values, differences = []] = await Promise.all([
     existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
     findLosses(context, existing, plan),
     reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
+    existing && findDifferences(existing, plan),
   ]);
   const lost = describeEffects(losses.effects).join(", and ");
   const refusals = [
@@ -40,6 +44,7 @@ export async function reviewPlan(
       (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
     ),
     refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
-    notes: [...(plan.notes ?? []), ...losses.notes, ...values.notes],
+    notes: [...(plan.notes ?? []), ...losses.notes, ...values.notes, ...differences],
+    ...(differences.length > 0 && { differences }),
   };
 }

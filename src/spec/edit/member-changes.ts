@@ -88,10 +88,14 @@ function dropSettings(spec: Spec, castle: Castle, wanted: Layout): readonly Yaml
         .map(({ name }) => name),
     ),
   );
-  return (["overrides", "patches"] as const).flatMap((key): readonly YamlChange[] => {
+  const entries = Object.keys(spec.adopted?.nodes ?? {})
+    .filter((name) => removed.has(name))
+    .map((name): YamlChange => ({ path: ["adopted", "nodes", name], value: undefined }));
+  const settings = (["overrides", "patches"] as const).flatMap((key): readonly YamlChange[] => {
     const names = Object.keys(spec.nodes?.[key] ?? {});
     const gone = names.filter((name) => removed.has(name));
     if (gone.length > 0 && gone.length === names.length) return [{ path: ["nodes", key], value: undefined }];
     return gone.map((name) => ({ path: ["nodes", key, name], value: undefined }));
   });
+  return [...entries, ...settings];
 }

@@ -1,11 +1,11 @@
 import { parseDocument } from "yaml";
-import { getAt, getList, isMapping } from "../../spec/config-tree.ts";
-import { type MetalSettings, metalSection } from "../../spec/metal.ts";
-import { Secret } from "../../support/secret.ts";
-import type { CallSettings, TalosClient } from "../../talos/client.ts";
-import { readImageRecord } from "../../talos/extensions.ts";
-import { listOwnArgs, readCommandLine } from "../../talos/kernel-args.ts";
-import { schematic as formatSchematic, schematicId } from "../../talos/schematic.ts";
+import { getAt, getList, isMapping } from "../spec/config-tree.ts";
+import { type MetalSettings, metalSection } from "../spec/metal.ts";
+import { Secret } from "../support/secret.ts";
+import type { CallSettings, TalosClient } from "./client.ts";
+import { readImageRecord } from "./extensions.ts";
+import { listOwnArgs, readCommandLine } from "./kernel-args.ts";
+import { schematic as formatSchematic, schematicId } from "./schematic.ts";
 
 /** The system that a node runs. */
 export interface LiveImage {

@@ -1,0 +1,53 @@
+import { BlockList, isIP } from "node:net";
+import type { CastleNode, MachinePatch, UserPatch } from "./castle.ts";
+import { getAt, getList, getMapping, omitAt, setAt } from "./config-tree.ts";
+import { dropPrefix, listLinkAddresses, mapContent, mapLinks, readAddress } from "./patch-links.ts";
+
+/** Removes what would make an added node pass for another: addresses, tunnel keys, and the labels that it has itself. */
+export function omitIdentity(patch: UserPatch, node: CastleNode): UserPatch {
+  return mapContent(
+    mapLinks(patch, (link) => (isTunnel(link) ? undefined : omitAddresses(link, node))),
+    (content) => {
+      if (content["duidRaw"] !== undefined) return ["duidRaw", "clientIdentifier"].reduce(omitAt, content);
+      const path = content["kind"] === "KubeNodeConfig" ? "labels" : "machine.nodeLabels";
+      const labels = Object.entries(getMapping(content, path));
+      const kept = labels.filter(([key]) => !(key in node.labels));
+      return kept.length === labels.length ? content : setAt(content, path, Object.fromEntries(kept));
+    },
+  );
+}
+
+function isTunnel(link: MachinePatch): boolean {
+  return link["kind"] === "WireguardConfig" || "wireguard" in link;
+}
+
+/** Also removes the routes that need these addresses, because Talos could not add them. */
+function omitAddresses(link: MachinePatch, { address, nics }: CastleNode): MachinePatch {
+  const own = new Set([address, ...nics.map((card) => dropPrefix(card.address ?? ""))]);
+  const isKept = (one: string) => own.has(dropPrefix(one)) || one.startsWith("169.254.");
+  const all = listLinkAddresses(link);
+  const dropped = all.filter((one) => !isKept(one));
+  const rest = ["hardwareAddr", "dhcpOptions.duidv6"].reduce(omitAt, link);
+  if (dropped.length === 0) return rest;
+  const isCutOff = (gateway: unknown) =>
+    isOnLink(dropped, gateway) && !isOnLink(all.filter(isKept), gateway) && link["dhcp"] !== true;
+  return {
+    ...(dropped.includes(String(link["cidr"])) ? omitAt(rest, "cidr") : rest),
+    addresses: getList(link, "addresses").filter((entry) => isKept(readAddress(entry))),
+    routes: getList(link, "routes").filter(
+      (route) =>
+        !isCutOff(getAt(route, "gateway")) &&
+        !dropped.map(dropPrefix).includes(String(getAt(route, "source"))),
+    ),
+  };
+}
+
+function isOnLink(addresses: readonly string[], gateway: unknown): boolean {
+  const version = isIP(String(gateway));
+  const [family, bits] = version === 6 ? (["ipv6", 128] as const) : (["ipv4", 32] as const);
+  const subnets = new BlockList();
+  for (const [address = "", prefix = ""] of addresses.map((one) => one.split("/")))
+    if (version > 0 && isIP(address) === version && /^\d+$/.test(prefix) && Number(prefix) <= bits)
+      subnets.addSubnet(address, Number(prefix), family);
+  return subnets.check(String(gateway), family);
+}
