@@ -1,3 +1,4 @@
+import type { VmShape } from "../spec/adopted-vm.ts";
 import type { Castle } from "../spec/castle.ts";
 
 /** What identifies a running node's machine. MAC addresses are in upper case. */
@@ -20,8 +21,10 @@ export interface FoundMachine {
   readonly mtu: number | undefined;
   /** The keys of castle.yaml that describe it, except its datastore. Those below `proxmox` are written as paths. */
   readonly settings: Readonly<Record<string, unknown>>;
-  /** What a machine that replaces it would lack. */
-  readonly omitted: readonly string[];
+  /** The slot of the card that `bridge`, `vlan` and `mtu` describe. */
+  readonly card: string;
+  /** What else a new machine needs to be like it. */
+  readonly vm: VmShape;
 }
 
 /** The machines of a running cluster on a hypervisor. */
@@ -34,7 +37,7 @@ export interface MachineSurvey {
   /** Compares the machines with a spec, as `castle plan` will. Suggestions are pairs of node name and setting. */
   review(castle: Castle): {
     readonly obstacles: readonly string[];
-    /** What a deletion of the machines loses, and what prevents creating them again. */
+    /** How new machines would differ, and what prevents creating them. */
     readonly notes: readonly string[];
     readonly suggestions: readonly (readonly [string, string])[];
   };

@@ -21,10 +21,10 @@ export function manageMachines(machines: ManagedMachines): MachineProvider {
       });
     },
     shutDown: (query, node, guest, timeout) => shutDownMachine(machines, query, node, { guest, timeout }),
-    discard: async (run, { name, storage, disks }) => {
+    discard: async (run, { name, storage, disks }, { isFinal }) => {
       const step = { id: `machine-${name}`, title: `${name}: machine deleted` };
       await runStep(run.report, step, async () => {
-        const gone = await manager.remove(run, step.id, [name]);
+        const gone = await manager.remove(run, step.id, [name], isFinal);
         const detail = storage === undefined && disks.length === 0 ? "with its disk" : "with its system disk";
         return { detail: gone.length === 0 ? "not found" : detail };
       });

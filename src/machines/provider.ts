@@ -1,4 +1,5 @@
 import type { Report } from "../journal/step.ts";
+import type { SecretStore } from "../secrets/store.ts";
 import type { ReplacedNode } from "../spec/adoption.ts";
 import type { Castle, CastleNode } from "../spec/castle.ts";
 import type { LockBackend } from "../support/lock-backend.ts";
@@ -12,6 +13,8 @@ import type { NodeOwnership } from "../talos/node-ownership.ts";
 export interface MachineQuery {
   readonly castle: Castle;
   readonly signal: AbortSignal;
+  /** Where a provider records what new machines inherit. */
+  readonly store?: Pick<SecretStore, "get" | "put">;
 }
 
 export interface MachineRun extends MachineQuery {
@@ -100,6 +103,8 @@ export interface ShutdownResult {
 }
 
 export interface DiscardOptions {
+  /** The node gets no new machine. */
+  readonly isFinal?: boolean;
   readonly guest: Guest;
   /** Resets Talos, and waits for its maintenance mode. */
   readonly wipe: () => Promise<void>;
@@ -222,10 +227,19 @@ export interface MachineManager {
   readNodeNames(home: StateFolder): Promise<ReadonlyMap<number, string>>;
   /** The address with which a machine was created. @throws CastleError infra/plan-refused */
   readAddress(query: MachineQuery, machine: Machine): Promise<string>;
-  /** Warns of the settings outside of these machines that are lost when they are deleted and created again. */
-  warnOfDroppedJobs(query: MachineQuery, nodes: readonly CastleNode[], report: Report): Promise<void>;
-  /** @param nodes undefined: all machines, and the images @returns the names of the deleted machines */
-  remove(run: MachineRun, step: string, nodes?: readonly string[]): Promise<readonly string[]>;
+  /** Records what the machines pass on to new ones, in case they are lost. */
+  record(query: MachineQuery, report: Report): Promise<void>;
+  /**
+   * @param nodes undefined: all machines, and the images
+   * @param isFinal the nodes get no new machines, so nothing is recorded or kept for those
+   * @returns the names of the deleted machines
+   */
+  remove(
+    run: MachineRun,
+    step: string,
+    nodes?: readonly string[],
+    isFinal?: boolean,
+  ): Promise<readonly string[]>;
   /** Files, by name, from which a user can create the machines without castle. */
   render(castle: Castle): ReadonlyMap<string, string>;
 }

@@ -39,6 +39,7 @@ const SINGLE_NAMES = [
   "begun-restore",
   "handed-over",
   "handed-over-tags",
+  "machine-records",
   "backup-credentials",
   "backup-settings",
   "backup-recipients",

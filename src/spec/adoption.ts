@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { resolveVmShape, vmShape } from "./adopted-vm.ts";
 import type { Adoption, Castle, CastleNode } from "./castle.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./fault.ts";
@@ -56,12 +57,18 @@ const adoptedNode = section({
     .boolean({ error: "true or false" })
     .describe("Whether that link runs DHCP on a new machine. Default: as the patches say.")
     .optional(),
+  vm: vmShape
+    .describe(
+      "Proxmox options for a new machine, with the slots of its `disks` and `cards`. An option replaces that in `adopted.vm`.",
+    )
+    .optional(),
   patches: patches
     .describe("Patches for this machine alone, such as its network and install disk.")
     .optional(),
 });
 
 export const adoptedSection = section({
+  vm: vmShape.describe("Proxmox options for the new machines of all adopted nodes.").optional(),
   patches: patches.describe("Patches for all adopted machines, applied before any other.").optional(),
   nodes: z
     .record(z.string(), adoptedNode, { error: "a mapping from node name to its settings" })
@@ -72,16 +79,18 @@ export function resolveAdoption({ adopted }: Spec, draft: Draft, name: string): 
   if (adopted === undefined || !Object.hasOwn(adopted.nodes, name)) return undefined;
   const entry = [...ADOPTED_NODES, name];
   // For a node with `like`, `addSiblingSettings` fills in the rest.
-  const { contract = "", platform = "", like, ...stated } = known(adopted.nodes[name]);
+  const { contract = "", platform = "", like, vm, ...stated } = known(adopted.nodes[name]);
   if (like === undefined && (contract === "" || platform === "")) {
     draft.fault(entry, {
       message: `${formatPath(entry)} lacks ${contract === "" ? "contract" : "platform"}`,
       hint: "restore what castle adopt wrote; for a new node, name an adopted one in like",
     });
   }
+  const shared = like === undefined ? adopted.vm : undefined;
   const owners = like === undefined ? [["adopted"], entry] : [entry];
   return {
     ...stated,
+    ...((vm ?? shared) && { vm: resolveVmShape({ ...shared, ...vm }) }),
     contract,
     platform,
     ...(like !== undefined && { like: dropDomain(like.toLowerCase()) }),

@@ -304,6 +304,8 @@ export interface Adoption {
   readonly unlisted?: readonly string[] | undefined;
   /** The link with the node's address, such as ens18 or bond0.20. */
   readonly link?: string | undefined;
+  /** Proxmox options for a new machine; see `VmShape`. */
+  readonly vm?: Readonly<Record<string, string>> | undefined;
   /** That link runs DHCP. */
   readonly dhcp?: boolean | undefined;
   /** The adopted node whose settings an added node has, without its identity. */

@@ -68,6 +68,7 @@ function copySettings(castle: Castle, sibling: AdoptedNode, declared: AdoptedNod
       link: link?.replace(/^\w+/, (card) => words.get(card) ?? card),
       dhcp: false,
       ...stated,
+      vm: { ...system.vm, ...stated.vm },
       isSuccessor: true,
       patches: [...system.patches.map((patch) => omitIdentity(copy(patch), node)), ...patches],
     },

@@ -14,7 +14,7 @@ import {
 } from "../../src/machines/proxmox/handover.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { type ProxmoxQuery, withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
-import { withNewMachines } from "../../src/spec/adoption.ts";
+import { withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";
 import { Secret } from "../../src/support/secret.ts";
@@ -143,14 +143,16 @@ describe("machines that were made by hand, step by step", () => {
     expect(spec.nodes).toMatchObject({
       controlPlanes: { cores: 4, machine: "q35", firmware: "uefi", proxmox: { tags: ["k8s"] } },
       workers: { names: ["elm", "ash", "db-1", "db-2"] },
-      overrides: { ash: { vmid: 4711, proxmox: { scsi0: { iothread: 1, cache: "writethrough" } } } },
+      overrides: { ash: { vmid: 4711 } },
     });
     expect(getNode("elm")).toMatchObject({
       disk: 30,
       disks: [{ size: 100, datastore: "local" }],
       nics: [{ vlan: 40, address: "10.0.40.2/24" }],
     });
-    expect(found.machines.get("ash")?.omitted).toEqual(["usb0"]);
+    expect(found.review(castle).notes).toContain(
+      "ash: a new VM would lack usb0: host=1-2, which only root can set",
+    );
     expect(found.review(castle).obstacles).toEqual([]);
   });
 
@@ -180,7 +182,9 @@ describe("machines that were made by hand, step by step", () => {
   });
 
   it("are refused if castle.yaml no longer lists them as adopted", async () => {
-    expect(await findFaults(withNewMachines(castle, ["elm"]))).toContain("has no adopted.nodes.elm");
+    expect(await findFaults(withReplaced(castle, [{ name: "elm", inherits: false }]))).toContain(
+      "has no adopted.nodes.elm",
+    );
   });
 
   it("follow an edit of what castle.yaml states", async () => {
@@ -203,7 +207,7 @@ describe("machines that were made by hand, step by step", () => {
   it("are replaced by machines that start with the same ID, MAC address and options", async () => {
     rack.lab.editAsRoot(900, { name: "ash-copy" });
     expect(await rack.terraform(castle).remove(["ash"])).toEqual(["ash"]);
-    castle = withNewMachines(castle, await ask(listReplaced));
+    castle = withReplaced(castle, await ask(listReplaced));
     await rack.terraform(castle).apply();
     expect(await readOptions(rack, getNode("ash"))).toMatchObject({
       name: "ash",
@@ -213,7 +217,7 @@ describe("machines that were made by hand, step by step", () => {
       startup: "order=3",
       scsi0: expect.stringMatching(/cache=writethrough.*iothread=1/),
       net0: expect.stringContaining(MACS[2] ?? ""),
-      tags: "castle;castle-home;k8s;worker",
+      tags: "castle;castle-home;castle.inherited;k8s;worker",
     });
     expect(await rack.terraform(castle).plan()).toMatchObject({ clean: true });
     expect(await rack.lab.status(4711)).toBe("running");

@@ -1,220 +1,365 @@
-import { describe, expect, it } from "vitest";
-import { Nodes } from "../../src/kubernetes/model/core.ts";
-import { listNodeDifferences } from "../../src/lifecycle/nodes/node-differences.ts";
-import { withNewMachines } from "../../src/spec/adoption.ts";
-import type { Castle, MachinePatch } from "../../src/spec/castle.ts";
-import { omitAt } from "../../src/spec/config-tree.ts";
-import { recordInheritance } from "../../src/spec/edit/inheritance.ts";
-import { layoutOf } from "../../src/spec/edit/layout.ts";
-import { editLayout } from "../../src/spec/edit/spec-edit.ts";
+import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
+import { stringify } from "yaml";
+import { privileges } from "../../src/lab/hypervisor/api/privilege.ts";
+import type { MachineRun } from "../../src/machines/provider.ts";
+import { surveyMachines } from "../../src/machines/proxmox/adopt-survey.ts";
+import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
+import { createProxmoxProvider } from "../../src/machines/proxmox/provider.ts";
+import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import { locateTerraform } from "../../src/machines/terraform-program.ts";
+import { draftShapes } from "../../src/operations/adopt/draft-nodes.ts";
+import { parseDraft } from "../../src/operations/adopt/draft.ts";
+import type { SecretValues } from "../../src/secrets/store.ts";
+import { locateSystemDisk } from "../../src/spec/adopted-vm.ts";
+import { withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
 import { known } from "../../src/spec/known.ts";
-import { listLinkAddresses, listLinks } from "../../src/spec/patch-links.ts";
-import { minorOf } from "../../src/spec/versions.ts";
-import { warnings } from "../../src/spec/warnings.ts";
-import { Secret } from "../../src/support/secret.ts";
-import { splitDocuments } from "../../src/talos/config-text.ts";
-import { RACK_ENVIRONMENT } from "../../src/talos/node-environment.ts";
-import { findConfigFaults } from "../../src/talos/validate.ts";
-import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
+import { part } from "../fixtures/parts.ts";
+import type { Body } from "./hypervisor/lab.ts";
+import { POOL_GRANTS } from "./hypervisor/one-machine.ts";
+import { type Rack, startRack } from "./infra-hypervisor.ts";
 
-type Adopted = Awaited<ReturnType<typeof adopt>>;
+const [OAK, ELM, ASH] = [301, 302, 303];
+const [OAK_MAC, ELM_MAC, OTHER_MAC] = ["02:00:00:00:00:01", "02:00:00:00:00:02", "02:00:00:00:01:02"];
+const signal = new AbortController().signal;
+const grants: Record<string, readonly string[]> = { "/": privileges };
+let rack: Rack;
+let stored: SecretValues = {};
+let shapes = draftShapes();
+let original: { memberships: unknown; oak: object; elm: object };
 
-const KEY = "yAnz5TF+lXXJte14tji3zlMNq+hd2rYUIgJBgB3fBmk=";
+const getDatacenter = () => known(rack.lab.hypervisor.datacenter);
+const getMachine = (vmid: number) => getDatacenter().fleet.get("pve1", vmid);
+const listWarnings = () => rack.events.flatMap((event) => (event.type === "warning" ? event.message : []));
 
-/** Edits castle.yaml as scale and shift do. @param pools the last number of each address */
-async function lay({ text, castle }: Adopted, pools: Record<string, number[]>, vip = castle.network.vip) {
-  const nodes = new Map(layoutOf(castle).nodes);
-  for (const [pool, numbers] of Object.entries(pools))
-    nodes.set(
-      pool,
-      numbers.map((last) => `192.0.2.${last}`),
-    );
-  const edited = editLayout(text, "castle.yaml", { ...layoutOf(castle), nodes, vip }, castle.files);
-  const result = recordInheritance(edited, castle, "castle.yaml");
-  const renewed = renew(result.castle);
-  expect(await findConfigFaults(tool, renewed, RACK_ENVIRONMENT)).toEqual([]);
-  return { ...result, castle: renewed };
+interface Variant {
+  readonly hasAsh?: boolean;
+  readonly hasShapes?: boolean;
+  readonly pool?: string;
 }
 
-const renew = (castle: Castle) => withNewMachines(castle, ["oak", "elm", "ash"]);
-const findNode = ({ nodes }: Castle, last: number) =>
-  known(nodes.find(({ address }) => address === `192.0.2.${last}`));
-const readLinks = (config: string) => listLinks(splitDocuments(config).map((content) => ({ content })));
-
-const BONDED: Home = {
-  contract: "v1.10",
-  link: "bond0",
-  endpoint: "https://192.0.2.5:6443",
-  all: `
-    machine: { network: { hostname: NAME, interfaces: [{ interface: bond0, mtu: 9000, bond: { mode: active-backup, deviceSelectors: [{ permanentAddr: "MAC" }] }, addresses: [ADDRESS/24, "fd00:1::NUMBER/64"], routes: [{ network: 0.0.0.0/0, gateway: 192.0.2.1 }, { network: "fd00:7::/64", gateway: "fe80::7" }], vlans: [{ vlanId: 30, addresses: [10.30.0.NUMBER/24], routes: [{ network: 10.31.0.0/24, gateway: 10.30.0.1 }] }] }] } }
-    machine: { nodeLabels: { topology.kubernetes.io/zone: HOST }, kubelet: { nodeIP: { validSubnets: [ADDRESS/32] } } }`,
-  controlplane: `
-    machine: { network: { interfaces: [{ interface: bond0, vip: { ip: 192.0.2.5 } }, { interface: wg0, addresses: [10.9.0.1/24], wireguard: { privateKey: "${KEY}" } }] } }
-    ExtensionServiceConfig, name: tailscale, environment: [TS_AUTHKEY=hunter2-mesh]`,
-  live: { platform: "metal" },
-};
-
-describe("a node with a bond, a VLAN, and a tunnel", async () => {
-  const home = await adopt(BONDED);
-
-  it("has the same configuration on a new machine", async () => {
-    expect(await home.render(renew(home.castle), "oak")).toBe(await home.render(home.castle, "oak"));
-    expect(home.notes.join()).not.toContain("a new machine would");
-  });
-
-  it("gives an added node its links and routes, but nothing that identifies it", async () => {
-    const { castle, text } = await lay(home, { controlPlanes: [11, 21, 22] });
-    const node = findNode(castle, 21);
-    const config = await home.render(castle, node.name);
-    expect(text).toContain(`${node.name}: { like: oak }`);
-    expect(readLinks(config)).toMatchObject([
-      {
-        mtu: 9000,
-        bond: { deviceSelectors: [{ permanentAddr: node.mac.toLowerCase() }] },
-        addresses: ["192.0.2.21/24"],
-        routes: [{ gateway: "192.0.2.1" }, { gateway: "fe80::7" }],
-        vip: { ip: "192.0.2.5" },
+async function open({ hasAsh = false, hasShapes = true, pool }: Variant = {}) {
+  const { shared, own } = hasShapes ? shapes : draftShapes();
+  const entry = (name: string) => ({ contract: "v1.11", platform: "nocloud", vm: own.get(name) });
+  const size = { cores: 4, memory: "4GiB", disk: "20GiB", cpuType: "host" };
+  const castle = parseDraft(
+    stringify({
+      castle: "home",
+      hypervisor: { proxmox: { endpoint: rack.connection.endpoint, node: "pve1", insecure: true } },
+      network: { cidr: "192.0.2.0/24", gateway: "192.0.2.1" },
+      talos: { version: "v1.11.5" },
+      kubernetes: { version: "v1.34.4" },
+      nodes: {
+        controlPlanes: { names: ["oak"], from: "192.0.2.11", ...size },
+        workers: {
+          names: hasAsh ? ["elm", "ash"] : ["elm"],
+          from: "192.0.2.21",
+          ...size,
+          machine: "q35",
+          disks: [{ size: "10GiB" }, { size: "30GiB" }],
+        },
+        overrides: {
+          oak: { vmid: OAK, mac: OAK_MAC },
+          elm: { vmid: ELM, mac: ELM_MAC },
+          ...(hasAsh && { ash: { vmid: ASH } }),
+        },
       },
-      { vlanId: 30 },
-    ]);
-    for (const own of [`hostname: ${node.name}`, "zone: pve2", "192.0.2.21/32"])
-      expect(config).toContain(own);
-    for (const other of [KEY, "hunter2", ": oak", "192.0.2.11", "10.30.0.", "fd00:1::"])
-      expect(config).not.toContain(other);
-    const differences = listNodeDifferences(
-      { node: findNode(castle, 11), state: home.cluster.nodes[0], object: undefined },
-      { castle, node, config: new Secret(config), keepsMachine: false },
-    ).join("\n");
-    console.log(differences);
-    expect(differences).toMatch(/lack the link wg0$/m);
-    expect(differences).toMatch(/addresses of the link bond0\.30.*10\.30\.0\.11/);
-    expect(differences).toContain("lack ExtensionServiceConfig/tailscale");
-    expect([KEY, "hunter2"].filter((secret) => differences.includes(secret))).toEqual([]);
-  });
+      adopted: {
+        vm: shared,
+        nodes: { oak: entry("oak"), elm: entry("elm"), ...(hasAsh && { ash: { like: "elm" } }) },
+      },
+    }),
+  );
+  const provider = createProxmoxProvider({ ...rack.connection, ...(pool !== undefined && { pool }) });
+  const manager = known(provider.manager);
+  const run: MachineRun = {
+    castle: withReplaced(castle, await manager.listReplaced({ castle, signal })),
+    signal,
+    store: {
+      get: async (name) => stored[name],
+      put: async (values) => void (stored = { ...stored, ...values }),
+    },
+    report: (event) => rack.events.push(event),
+    home: { terraform: rack.directory },
+    programs: { terraform: await locateTerraform(), terraformConfig: rack.cliConfig },
+    provideImages: () => Promise.resolve(),
+  };
+  const select = (name: string) => run.castle.nodes.filter((node) => node.name === name);
+  return { run, manager, select, disks: known(provider.disks) };
+}
 
-  it("follows a shift of its address and the VIP", async () => {
-    const { castle } = await lay(home, { controlPlanes: [111], workers: [112, 113] }, "192.0.2.105");
-    const config = await home.render(castle, "oak");
-    expect(readLinks(config)[0]).toMatchObject({
-      addresses: ["192.0.2.111/24", "fd00:1::11/64"],
-      vip: { ip: "192.0.2.105" },
+async function up(variant?: Variant) {
+  const { run, manager } = await open(variant);
+  return manager.apply(run, {
+    check: () => Promise.resolve(),
+    after: Promise.resolve(),
+    onRunning: () => undefined,
+  });
+}
+
+async function remove(name: string, variant?: Variant): Promise<void> {
+  const { run, manager, disks, select } = await open(variant);
+  await disks.keepAdopted(run, select(name), run.report);
+  await manager.remove(run, "machines", [name]);
+}
+
+async function compare(name: string, variant?: Variant) {
+  const { run, manager, select } = await open(variant);
+  return manager.describeDifferences(run, select(name));
+}
+
+function readHardware(vmid: number): object {
+  const entries = Object.entries(getMachine(vmid).options).filter(
+    ([key]) => !/^(meta|vmgenid|tags|boot|ide2)$/.test(key),
+  );
+  return Object.fromEntries(entries.map(([key, value]) => [key, value.replace(/-disk-\d+/, "")]));
+}
+
+function readMemberships(): unknown {
+  const { memberships } = getDatacenter();
+  const { backups, rules, replications, acl, resources } = memberships;
+  const sorted = [backups, rules, replications, acl].map((rows) => new Set(rows));
+  return structuredClone([
+    ...sorted,
+    resources,
+    memberships.getFirewall(ELM),
+    getMachine(OAK).pool,
+    getMachine(ELM).pool,
+  ]);
+}
+
+async function call(method: "POST" | "PUT", path: string, body: Body): Promise<void> {
+  expect(await rack.lab.call(method, path, body)).toMatchObject({ status: 200 });
+}
+
+async function addMemberships(): Promise<void> {
+  const firewall = `nodes/pve1/qemu/${ELM}/firewall`;
+  await call("POST", `${firewall}/aliases`, { name: "lan", cidr: "192.0.2.0/24" });
+  await call("POST", `${firewall}/ipset`, { name: "ipfilter-net1" });
+  await call("POST", `${firewall}/ipset/ipfilter-net1`, { cidr: "192.0.2.21" });
+  await call("POST", `${firewall}/rules`, { type: "in", action: "DROP" });
+  await call("POST", `${firewall}/rules`, {
+    type: "in",
+    action: "ACCEPT",
+    source: "lan",
+    dest: "192.0.2.21",
+    enable: 1,
+  });
+  await call("PUT", `${firewall}/options`, { enable: 1, policy_in: "REJECT" });
+  await call("PUT", "access/acl", { path: `/vms/${ELM}`, roles: "PVEVMUser", groups: "family" });
+  await call("POST", "cluster/backup", { id: "own", vmid: `${ELM}`, schedule: "01:00", enabled: 0 });
+  await call("POST", "cluster/backup", { id: "mixed", vmid: `100,${OAK},${ELM}`, schedule: "02:00" });
+  await call("POST", "cluster/backup", { id: "rest", all: 1, exclude: `${ELM}`, schedule: "03:00" });
+  await call("POST", "cluster/replication", { id: `${ELM}-0`, type: "local", target: "pve2", rate: 10 });
+  for (const vmid of [OAK, ELM])
+    await call("POST", "cluster/ha/resources", {
+      sid: `vm:${vmid}`,
+      type: "vm",
+      state: "started",
+      max_restart: 3,
     });
-    expect(config).not.toMatch(/192\.0\.2\.(11|5)\b/);
+  await call("POST", "cluster/ha/rules", {
+    rule: "near",
+    type: "resource-affinity",
+    affinity: "positive",
+    resources: `vm:${OAK},vm:${ELM}`,
   });
+}
+
+beforeAll(async () => {
+  rack = await startRack(await part("terraform-provider-proxmox"), {
+    grants,
+    bridges: ["vmbr0", "vmbr1"],
+    bridgeOptions: { vmbr1: { bridge_vlan_aware: 1 } },
+  });
+  const { lab } = rack;
+  vi.spyOn(lab.driver, "hasBeenReady").mockResolvedValue(false);
+  const url = "https://factory.talos.dev/image/0/v1.11.5/nocloud-amd64.iso";
+  await lab.task("POST", "nodes/pve1/storage/local/download-url", {
+    content: "iso",
+    filename: "talos.iso",
+    url,
+  });
+  await call("POST", "pools", { poolid: "k8s" });
+  const common = {
+    memory: 4096,
+    cpu: "host",
+    ostype: "l26",
+    scsihw: "virtio-scsi-single",
+    ide2: "local:iso/talos.iso,media=cdrom",
+    pool: "k8s",
+    start: true,
+  };
+  await lab.task("POST", "nodes/pve1/qemu", {
+    ...common,
+    vmid: OAK,
+    name: "oak",
+    cores: 4,
+    onboot: 1,
+    startup: "order=1",
+    scsi0: "local-lvm:20",
+    boot: "order=scsi0;ide2",
+    net0: `virtio=${OAK_MAC},bridge=vmbr0`,
+  });
+  await lab.task("POST", "nodes/pve1/qemu", {
+    ...common,
+    vmid: ELM,
+    name: "elm",
+    cores: 2,
+    sockets: 2,
+    machine: "pc-q35-8.1",
+    hotplug: "disk",
+    description: "Ask Ann",
+    virtio1: "local-lvm:20,iothread=1",
+    scsi0: "local-lvm:10,serial=logs,wwn=0x5000000000000001",
+    virtio0: "local-lvm:30,backup=0",
+    tpmstate0: "local-lvm:1,version=v2.0",
+    boot: "order=virtio1;ide2",
+    net1: `virtio=${ELM_MAC},bridge=vmbr1,tag=20,mtu=1,firewall=1`,
+    net3: `e1000=${OTHER_MAC},bridge=vmbr1,trunks=30;40`,
+  });
+  await addMemberships();
+  original = { memberships: readMemberships(), oak: readHardware(OAK), elm: readHardware(ELM) };
+  lab.editAsRoot(ELM, { args: "-fw_cfg name=opt/key,string=private" });
+});
+afterEach(() => void rack.events.splice(0));
+afterAll(() => rack.lab.remove());
+
+it("describes the machines in a few lines, and names only what a new one cannot have", async () => {
+  const nodes = Object.entries({ oak: OAK_MAC, elm: ELM_MAC }).map(([name, mac]) => ({
+    name,
+    mac,
+    cards: [{ mac, dhcp: false, address: undefined }],
+  }));
+  const survey = await surveyMachines(rack.connection, nodes, signal);
+  shapes = draftShapes(survey.machines);
+  expect([shapes.shared, shapes.own.get("oak")]).toEqual([
+    { scsihw: "virtio-scsi-single" },
+    { startup: "order=1" },
+  ]);
+  const { run, manager } = await open();
+  expect(survey.review(run.castle)).toMatchObject({
+    obstacles: [],
+    notes: ["elm: a new VM would lack args, which only root can set"],
+  });
+  expect(run.castle.nodes.map(locateSystemDisk)).toEqual([expect.stringMatching(/drive-scsi0$/), "/dev/vdb"]);
+  await manager.adopt(run, run.castle.nodes);
+  await manager.record(run, run.report);
 });
 
-describe.each([
-  ["by default", "v1.9", ""],
-  [
-    "in v1alpha1",
-    "v1.11",
-    "machine: { network: { interfaces: [{ deviceSelector: { physical: true }, dhcp: true, mtu: 9000 }] } }",
-  ],
-  [
-    "in a document",
-    "v1.12",
-    "LinkAliasConfig, name: lan, selector: { match: 'mac(link.permanent_addr) == \"MAC\"' }\nDHCPv4Config, name: lan",
-  ],
-])("a node that runs DHCP %s", (_, contract, all) => {
-  it("keeps it with its name, and nodes that castle gives an address do not run it", async () => {
-    const home = await adopt({ contract, all, link: "ens18", live: { platform: "metal", usesDhcp: true } });
-    const { castle } = await lay(home, { workers: [12, 33, 14] });
-    const [kept, ...others] = await Promise.all(
-      [12, 33, 14].map((last) => home.render(castle, findNode(castle, last).name)),
-    );
-    expect(home.notes.join()).not.toContain("a new machine would");
-    expect(kept).toMatch(/dhcp: true|DHCPv4Config/);
-    expect(kept).toContain("hostname: elm");
-    expect(others.map((config) => readLinks(config).flatMap(listLinkAddresses))).toEqual([
-      ["192.0.2.33/24"],
-      ["192.0.2.14/24"],
-    ]);
-    for (const config of others) {
-      expect(config).not.toMatch(/dhcp: true|DHCPv4Config|02:00:00:00:00:01/);
-      expect(config).toMatch(/nameservers:\s+- (address: )?192\.0\.2\.2/);
-    }
-  });
+it("needs castle.yaml only for the first card's network while the old machine is known", async () => {
+  expect((await compare("elm", { hasShapes: false })).slice(1)).toEqual([
+    expect.stringContaining("add bridge=vmbr1,tag=20 to adopted.nodes.elm.vm.net1"),
+  ]);
 });
 
-describe.runIf(minorOf(talos) >= 14)("a configuration for Talos 1.14 that was written by hand", () => {
-  const labels = { "node-role.kubernetes.io/control-plane": "", "topology.kubernetes.io/zone": "cellar" };
-  const written = [
-    {
-      kind: "KubeNetworkConfig",
-      dnsDomain: "cluster.local",
-      podSubnets: ["10.50.0.0/16"],
-      serviceSubnets: ["10.96.0.0/12"],
-    },
-    { kind: "KubeNodeConfig", labels },
-    { kind: "KubeProxyConfig", enabled: false },
-    { kind: "ResolverConfig", nameservers: [{ address: "192.0.2.2" }], hostDNS: { enabled: true } },
-    { kind: "WireguardConfig", name: "wg0", privateKey: KEY, addresses: [{ address: "10.9.0.1/24" }] },
-  ].map((document) => ({ apiVersion: "v1alpha1", ...document }));
-  const unwritten =
-    "machine.features machine.nodeLabels cluster.network cluster.proxy cluster.apiServer cluster.discovery";
-  const edit = (documents: readonly MachinePatch[]) => [
-    ...documents
-      .filter(({ kind = "CAConfig" }) =>
-        /CAConfig|Cluster|Account|Identity|Encryption|Kubelet/.test(String(kind)),
-      )
-      .map((document) => unwritten.split(" ").reduce(omitAt, document)),
-    ...written,
-  ];
+it("brings back lost machines with their hardware and memberships", async () => {
+  for (const vmid of [OAK, ELM]) {
+    await rack.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/stop`);
+    await rack.lab.task("DELETE", `nodes/pve1/qemu/${vmid}?purge=1`);
+  }
+  await up();
+  expect([readHardware(OAK), readHardware(ELM)]).toMatchObject([original.oak, original.elm]);
+  expect(readHardware(ELM)).not.toHaveProperty("net0");
+  expect(readMemberships()).toEqual(original.memberships);
+  expect(listWarnings()).toEqual([]);
+  expect(await compare("elm")).toEqual([]);
+  expect(await up()).toMatchObject({ clean: true });
+});
 
-  it.each(["v1.11", "v1.14"])(
-    "keeps what it leaves out on every new node, with its secrets as in %s",
-    async (contract) => {
-      const home = await adopt({ contract, edit, isSingle: true });
-      expect(home.castle.network).toMatchObject({ cni: "none", kubeProxy: false });
-      expect(
-        warnings(home.castle)
-          .map(({ message }) => message)
-          .join(),
-      ).not.toMatch(/no Service|Pending/);
-      expect([...home.patches.values.values()].map((value) => value.reveal())).toEqual([KEY]);
-      const { castle } = await lay(home, { controlPlanes: [11, 21, 22], workers: [31] });
-      expect(castle.nodes.map(({ workloads }) => workloads)).not.toContain(false);
-      for (const last of [11, 21, 31]) {
-        const config = await home.render(castle, findNode(castle, last).name);
-        expect(config).toMatch(/KubeNetworkConfig/);
-        expect(config).toMatch(/hostDNS:\s+enabled: true/);
-        expect(config).not.toMatch(/Flannel|NoSchedule|PodSecurity/);
-        expect([config.includes(KEY), config.includes("control-plane")]).toEqual([last === 11, last !== 31]);
-        expect(config.includes("zone: cellar")).toBe(findNode(castle, last).host === "pve1");
-      }
-    },
+it("completes a replacement that was interrupted between two firewall rules, before the machine starts", async () => {
+  await remove("elm");
+  const client = new ProxmoxClient(rack.connection);
+  const write = client.write.bind(client);
+  const spy = vi.spyOn(ProxmoxClient.prototype, "write").mockImplementation(async (...request) => {
+    await write(...request);
+    if (request[1].endsWith("firewall/rules")) throw new Error("killed");
+  });
+  await expect(up()).rejects.toThrow("killed");
+  spy.mockRestore();
+  await client.close();
+  expect(await rack.lab.status(ELM)).toBe("stopped");
+  await up();
+  expect(readHardware(ELM)).toMatchObject(original.elm);
+  expect(readMemberships()).toEqual(original.memberships);
+  expect(getMachine(ELM).options["tags"]).toBe(
+    "castle;castle-home;castle.disks.scsi0.virtio0;castle.inherited;worker",
   );
 });
 
-it("names what a node has from outside its configuration", async () => {
-  const unconfigured = [
-    { title: "the default route via 192.0.2.1", words: ["192.0.2.1"], layer: "platform" },
-    { title: "the address fd00::11/64 on eth0", words: ["fd00::11/64"], layer: "platform" },
-  ] as const;
-  const object = Nodes.shape.parse({
-    metadata: {
-      name: "oak",
-      uid: "1",
-      labels: { "kubernetes.io/os": "linux", zigbee: "true", room: "attic" },
-    },
-    spec: { taints: [{ key: "gpu", effect: "NoSchedule" }] },
-    status: {},
+it("gives an added node the shape and the memberships of its sibling, without its identity", async () => {
+  expect(await compare("ash", { hasAsh: true })).toEqual([
+    expect.stringContaining("the permission PVEVMUser of family"),
+  ]);
+  await up({ hasAsh: true });
+  const { options, pool } = getMachine(ASH);
+  const { memberships } = getDatacenter();
+  expect(options).toMatchObject({
+    machine: "pc-q35-8.1",
+    net1: expect.stringContaining("tag=20"),
+    net3: expect.stringMatching(/^e1000=.*trunks=30;40/),
   });
-  const commandLine = new Secret("talos.platform=openstack talos.config=https://me:hunter2@example.org/oak");
-  const live = { platform: "openstack", unconfigured, object, commandLine };
-  const { notes } = await adopt({
-    contract: "v1.11",
-    all: "machine: { nodeLabels: { room: attic } }",
-    isSingle: true,
-    live,
+  const text = JSON.stringify([options, memberships.getFirewall(ASH).rules]);
+  for (const own of [
+    ELM_MAC,
+    OTHER_MAC,
+    "serial=",
+    "wwn=",
+    "Ask Ann",
+    "192.0.2.21",
+    getMachine(ELM).options["smbios1"],
+  ])
+    expect(text).not.toContain(own);
+  expect(memberships.getFirewall(ASH).entries.get("ipfilter-net1")).toEqual([{ cidr: "192.0.2.22" }]);
+  expect([pool, memberships.managed.has(ASH), memberships.replications.at(-1)?.["id"]]).toEqual([
+    "k8s",
+    true,
+    `${ASH}-0`,
+  ]);
+  const { run, manager } = await open({ hasAsh: true });
+  await manager.remove(run, "machines", ["ash"], true);
+  expect(readMemberships()).toEqual(original.memberships);
+});
+
+it("names the privileges that castle's role lacks", async () => {
+  grants["/"] = ROLE_PRIVILEGES;
+  expect((await compare("elm")).map((note) => note.replace(/.* lacks /, ""))).toEqual([
+    `Permissions.Modify on /vms/${ELM}`,
+    "Sys.Modify on /",
+    `VM.Replicate on /vms/${ELM}`,
+    "Sys.Console on /",
+  ]);
+});
+
+it("keeps a machine in its backup job with a pool token, and goes on without an option that is refused", async () => {
+  const { memberships } = getDatacenter();
+  memberships.managed.delete(OAK);
+  stored = {};
+  Object.assign(grants, POOL_GRANTS, { "/": [] });
+  expect(await compare("oak", { pool: "k8s" })).toEqual([
+    "oak: a new VM would lack startup, because the API token lacks Sys.Modify on /",
+  ]);
+  await remove("oak", { pool: "k8s", hasShapes: false });
+  const spy = vi.spyOn(ProxmoxClient.prototype, "changeMachine").mockRejectedValueOnce(new Error("killed"));
+  await expect(up({ pool: "k8s" })).rejects.toThrow("killed");
+  spy.mockRestore();
+  expect(getMachine(OAK).options).not.toHaveProperty("tags");
+  await up({ pool: "k8s", hasShapes: false });
+  expect(getMachine(OAK).options).toMatchObject({
+    scsihw: "virtio-scsi-single",
+    tags: "castle;castle-home;castle.inherited;controlplane",
   });
-  expect(notes.filter((note) => /a new machine would (lack|have)/.test(note))).toEqual(
-    [
-      /platform nocloud instead of openstack/,
-      /arguments talos\.config$/,
-      /fd00::11\/64/,
-      /labels zigbee=true,/,
-      /taints gpu:NoSchedule/,
-    ].map((pattern) => expect.stringMatching(pattern)),
-  );
+  expect(await rack.lab.status(OAK)).toBe("running");
+  expect(listWarnings()).toEqual([expect.stringContaining("oak did not inherit the option startup")]);
+  expect(memberships.backups).toContainEqual(expect.objectContaining({ vmid: `100,${OAK},${ELM}` }));
+});
+
+it("leaves castle's defaults to a machine without the tag, until it is replaced", async () => {
+  rack.lab.editAsRoot(OAK, { tags: "castle;castle-home;controlplane" });
+  const { castle } = (await open()).run;
+  expect(castle.nodes[0]).not.toHaveProperty("adopted");
+  for (const next of [
+    withNewMachines(castle, ["oak"]),
+    withReplaced(castle, [{ name: "oak", inherits: true }]),
+  ])
+    expect(next.nodes[0]?.adopted).toMatchObject({ isSuccessor: true });
 });

@@ -6,8 +6,6 @@ import { readRecording } from "./hypervisor/recording.ts";
 const recording = readRecording("answers-adopted.jsonl");
 const jobs = {
   highAvailability: new Set<number>(),
-  replication: new Set<number>(),
-  backup: new Set<number>(),
 };
 const offline = new Set<string>();
 let lab: TestLab;

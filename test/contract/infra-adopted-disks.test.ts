@@ -6,7 +6,7 @@ import { keepDisks, returnDisks } from "../../src/machines/proxmox/adopted-disks
 import { listReplaced } from "../../src/machines/proxmox/handover.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { ProxmoxClient, type ProxmoxQuery } from "../../src/machines/proxmox/proxmox-client.ts";
-import { withNewMachines } from "../../src/spec/adoption.ts";
+import { withReplaced } from "../../src/spec/adoption.ts";
 import { known } from "../../src/spec/known.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
@@ -47,7 +47,7 @@ ${more}`,
 async function openQuery(): Promise<ProxmoxQuery> {
   const spec = (await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml")).castle;
   const query = { castle: spec, connection: rack.connection, client };
-  return { ...query, castle: withNewMachines(spec, await listReplaced(query)) };
+  return { ...query, castle: withReplaced(spec, await listReplaced(query)) };
 }
 
 /** Each slot that has content, with that content and the slot's options. */

@@ -38,7 +38,7 @@ beforeEach(async () => {
   rack = await startRack(await part("terraform-provider-proxmox"), {
     outages: { agents },
     hasAnyHardware: true,
-    jobs: { highAvailability: (managed = new Set()), replication: new Set(), backup: new Set() },
+    jobs: { highAvailability: (managed = new Set()) },
   });
   [castle, datastore, foreign, clones] = [initial, rack.connection.datastore, new Map(), []];
   // Otherwise the hypervisor pauses between restarts, for the sake of real nodes.

@@ -107,18 +107,17 @@ it("refuses a wipe or a new machine only if Talos would load its configuration f
   await wipe(NODE);
 });
 
-it("names everything that a deleted machine loses", async () => {
-  const { lab, manager, specify, events } = await startOneMachine({
-    poolBackups: { nightly: "k8s", weekly: "other" },
-    extras: new Map([
-      [vmid, { firewallRules: [{ action: "DROP" }], snapshots: ["old"], users: ["ann@pve"] }],
-    ]),
+it("names what a new machine would lack, also for a node that was not adopted", async () => {
+  const { lab, manager, specify, managed } = await startOneMachine({
+    extras: new Map([[vmid, { snapshots: ["old"] }]]),
   });
+  managed.add(vmid);
   lab.editAsRoot(vmid, { scsi1: `local-lvm:vm-${vmid}-disk-1,backup=0,serial=osd0,size=1G` });
-  const run = specify(NODE);
-  await manager.warnOfDroppedJobs(run, [NODE], run.report);
-  const message = `Deleting ${name} (VM ${vmid}) removes it from the resource pool k8s, the backup job nightly; it also deletes 1 firewall rule, the snapshot old, the setting scsi1 backup=0, the setting scsi1 serial=osd0, the permissions of ann@pve on it`;
-  expect(events).toMatchObject([{ message }]);
+  const text = (await manager.describeDifferences(specify(NODE), [NODE])).join("\n");
+  expect(text).toContain("would lack scsi1: backup=0,serial=osd0");
+  expect(text).toContain("would lack high availability, because the API token lacks Sys.Console on /");
+  expect(text).toContain("would lack the snapshot old");
+  expect(text).not.toContain("k8s");
 });
 
 it.each<NonNullable<CastleNode["proxmox"]>>([

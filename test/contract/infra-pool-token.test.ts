@@ -45,7 +45,7 @@ async function asRoot(work: () => Promise<unknown>): Promise<void> {
 beforeAll(async () => {
   rack = await startRack(await part("terraform-provider-proxmox"), {
     grants,
-    jobs: { highAvailability, replication: new Set(), backup: new Set() },
+    jobs: { highAvailability },
     talosVersions: ["v1.11.5", versions.talos],
   });
   const connection = { ...rack.connection, pool: "castle" };

@@ -8,7 +8,6 @@ import {
   assertMachinesListed,
   readUnlistedNodes,
 } from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
-import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import {
   type NodeChangePlan,
   planRebuild,
@@ -41,7 +40,7 @@ import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { YesFlags, BudgetFlags } from "../flags.ts";
-import { createCommand, formatWarnings, type ResultOf, collectWarnings } from "../output.ts";
+import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
 import { formatUpResult, type RaiseFlags, runUp } from "./up.run.ts";
 import { assertDurable, createRotationStore, type KeyLossFlags } from "../../operations/rotate/durable.ts";
@@ -170,11 +169,10 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
       const target = await change.resolve(run, { path, text: spec, file: flags.file });
       if ("castle" in target) await assertConfigsValid({ ...castleContext, castle: target.castle });
       const plan = await change.plan(run, target);
-      const dropped = await checkRecreation(castleContext, run, plan);
-      return { ...plan, notes: [...(plan.notes ?? []), ...dropped], dropped, target };
+      await checkRecreation(castleContext, plan);
+      return { ...plan, target };
     },
-    apply: (run, { target, dropped }) => {
-      for (const message of dropped) run.report({ type: "warning", message });
+    apply: (run, { target }) => {
       start = performance.now();
       return operation(run, target);
     },
@@ -190,23 +188,16 @@ async function changeNodes<Target extends CastleNode | SpecEdit>(
   return { kind, data: { ...data, warnings }, text: [summary, ...formatWarnings(warnings)].join("\n") };
 }
 
-/**
- * Validates the configurations of the machines that are deleted and created again.
- * @returns what they lose outside of themselves, such as backup jobs
- */
-async function checkRecreation(context: CastleContext, run: CastleRun, { effects }: NodeChangePlan) {
+/** Validates the configurations of the machines that are deleted and created again. */
+async function checkRecreation(context: CastleContext, { effects }: NodeChangePlan) {
   const { castle } = context;
   const nodes = selectAffected(
     selectAffected(castle.nodes, effects, "delete-machine"),
     effects,
     "create-machine",
   );
-  if (nodes.length === 0) return [];
   const renewed = listWithEntries({ nodes }).map(({ name }) => name);
   if (renewed.length > 0) await assertConfigsValid({ ...context, castle: withNewMachines(castle, renewed) });
-  const { report, warnings } = collectWarnings(() => undefined);
-  await askProviders(run, ({ manager }, own) => manager?.warnOfDroppedJobs(own, nodes, report));
-  return warnings.map(({ message, hint }) => `${message}; ${hint}`);
 }
 
 function formatNodeChange(

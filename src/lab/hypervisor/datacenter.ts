@@ -1,4 +1,5 @@
 import type { Fleet } from "./inventory/fleet.ts";
+import type { Memberships } from "./inventory/memberships.ts";
 import type { StateFile } from "./inventory/state-file.ts";
 import type { Statistics } from "./inventory/statistics.ts";
 import type { Power } from "./power.ts";
@@ -14,6 +15,7 @@ export interface Datacenter {
   readonly fleet: Fleet;
   readonly power: Power;
   readonly highAvailability: HighAvailability;
+  readonly memberships: Memberships;
   readonly statistics: Statistics;
   /** SHA-256 of the server's certificate. */
   readonly fingerprint: string;

@@ -6,6 +6,7 @@ import { createApiServer } from "./api/server.ts";
 import { serverCertificate } from "./certificate.ts";
 import type { Datacenter } from "./datacenter.ts";
 import { Fleet } from "./inventory/fleet.ts";
+import { Memberships } from "./inventory/memberships.ts";
 import { StateFile } from "./inventory/state-file.ts";
 import { Statistics } from "./inventory/statistics.ts";
 import { Power } from "./power.ts";
@@ -75,6 +76,7 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
   await statistics.measure();
   const highAvailability = new HighAvailability(settings, fleet, power, (vm) => startMachine(datacenter, vm));
   const datacenter: Datacenter = {
+    memberships: new Memberships(settings),
     highAvailability,
     settings,
     file,

@@ -27,8 +27,8 @@ export interface HypervisorSettings {
   readonly timing?: Timing;
   /** What each host can give to one machine; memory in bytes. By default, there is no limit. */
   readonly capacity?: { readonly cores: number; readonly memory: number };
-  /** The IDs of the machines in each kind of job; read at every call. Deleting a machine with `purge` removes its ID. */
-  readonly jobs?: Readonly<Record<"highAvailability" | "replication" | "backup", Set<number>>>;
+  /** The IDs of the machines under high availability; read at every call. Deleting a machine with `purge` removes its ID. */
+  readonly jobs?: { readonly highAvailability: Set<number> };
   /** Backup jobs that select a resource pool: the pool by the job's ID. */
   readonly poolBackups?: Readonly<Record<string, string>>;
   /** By VM ID; read at every call. Deleting a machine removes its entry. */
@@ -42,8 +42,6 @@ export interface HypervisorSettings {
 interface MachineExtras {
   readonly firewallRules?: readonly Readonly<Record<string, string>>[];
   readonly snapshots?: readonly string[];
-  /** Those with a permission on the machine itself. */
-  readonly users?: readonly string[];
 }
 
 interface Mapping {

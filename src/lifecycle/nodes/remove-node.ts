@@ -83,6 +83,7 @@ async function deleteDrainedNode(
   if (keepsDisks) await keepAdoptedDisks(run, [node]);
   const { provider, run: own } = await getShare(run, node);
   await provider.discard(own, node, {
+    isFinal: !keepsDisks,
     guest: await openGuest(run, access.clients, node),
     wipe: async () => {
       await wipeNode({ ...access, run }, node);

@@ -1,39 +1,12 @@
+import { CARD_SLOT } from "../../spec/adopted-vm.ts";
 import { formatSize } from "../../spec/size.ts";
 import type { FoundMachine, NodeCards } from "../adoption.ts";
-import { findBootDisk, listDiskSlots, listOwnDisks } from "./disk-settings.ts";
+import { findBootDisk, listOwnDisks } from "./disk-settings.ts";
+import { describeShape, shortenShape } from "./inheritance/describe.ts";
 import type { LiveMachine } from "./machine-changes.ts";
 import { findCard, parseParts, readDiskSize, readStorage } from "./option-parts.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { QEMU_TAG } from "./virtual-machine.ts";
-
-/** The options that `proxmox` keeps for a new machine, each with the values that are not worth a line. */
-const KEPT_OPTIONS: Readonly<Record<string, RegExp>> = {
-  affinity: /^$/,
-  balloon: /^0$/,
-  "cpu.flags": /^$/,
-  cpulimit: /^0$/,
-  cpuunits: /^(100|1024)$/,
-  hugepages: /^$/,
-  "net0.firewall": /^0$/,
-  "net0.queues": /^0$/,
-  "net0.rate": /^0$/,
-  numa: /^0$/,
-  rng0: /^$/,
-  "scsi0.aio": /^io_uring$/,
-  "scsi0.backup": /^1$/,
-  "scsi0.cache": /^none$/,
-  "scsi0.iothread": /^0$/,
-  "scsi0.replicate": /^1$/,
-  scsihw: /^(?!virtio-scsi-single$)/,
-  serial0: /^(?!socket$)/,
-  startup: /^$/,
-  tablet: /^1$/,
-  vga: /^(type=)?std(,memory=16)?$/,
-  watchdog: /^$/,
-};
-
-/** Only root can set these, or castle has no key for them. */
-const OTHER_OPTIONS = /^(args|hookscript|vcpus|cicustom|(audio|parallel|virtiofs|numa)\d+|serial[1-3])$/;
 
 /** Describes an existing machine in the keys of castle.yaml. */
 export function describeMachine(node: NodeCards, { vmid, host, tags, current }: LiveMachine): FoundMachine {
@@ -42,10 +15,8 @@ export function describeMachine(node: NodeCards, { vmid, host, tags, current }: 
   const [first = "net0", system] = [findCard(current, mac), findBootDisk(current)];
   const datastore = readStorage(current[system] ?? "") ?? "";
   const disks = listOwnDisks(current, vmid).filter((slot) => slot !== system);
-  const cards = first === "net0" ? describeCards(node, current) : new Map<string, object>();
+  const cards = describeCards(node, current, first);
   const [pci, usb] = [describeMappings(current, "hostpci"), describeMappings(current, "usb")];
-  const described = new Set([first, system, ...disks, ...cards.keys(), ...pci.keys(), ...usb.keys()]);
-  const slots = listDiskSlots(current);
   const settings = {
     vmid,
     mac,
@@ -63,7 +34,6 @@ export function describeMachine(node: NodeCards, { vmid, host, tags, current }: 
     nics: [...cards.values()],
     pci: [...pci.values()],
     usb: [...usb.values()],
-    ...describeOptions(current, { scsi0: system === "scsi0", net0: first === "net0" }),
     "proxmox.tags": tags.filter((tag) => !/^castle([-.]|$)/i.test(tag)),
   };
   return {
@@ -71,11 +41,8 @@ export function describeMachine(node: NodeCards, { vmid, host, tags, current }: 
     datastore,
     ...describePort(current[first]),
     settings,
-    omitted: Object.keys(current)
-      .filter((key) => slots.includes(key) || /^(net|hostpci|usb)\d+$/.test(key) || OTHER_OPTIONS.test(key))
-      // A CSI driver attaches its volumes again by itself.
-      .filter((key) => !described.has(key) && !/-pvc-/.test(current[key] ?? ""))
-      .sort(),
+    card: first,
+    vm: shortenShape(describeShape(current, { disks: [system, ...disks], cards: [first, ...cards.keys()] })),
   };
 }
 
@@ -93,12 +60,16 @@ function describePort(option = ""): Pick<FoundMachine, "bridge" | "vlan" | "mtu"
   };
 }
 
-function describeCards({ cards }: NodeCards, options: MachineOptions): ReadonlyMap<string, object> {
+function describeCards(
+  { cards }: NodeCards,
+  options: MachineOptions,
+  first: string,
+): ReadonlyMap<string, object> {
   return new Map(
     Object.entries(options)
       .filter(
         ([key, value]) =>
-          /^net[1-9]\d*$/.test(key) && value.startsWith("virtio=") && !/,mtu=1(,|$)/.test(value),
+          CARD_SLOT.test(key) && key !== first && value.startsWith("virtio=") && !/,mtu=1(,|$)/.test(value),
       )
       .sort(compareSlots)
       .map(([key, value]) => {
@@ -124,17 +95,6 @@ function describeMappings(options: MachineOptions, bus: "hostpci" | "usb"): Read
         return [key, { mapping, ...flags, mdev, ...(usb3 === "1" && { usb3: true }) }];
       }),
   );
-}
-
-/** @param isSame whether a device is the one that has this slot in a new machine */
-function describeOptions(options: MachineOptions, isSame: Readonly<Record<string, boolean>>) {
-  const entries = Object.entries(KEPT_OPTIONS).flatMap(([path, usual]) => {
-    const [key = "", part] = path.split(".");
-    const value = part === undefined ? options[key] : parseParts(options[key] ?? "").get(part);
-    if (value === undefined || usual.test(value) || isSame[key] === false) return [];
-    return [[`proxmox.${path}`, /^(0|[1-9]\d*)$/.test(value) ? Number(value) : value] as const];
-  });
-  return Object.fromEntries(entries);
 }
 
 function compareSlots([one]: readonly [string, string], [other]: readonly [string, string]): number {

@@ -1,4 +1,5 @@
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { dropAdoption } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
@@ -10,13 +11,16 @@ import { describeChange } from "../plan.ts";
 import type { Machine } from "../provider.ts";
 import { describeMachine } from "./adopt-machine.ts";
 import { adaptHint } from "./fit/draft-spec.ts";
+import { compareMachines } from "./inheritance/compare.ts";
+import { readJoinAccess } from "./inheritance/obstacles.ts";
+import { readLive } from "./inheritance/records.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
-import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { listOptionFaults, type OptionAccess, readOptionAccess } from "./option-faults.ts";
 import { findCard } from "./option-parts.ts";
 import { ADOPTED_TAG, joinTags, ownershipTag } from "./ownership.ts";
 import { type ApiAccess, ProxmoxClient, withProxmox } from "./proxmox-client.ts";
+import { listSnapshots } from "./snapshots.ts";
 
 const PARALLEL_CALLS = 6;
 /** The settings of castle's own machines that an owner may want too. */
@@ -53,17 +57,31 @@ export function surveyMachines(
     const [first] = machines.values();
     const storages = first === undefined ? [] : await client.storages(first.host, signal);
     const optionAccess = await readOptionAccess(client, access, signal);
-    const losses = await describeDroppedJobs(
-      { client, signal },
-      [...found].map(([name, { vmid }]) => ({ name, vmid })),
-    );
+    const api = { client, signal };
+    const joinAccess = await readJoinAccess(api, access.pool);
+    const guests = listed.filter((guest) => [...found.values()].some(({ vmid }) => vmid === guest.vmid));
+    const live = await mapLimit(guests, PARALLEL_CALLS, async (guest) => ({
+      ...(await readLive(api, guest, access.pool)),
+      snapshots: await listSnapshots(api, guest).catch(ignoreFailure),
+    }));
+    const compare = (castle: Castle) => {
+      const pairs = listVirtual(castle).flatMap((node) =>
+        live
+          .filter(({ guest }) => guest.vmid === node.vmid)
+          .map(({ snapshots, ...old }) => {
+            const tagged = { ...old.options, tags: joinTags([...old.guest.tags, ADOPTED_TAG]) };
+            return { node, snapshots, old: { ...old, options: tagged, node, address: node.address } };
+          }),
+      );
+      return compareMachines({ castle, connection: { ...castle.hypervisor, ...access } }, joinAccess, pairs);
+    };
     return {
       machines,
       hosts: [...hosts.keys()].filter((host) => hosts.get(host) === "online").sort(),
       imageDatastore: storages.find(({ content, shared }) => content.includes("import") && !shared)?.storage,
       review: (castle) => ({
         ...review(castle, access, found),
-        notes: [...listRecreationNotes(castle, optionAccess), ...losses],
+        notes: [...listRecreationNotes(castle, optionAccess), ...compare(castle)],
       }),
     };
   });

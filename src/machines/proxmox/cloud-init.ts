@@ -1,6 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { Machine } from "../provider.ts";
+import { placeCloudInit } from "./inheritance/layout.ts";
 import { parseParts, readStorage } from "./option-parts.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
@@ -13,16 +14,20 @@ const CLOUD_INIT_SLOT = "ide2";
 export function renderCloudInit({ network }: Castle, node: CastleNode, datastore: string): object {
   return {
     datastore_id: datastore,
-    interface: CLOUD_INIT_SLOT,
+    interface: placeCloudInit(node),
     dns: { servers: network.dns },
     ip_config: { ipv4: { address: `${node.address}/${network.prefix}`, gateway: network.gateway } },
   };
 }
 
-export function defineCloudInitNetwork({ castle: { network }, node }: MachineSpec): readonly Setting[] {
+export function defineCloudInitNetwork(
+  { castle: { network }, node }: MachineSpec,
+  card = "net0",
+): readonly Setting[] {
+  const key = card.replace("net", "ipconfig");
   return [
-    definePart("initialization", "ipconfig0", "ip", `${node.address}/${network.prefix}`),
-    definePart("initialization", "ipconfig0", "gw", network.gateway),
+    definePart("initialization", key, "ip", `${node.address}/${network.prefix}`),
+    definePart("initialization", key, "gw", network.gateway),
     defineOption("initialization", "nameserver", network.dns.join(" ")),
   ];
 }
@@ -56,7 +61,11 @@ export function defineCloudInitDrive(storage: string, options: MachineOptions): 
 
 /** @throws CastleError infra/plan-refused */
 export function readCloudInitAddress({ name, vmid, host }: Machine, options: MachineOptions): string {
-  const address = /\bip=([\d.]+)/.exec(options["ipconfig0"] ?? "")?.[1];
+  // The node of a successor may have its address on another card.
+  const routed = Object.keys(options)
+    .sort()
+    .find((key) => key.startsWith("ipconfig") && options[key]?.includes("gw="));
+  const address = /\bip=([\d.]+)/.exec(options[routed ?? "ipconfig0"] ?? "")?.[1];
   if (address !== undefined) return address;
   throw new CastleError("infra/plan-refused", {
     message: `The address of ${name} is unknown: VM ${vmid} on ${host} has none in ipconfig0`,

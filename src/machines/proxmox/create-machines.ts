@@ -8,26 +8,27 @@ import type { PlanSummary } from "../plan.ts";
 import type { ApplyHooks, MachinePlan, MachineRun } from "../provider.ts";
 import { listReplaced } from "./handover.ts";
 import { findMissingImages, listImages, type TalosImage } from "./image.ts";
+import { joinNewMachines } from "./inheritance/join.ts";
+import { readJoinAccess, staysInBackups } from "./inheritance/obstacles.ts";
+import { forgetMachines, recordMachines, resolveInheritance } from "./inheritance/records.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
 import { tagNewMachines } from "./resource-pool.ts";
 import { readState } from "./state-file.ts";
 import { ensureDataDisks, planDataDisks } from "./storage/data-disks.ts";
+import type { TerraformOptions } from "./terraform-session.ts";
 import { Terraform } from "./terraform.ts";
 import { startsLater } from "./virtual-machine.ts";
 import { listHolders, omitHeldDisks } from "./adopted-disks/inventory.ts";
 
 export type ProxmoxRun = MachineRun & Omit<ProxmoxQuery, "signal">;
 
-/**
- * @param step the step whose substeps Terraform's resources become
- * @param onApplied receives the address of each resource that was created or changed
- */
-export function createTerraform(
+/** @param step the step whose substeps Terraform's resources become */
+function createTerraform(
   { castle, connection, home, programs, report }: ProxmoxRun,
   step = "machines",
-  onApplied?: (address: string) => void,
+  more: Pick<TerraformOptions, "onApplied" | "beforeStart" | "unpurged"> = {},
 ): Terraform {
   return new Terraform({
     castle,
@@ -36,7 +37,7 @@ export function createTerraform(
     program: programs.terraform,
     ...(programs.terraformConfig === undefined ? {} : { cliConfig: programs.terraformConfig }),
     report: asSubsteps(step, report),
-    ...(onApplied === undefined ? {} : { onApplied }),
+    ...more,
   });
 }
 
@@ -57,14 +58,18 @@ export async function planMachines(run: ProxmoxRun): Promise<MachinePlan> {
 }
 
 export async function applyMachines(
-  run: ProxmoxRun,
+  asked: ProxmoxRun,
   { check, after, onRunning }: ApplyHooks,
 ): Promise<PlanSummary> {
+  const run = await resolveInheritance(asked);
   const { castle, connection, client, report, signal } = run;
   const { nodes } = omitHeldDisks(castle, await listHolders(run));
-  const terraform = createTerraform(run, "machines", (address) => {
-    const node = nodes.find(({ name }) => machineAddress(name) === address);
-    if (node !== undefined && !startsLater(node, connection)) onRunning([node.name]);
+  const terraform = createTerraform(run, "machines", {
+    beforeStart: () => joinNewMachines(run, "created"),
+    onApplied: (address) => {
+      const node = nodes.find(({ name }) => machineAddress(name) === address);
+      if (node !== undefined && !startsLater(node, connection)) onRunning([node.name]);
+    },
   });
   const onWait = (message: string) => report({ type: "progress", id: "machines", message });
   await tagNewMachines(run);
@@ -86,6 +91,7 @@ export async function applyMachines(
   }
   await terraform.apply(signal);
   onRunning(names);
+  await joinNewMachines(run, "started");
   return plan;
 }
 
@@ -93,15 +99,36 @@ export async function applyMachines(
 export async function assertReady(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<void> {
   const { connection, client, signal } = run;
   await assertHostsOnline(client, run.castle, { leaving, signal });
-  const castle = withNewMachines(
+  const renewed = withNewMachines(
     withReplaced(run.castle, await listReplaced(run)),
     leaving.map(({ name }) => name),
   );
+  const { castle } = await resolveInheritance({ ...run, castle: renewed }, leaving);
   assertNoFaults(await preflight(castle, connection, { client, signal, leaving }));
   await waitForImages(
     { ...run, castle },
     await findMissingImages(client, listImages(castle), connection.imageDatastore, signal),
   );
+}
+
+/** @see MachineManager.remove */
+export async function removeMachines(
+  run: ProxmoxRun,
+  step: string,
+  names?: readonly string[],
+  isFinal = false,
+): Promise<readonly string[]> {
+  const { castle, connection, report, signal } = run;
+  const returning = castle.nodes.filter(({ name }) => !isFinal && (names?.includes(name) ?? true));
+  const recorded = await recordMachines(run, returning, report);
+  const access = recorded.length === 0 ? undefined : await readJoinAccess(run, connection.pool);
+  const unpurged = recorded
+    .filter((old) => access && staysInBackups(access, old))
+    .map(({ node }) => node.vmid);
+  const terraform = createTerraform(run, step, { unpurged });
+  if (names === undefined) return terraform.destroy(signal);
+  if (isFinal) await forgetMachines(run, names, report);
+  return terraform.remove(names, signal);
 }
 
 export async function downloadImages(run: ProxmoxRun): Promise<void> {

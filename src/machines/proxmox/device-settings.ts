@@ -1,5 +1,5 @@
 import type { CastleNode } from "../../spec/castle.ts";
-import { formatParts, parseParts } from "./option-parts.ts";
+import { findCard, formatParts, parseParts } from "./option-parts.ts";
 import { parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import type { Setting } from "./setting.ts";
@@ -17,7 +17,7 @@ interface DeviceKind {
 const KINDS: readonly DeviceKind[] = [
   {
     attribute: "network_device",
-    slots: listSlots("net", 32).slice(1),
+    slots: listSlots("net", 32),
     defaults: { virtio: "", bridge: "", tag: "", mtu: "" },
     list: ({ nics }) => nics.map(({ mac, bridge, vlan, mtu }) => ({ virtio: mac, bridge, tag: vlan, mtu })),
   },
@@ -39,14 +39,14 @@ const DEVICE_TAG = /^castle\.((?:net|hostpci|usb)\d+)\./;
 
 /** The tags of a new machine's devices. */
 export function listDeviceTags(node: CastleNode): readonly string[] {
-  return defineDevices(node, {}).map(({ key, wanted }) => formatTag(key, wanted));
+  return defineDevices(node, {}).map(({ key, wanted }) => formatDeviceTag(key, wanted));
 }
 
 /** The machine's tags, without those of devices that it no longer has. */
 export function dropStaleTags(options: MachineOptions): readonly string[] {
   return parseTags(options["tags"]).filter((tag) => {
     const slot = DEVICE_TAG.exec(tag)?.[1];
-    return slot === undefined || tag === formatTag(slot, options[slot]);
+    return slot === undefined || tag === formatDeviceTag(slot, options[slot]);
   });
 }
 
@@ -57,18 +57,20 @@ export function dropStaleTags(options: MachineOptions): readonly string[] {
 export function defineDevices(node: CastleNode, options: MachineOptions): readonly Setting[] {
   const tags = parseTags(options["tags"]);
   const isOwn = (slot: string) =>
-    tags.includes(formatTag(slot, options[slot])) ||
+    tags.includes(formatDeviceTag(slot, options[slot])) ||
     node.nics.some(({ mac }) => options[slot]?.includes(mac) === true);
+  const first = (node.adopted && findCard(options, node.mac)) ?? "net0";
   return KINDS.flatMap((kind) => {
+    const slots = kind.slots.filter((slot) => slot !== first);
     const wanted = new Map<string, string>();
     const missing: string[] = [];
     for (const parts of kind.list(node)) {
       const device = formatDevice(kind, (part) => parts[part]);
-      const slot = kind.slots.find((one) => !wanted.has(one) && identify(options[one]) === identify(device));
+      const slot = slots.find((one) => !wanted.has(one) && identify(options[one]) === identify(device));
       if (slot === undefined) missing.push(device);
       else wanted.set(slot, device);
     }
-    return kind.slots.flatMap((slot) => {
+    return slots.flatMap((slot) => {
       if (slot in options && !isOwn(slot)) return [];
       const device = wanted.get(slot) ?? missing.shift();
       return device !== undefined || slot in options ? [defineSlot(kind, slot, device, tags)] : [];
@@ -99,7 +101,10 @@ function defineSlot(
       );
       const value = formatParts(new Map([...parseParts(wanted), ...kept]));
       return [
-        { action: "config", form: { [key]: value, tags: [...others, formatTag(key, wanted)].join(";") } },
+        {
+          action: "config",
+          form: { [key]: value, tags: [...others, formatDeviceTag(key, wanted)].join(";") },
+        },
       ];
     },
   };
@@ -125,7 +130,7 @@ function identify(option = ""): string {
 }
 
 /** For example castle.hostpci0.igpu. */
-function formatTag(slot: string, option: string | undefined): string {
+export function formatDeviceTag(slot: string, option: string | undefined): string {
   return `castle.${slot}.${identify(option).replaceAll(":", "").toLowerCase()}`;
 }
 

@@ -2,7 +2,7 @@ import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitDrive, isCloudInitDrive } from "./cloud-init.ts";
 import { parseParts, readDiskSize, readStorage } from "./option-parts.ts";
-import { ADOPTED_TAG, joinTags, parseTags } from "./ownership.ts";
+import { ADOPTED_TAG, INHERITED_TAG, joinTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
 import { DATA_SERIAL, type Disk, EFI_DISK, listDisks, SYSTEM_DISK, TPM_DISK } from "./virtual-machine.ts";
@@ -74,11 +74,11 @@ export function findDiskConflicts(node: CastleNode, options: MachineOptions): re
  */
 export function findDataDisks(
   options: MachineOptions,
-  node: Pick<CastleNode, "adopted" | "vmid">,
+  node: Pick<CastleNode, "vmid">,
 ): ReadonlyMap<number, string> {
   const marked = findMarkedDisks(options);
   const listed = readSlotsTag(parseTags(options["tags"]));
-  if (!hasAdoptedMachine(node) && listed.length === 0) return marked;
+  if (!hasAdoptedDisks(parseTags(options["tags"]))) return marked;
   const unmarked = listOwnDataDisks(options, node.vmid).filter(
     (slot) => ![...marked.values()].includes(slot),
   );
@@ -132,9 +132,11 @@ export function listOwnDisks(options: MachineOptions, vmid: number): readonly st
   );
 }
 
-/** The system disk of an adopted machine is the first that it boots from. */
+/** The system disk of an adopted machine or its successor is the first that it boots from. */
 export function findSystemDisk(options: MachineOptions): string {
-  return parseTags(options["tags"]).includes(ADOPTED_TAG) ? findBootDisk(options) : SYSTEM_DISK;
+  return parseTags(options["tags"]).some((tag) => tag === ADOPTED_TAG || tag === INHERITED_TAG)
+    ? findBootDisk(options)
+    : SYSTEM_DISK;
 }
 
 export function findBootDisk(options: MachineOptions): string {
@@ -165,7 +167,7 @@ function findMarkedDisks(options: MachineOptions): ReadonlyMap<number, string> {
 function defineBootDisks(node: CastleNode, system: Disk, options: MachineOptions): readonly Setting[] {
   return [
     ...defineCloudInitDrive(system.datastore, options),
-    ...(SYSTEM_DISK in options ? defineSystemDisk(options) : []),
+    ...(node.adopted === undefined && SYSTEM_DISK in options ? defineSystemDisk(options) : []),
     ...(node.firmware === "uefi" && EFI_DISK in options ? [defineStorage("EFI disk", EFI_DISK, system)] : []),
     ...(node.secureBoot && TPM_DISK in options ? [defineStorage("TPM", TPM_DISK, system)] : []),
   ];

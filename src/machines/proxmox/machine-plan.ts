@@ -129,3 +129,14 @@ function planNewId({ node }: MachineSpec, { vmid, host }: StateMachine): Resourc
     machine: { name: node.name, vmid, host },
   };
 }
+
+/** Points to a command that drains a node and removes it from etcd and Kubernetes before deleting its machine. */
+export function refusalHint({ replaces, destroys }: PlanSummary): string {
+  if (destroys.some(isMachine))
+    return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then remove it with castle scale`;
+  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones, which erases its system disk and those in disks: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
+}
+
+function namesOf(changes: readonly ResourceChange[]): readonly string[] {
+  return changes.flatMap(({ machine }) => (machine === undefined ? [] : [machine.name]));
+}

@@ -3,16 +3,24 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { defineCloudInitNetwork } from "./cloud-init.ts";
 import { defineDevices, dropStaleTags } from "./device-settings.ts";
 import { defineDisks, defineStorageDisk, findDiskConflicts } from "./disk-settings.ts";
-import { normalizeBoolean } from "./option-parts.ts";
+import { placeCards, readShape } from "./inheritance/layout.ts";
+import { findCard, normalizeBoolean, parseParts } from "./option-parts.ts";
 import { joinTags, machineTags, parseTags } from "./ownership.ts";
 import type { MachineOptions } from "./proxmox-client.ts";
 import { defineOption, definePart, type MachineSpec, setOption, type Setting } from "./setting.ts";
-import { CPU_TYPE, MACHINE_TYPES, QEMU_TAG, SCSI_CONTROLLER, TPM_DISK } from "./virtual-machine.ts";
+import {
+  CPU_TYPE,
+  MACHINE_TYPES,
+  QEMU_TAG,
+  SCSI_CONTROLLER,
+  specifyFirstCard,
+  TPM_DISK,
+} from "./virtual-machine.ts";
 
 /** Everything that castle keeps in line with the spec after `virtualMachine` has created the machine. */
 export function listSettings(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
   const stated = defineFurtherOptions(spec.node, options);
-  const own = hasAdoptedMachine(spec.node) ? listForAdopted(spec, options) : listForCreated(spec, options);
+  const own = spec.node.adopted ? listForAdopted(spec, options) : listForCreated(spec, options);
   return [...own.filter(({ name }) => stated.every((other) => other.name !== name)), ...stated];
 }
 
@@ -22,7 +30,9 @@ function listForAdopted(spec: MachineSpec, options: MachineOptions): readonly Se
   const sockets = Number(options["sockets"] ?? 1);
   const perSocket = node.cores % sockets === 0 ? node.cores / sockets : undefined;
   return [
-    { ...defineTags(node, options, []), isHarmless: true },
+    ...(hasAdoptedMachine(node)
+      ? [{ ...defineTags(node, options, []), isHarmless: true as const }]
+      : listForSuccessor(spec, options)),
     ...defineProcessors(perSocket ?? node.cores, perSocket === undefined ? 1 : sockets),
     ...(node.cpuType === undefined ? [] : [defineCpuType(node.cpuType)]),
     ...(node.machine === undefined ? [] : [defineMachineType(node.machine)]),
@@ -31,6 +41,23 @@ function listForAdopted(spec: MachineSpec, options: MachineOptions): readonly Se
     ...defineDisks(spec, options),
     ...defineStorageDisk(spec, options),
     ...defineDevices(node, options),
+  ];
+}
+
+/** What castle keeps in line on a successor, but not on the machine that was adopted. */
+function listForSuccessor(spec: MachineSpec, options: MachineOptions): readonly Setting[] {
+  const { castle, node, connection } = spec;
+  const key = findCard(options, node.mac) ?? placeCards(node)[0];
+  const { bridge, vlan, mtu } = specifyFirstCard(castle, node, connection, key);
+  const followsBridge = parseParts(options[key] ?? "").get("mtu") === "1" && !readShape(node, key).has("mtu");
+  return [
+    { ...defineOption("name", "name", node.name), isHarmless: true },
+    { ...defineTags(node, options, machineTags(castle.name, node)), isHarmless: true },
+    defineCard(key, node.mac, bridge, /^[^=]+/.exec(options[key] ?? "")?.[0]),
+    definePart("network_device", key, "bridge", bridge),
+    definePart("network_device", key, "tag", vlan?.toString()),
+    ...(mtu === undefined || followsBridge ? [] : [definePart("network_device", key, "mtu", String(mtu))]),
+    ...defineCloudInitNetwork(spec, key),
   ];
 }
 
@@ -158,8 +185,8 @@ function defineAgent(isEnabled: boolean): Setting {
 }
 
 /** Proxmox writes a card's model and address first, as one part. */
-function defineCard(key: string, mac: string, bridge: string): Setting {
-  const wanted = `virtio=${mac}`;
+function defineCard(key: string, mac: string, bridge: string, model = "virtio"): Setting {
+  const wanted = `${model}=${mac}`;
   return {
     ...defineOption("network_device", key, wanted),
     read: (option) => /^[^,]+/.exec(option)?.[0].replace(/=.*/, (address) => address.toUpperCase()),

@@ -8,7 +8,7 @@ import type { ProxmoxQuery } from "./proxmox-client.ts";
 
 const MAINTENANCE_TAG = "castle.maintenance";
 /** The machine started with its host before the maintenance. */
-const ONBOOT_TAG = "castle.onboot";
+export const ONBOOT_TAG = "castle.onboot";
 /** Followed by the host in maintenance, because high availability moves even a stopped machine off a host that is down. */
 const HOST_TAG = `${MAINTENANCE_TAG}.`;
 

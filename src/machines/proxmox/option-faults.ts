@@ -12,13 +12,18 @@ import type { Permissions } from "./proxmox-responses.ts";
 
 /** Proxmox reserves every other option for root@pam, and a token of root@pam does not count. */
 const TOKEN_OPTIONS = [
-  /^(scsi|virtio|sata|ide|net|ipconfig|numa|serial|virtiofs)\d+$/,
-  /^(allow-ksm|balloon|cpu|cpulimit|cpuunits|numa|shares|smp)$/,
-  /^(acpi|audio0|cdrom|hotplug|kvm|rng0|scsihw|smbios1|tablet|vga|vmstatestorage|watchdog)$/,
+  /^(scsi|virtio|sata|ide|net|ipconfig|numa|virtiofs)\d+$/,
+  /^(allow-ksm|balloon|cpu|cpulimit|cpuunits|numa|shares|smp|sockets|vcpus)$/,
+  /^(acpi|audio0|cdrom|hotplug|kvm|machine|rng0|scsihw|smbios1|tablet|vga|vmstatestorage|watchdog)$/,
   /^(agent|autostart|description|freeze|keyboard|localtime|migrate_downtime|migrate_speed)$/,
   /^(onboot|ostype|protection|reboot|startdate|startup|tdf)$/,
   /^(cicustom|citype|ciupgrade|ciuser|searchdomain|sshkeys)$/,
 ];
+
+export function isTokenOption(key: string, value: string): boolean {
+  if (/^(serial|usb)\d/.test(key)) return /^(socket|(host=)?spice)(,|$)/.test(value);
+  return TOKEN_OPTIONS.some((pattern) => pattern.test(key));
+}
 
 const SYS_MODIFY = { path: "/", privilege: "Sys.Modify" };
 
@@ -89,7 +94,7 @@ function checkOptions(access: OptionAccess, { node, options }: OptionTarget): re
   return Object.entries(node.proxmox ?? {}).flatMap(([key, stated]) => {
     if (!changed.some((setting) => setting.key === key)) return [];
     const value = typeof stated === "string" ? stated : formatParts(new Map(Object.entries(stated)));
-    if (!TOKEN_OPTIONS.some((pattern) => pattern.test(key)) || (/^serial\d/.test(key) && value !== "socket"))
+    if (!isTokenOption(key, value))
       return {
         message: `proxmox.${key} is not an option that Proxmox lets an API token set`,
         hint: `remove it from castle.yaml. If root sets it with qm set ID --${key} VALUE, it stays until the machine is deleted`,
@@ -106,7 +111,7 @@ function checkOptions(access: OptionAccess, { node, options }: OptionTarget): re
 }
 
 /** What an option needs besides the role Castle. */
-function findExtraPrivilege(key: string, value: string): typeof SYS_MODIFY | undefined {
+export function findExtraPrivilege(key: string, value: string): typeof SYS_MODIFY | undefined {
   if (key === "startup") return SYS_MODIFY;
   if (key === "rng0" && parseParts(value, "source").get("source") === "/dev/hwrng")
     return { path: "/mapping/hwrng", privilege: MAPPING_USE };

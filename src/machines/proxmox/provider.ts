@@ -1,3 +1,4 @@
+import { listWithEntries } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
 import { getLab } from "../../spec/lab.ts";
@@ -8,9 +9,9 @@ import type { ProxmoxConnection } from "./connection.ts";
 import {
   applyMachines,
   assertReady,
-  createTerraform,
   downloadImages,
   planMachines,
+  removeMachines,
 } from "./create-machines.ts";
 import { discoverHosts } from "./discover-hosts.ts";
 import { findExtraDisks } from "./foreign-devices.ts";
@@ -22,9 +23,10 @@ import {
   restoreMarks,
   tagAdopted,
 } from "./handover.ts";
+import { describeDifferences } from "./inheritance/compare.ts";
+import { recordMachines } from "./inheritance/records.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
 import { assertDeletable, assertPowerPrivileges, assertTaggable, assertWipeable } from "./machine-guards.ts";
-import { describeDroppedJobs } from "./machine-jobs.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, assertStartable, resetMachine, restartMachine } from "./machine-restart.ts";
 import { findConflicts } from "./machine-settings.ts";
@@ -85,7 +87,11 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       assertOutliveMachines: (query) => assertDisksOutliveMachines(connect(query)),
       listAdopted: (query) => listAdoptedDisks(connect(query)),
       assertKeepable: async (query, nodes) => assertNoFaults(await findKeepFaults(connect(query), nodes)),
-      keepAdopted: (query, nodes, report) => keepDisks(connect(query), nodes, report),
+      keepAdopted: async (query, nodes, report) => {
+        // While the machines still have their disks.
+        await recordMachines(connect(query), listWithEntries({ nodes }), report);
+        await keepDisks(connect(query), nodes, report);
+      },
       removeAdopted: (query) => deleteHeldDisks(connect(query)),
       listExtra: (query, nodes, report) => findExtraDisks(connect(query), nodes, report),
       detachCsi: (query, report) => detachCsiDisks(connect(query), report),
@@ -149,8 +155,8 @@ function createManager(
       return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
     },
     listReplaced: (query) => listReplaced(connect(query)),
-    describeDifferences: ({ signal }, nodes) =>
-      describeDroppedJobs({ client, signal, pool: connection.pool }, nodes),
+    describeDifferences: (query, nodes) => describeDifferences(connect(query), nodes),
+    record: async (query, report) => void (await recordMachines(connect(query), query.castle.nodes, report)),
     adopt: (query, nodes) => tagAdopted(connect(query), nodes),
     assertTaggable: (query) => assertTaggable(connect(query)),
     listMarks: (query) => listMarks(connect(query)),
@@ -166,16 +172,7 @@ function createManager(
     },
     readAddress: async ({ signal }, machine) =>
       readCloudInitAddress(machine, await client.options(machine, "current", signal)),
-    warnOfDroppedJobs: async ({ castle, signal }, nodes, report) => {
-      if (getLab(castle) !== undefined) return;
-      const hint = "note these settings first, and afterward set them for the new machine in Proxmox";
-      for (const message of await describeDroppedJobs({ client, signal, pool: connection.pool }, nodes))
-        report({ type: "warning", message, hint });
-    },
-    remove: (run, step, nodes) => {
-      const terraform = createTerraform(connect(run), step);
-      return nodes === undefined ? terraform.destroy(run.signal) : terraform.remove(nodes, run.signal);
-    },
+    remove: (run, step, nodes, isFinal) => removeMachines(connect(run), step, nodes, isFinal),
     render: (castle) => {
       const files = new Map([["main.tf.json", render(castle, connection)]]);
       return connection.trust.kind === "certificate"

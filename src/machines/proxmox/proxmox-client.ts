@@ -297,6 +297,20 @@ export class ProxmoxClient {
     return this.#parse(path, answer, parseJson(await response.text()));
   }
 
+  /** Writes to a path of the API that starts no task. @param form the values of a list are on separate lines */
+  async write(
+    method: "POST" | "PUT",
+    path: string,
+    form: MachineOptions,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    const fields = Object.entries(form).flatMap(([key, value]) =>
+      (key === "exclude-path" ? value.split("\n") : [value]).map((one): [string, string] => [key, one]),
+    );
+    const response = await this.#send(path, signal, method, fields);
+    if (!response.ok) throw await responseFailure(this.#connection, path, response);
+  }
+
   /** Whether no guest has this ID, including those that the token may not see. */
   async isIdFree(vmid: number, signal?: AbortSignal): Promise<boolean> {
     return this.get(`cluster/nextid?vmid=${vmid}`, z.unknown(), signal).then(
@@ -338,7 +352,7 @@ export class ProxmoxClient {
     path: string,
     signal?: AbortSignal,
     method = "GET",
-    form?: Readonly<Record<string, string>>,
+    form?: MachineOptions | [string, string][],
   ): Promise<Response> {
     const send = () =>
       fetch(`${this.#connection.endpoint}/api2/json/${path}`, {

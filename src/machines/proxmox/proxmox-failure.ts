@@ -126,3 +126,8 @@ function adviseGrant({ token, pool }: Pick<ProxmoxConnection, "token" | "pool">,
     ? [asRoot, ...pveumLines(readTokenId(token), {}, [])].join("\n")
     : "castle plan shows what the token lacks";
 }
+
+/** Whether Proxmox has received a request and rejected it. A status above 501 means that it did not reach its host. */
+export function isRefusal(error: unknown): error is CastleError {
+  return error instanceof CastleError && Number(error.details["status"]) <= 501;
+}

@@ -33,9 +33,11 @@ export interface MachineSpec {
 }
 
 /** The part of an option that Proxmox writes first and without its name. */
-const UNNAMED_PARTS: Readonly<Record<string, string>> = {
+export const UNNAMED_PARTS: Readonly<Record<string, string>> = {
   agent: "enabled",
   cpu: "cputype",
+  machine: "type",
+  memory: "current",
   rng0: "source",
   startup: "order",
   vga: "type",

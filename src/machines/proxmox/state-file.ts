@@ -82,10 +82,12 @@ export async function readState(directory: string): Promise<readonly StateResour
 /**
  * Adds minimal entries for existing machines to the state, and prepares all machines for the provider. Terraform must
  * not be running in the folder.
+ * @param unpurged the IDs of the machines that stay in their backup jobs when they are deleted
  */
 export async function prepareState(
   directory: string,
   machines: readonly { readonly address: string; readonly machine: StateMachine }[] = [],
+  unpurged: readonly number[] = [],
 ): Promise<void> {
   const path = join(directory, "terraform.tfstate");
   const text = await readFile(path, "utf8").catch((error: unknown) => {
@@ -109,7 +111,7 @@ export async function prepareState(
   }));
   const resources = [...state.resources, ...added].map((resource) =>
     resource.type === MACHINE_TYPE
-      ? { ...resource, instances: resource.instances.map(prepareMachine) }
+      ? { ...resource, instances: resource.instances.map((one) => prepareMachine(one, unpurged)) }
       : resource,
   );
   if (isDeepStrictEqual(resources, state.resources)) return;
@@ -123,12 +125,16 @@ export async function prepareState(
  * deleting. The status is dropped too: Terraform would replace a partly created machine, which castle completes
  * instead.
  */
-function prepareMachine({
-  status: _status,
-  ...instance
-}: z.infer<typeof Instance>): z.infer<typeof Instance> {
+function prepareMachine(
+  { status: _status, ...instance }: z.infer<typeof Instance>,
+  unpurged: readonly number[],
+): z.infer<typeof Instance> {
   const agent = [{ enabled: true, timeout: "15m", trim: false, type: "virtio", wait_for_ip: [NO_WAIT] }];
-  return { ...instance, attributes: { ...instance.attributes, agent, stop_on_destroy: true } };
+  const purges = !unpurged.includes(Number(instance.attributes?.["id"]));
+  return {
+    ...instance,
+    attributes: { ...instance.attributes, agent, stop_on_destroy: true, purge_on_destroy: purges },
+  };
 }
 
 const NO_WAIT = { disabled: true, ipv4: false, ipv6: false };

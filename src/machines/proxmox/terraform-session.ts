@@ -24,6 +24,10 @@ export interface TerraformOptions {
   readonly report: Report;
   /** Receives the address of each resource that was made, changed or deleted. */
   readonly onApplied?: (address: string) => void;
+  /** Runs before new machines start, also for those that an interrupted run has created. */
+  readonly beforeStart?: () => Promise<void>;
+  /** The IDs of the machines that stay in their backup jobs when they are deleted. */
+  readonly unpurged?: readonly number[];
 }
 
 export interface CallOptions {

@@ -4,19 +4,13 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
-import { IMAGE_TYPE, isMachine, machineAddress } from "../address.ts";
-import {
-  describeChange,
-  EMPTY_PLAN,
-  listResources,
-  type PlanSummary,
-  type ResourceChange,
-  summarizeCreation,
-} from "../plan.ts";
+import { IMAGE_TYPE, machineAddress } from "../address.ts";
+import { describeChange, EMPTY_PLAN, listResources, type PlanSummary, summarizeCreation } from "../plan.ts";
 import { findOrphans, findSupersededImages, type Orphan, writeImports } from "./adoption.ts";
 import { IMAGE_DOWNLOAD_TIMEOUT_S } from "./image.ts";
+import { shapeNewMachines } from "./inheritance/shape.ts";
 import { updateMachine } from "./machine-changes.ts";
-import { addMachineChanges } from "./machine-plan.ts";
+import { addMachineChanges, refusalHint } from "./machine-plan.ts";
 import { assertHostsOnline, findOfflineResources } from "./offline-hosts.ts";
 import { assertOwned } from "./ownership.ts";
 import { summarize } from "./plan-summary.ts";
@@ -133,6 +127,7 @@ export class Terraform {
       });
     }
     for (const message of planned.notes ?? []) this.#options.report({ type: "warning", message });
+    await this.#prepareNewMachines(signal);
     if (planned.clean) return planned;
     const touched = [...planned.updates, ...planned.replaces, ...planned.destroys];
     await this.#assertOwned(
@@ -153,6 +148,7 @@ export class Terraform {
     await rm(join(directory, PLAN_FILE), { force: true });
     await writeImports(directory, []);
     await this.#tagNewMachines(signal);
+    await this.#prepareNewMachines(signal);
     await this.#startRemaining(planned, signal);
     return planned;
   }
@@ -160,6 +156,14 @@ export class Terraform {
   #tagNewMachines(signal: AbortSignal | undefined): Promise<void> {
     const { castle, connection } = this.#options;
     return withProxmox(connection, (client) => tagNewMachines({ castle, connection, client, signal }));
+  }
+
+  async #prepareNewMachines(signal: AbortSignal | undefined): Promise<void> {
+    const { castle, connection, report, beforeStart } = this.#options;
+    await withProxmox(connection, (client) =>
+      shapeNewMachines({ castle, connection, client, signal }, report),
+    );
+    await beforeStart?.();
   }
 
   async #startRemaining({ creates }: PlanSummary, signal: AbortSignal | undefined): Promise<void> {
@@ -229,11 +233,7 @@ export class Terraform {
     const state = await readState(directory);
     const machines = state.flatMap(({ machine }) => (machine === undefined ? [] : [machine]));
     if (state.length === 0) return [];
-    await this.#assertOwned(machines, signal);
-    await this.#session.call(["apply", "-destroy", "-json", "-input=false", "-auto-approve", LOCK], {
-      timeout: TIMEOUTS.apply,
-      signal,
-    });
+    await this.#delete(machines, [], signal);
     await removeTakeover(directory);
     return machines.map(({ name }) => name);
   }
@@ -259,10 +259,19 @@ export class Terraform {
     if ((await known()).length < nodes.length) await this.#adoptOnly(nodes, signal);
     const machines = await known();
     if (machines.length === 0) return [];
+    await this.#delete(machines, targets, signal);
+    return machines.map(({ name }) => name);
+  }
+
+  async #delete(
+    machines: readonly StateMachine[],
+    targets: readonly string[],
+    signal?: AbortSignal,
+  ): Promise<void> {
     await this.#assertOwned(machines, signal);
+    await prepareState(this.#options.directory, [], this.#options.unpurged);
     const destroy = ["apply", "-destroy", "-json", "-input=false", "-auto-approve", LOCK];
     await this.#session.call([...destroy, ...targets], { timeout: TIMEOUTS.apply, signal });
-    return machines.map(({ name }) => name);
   }
 
   /**
@@ -357,15 +366,4 @@ export class Terraform {
       return await use(client);
     });
   }
-}
-
-/** Points to a command that drains a node and removes it from etcd and Kubernetes before deleting its machine. */
-function refusalHint({ replaces, destroys }: PlanSummary): string {
-  if (destroys.some(isMachine))
-    return `put ${namesOf(destroys).join(", ")} back into castle.yaml, then remove it with castle scale`;
-  return `set the machine's current values in castle.yaml; or, to recreate it with the new ones, which erases its system disk and those in disks: castle replace ${namesOf(replaces)[0] ?? "NODE"}`;
-}
-
-function namesOf(changes: readonly ResourceChange[]): readonly string[] {
-  return changes.flatMap(({ machine }) => (machine === undefined ? [] : [machine.name]));
 }

@@ -1,9 +1,18 @@
 import type { Castle, CastleNode, NetworkCard } from "../../spec/castle.ts";
 import { hasGuestAgent } from "../../spec/driver.ts";
+import { known } from "../../spec/known.ts";
 import { renderCloudInit } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { listDeviceTags } from "./device-settings.ts";
 import { talosImage } from "./image.ts";
+import {
+  JOINING_TAG,
+  type NewNode,
+  placeCards,
+  placeDisks,
+  readShape,
+  UNSHAPED_TAG,
+} from "./inheritance/layout.ts";
 import { formatUntaggedNotes, machineTags } from "./ownership.ts";
 
 /** Talos needs x86-64-v2; the provider's own default, qemu64, lacks it. */
@@ -36,8 +45,9 @@ export function virtualMachine(
   connection: ProxmoxConnection,
 ): Readonly<Record<string, unknown>> {
   const [system, ...data] = listDisks(node, connection);
+  const [slot, ...slots] = placeDisks(node);
   const systemDisk = {
-    ...renderDisk(SYSTEM_DISK, system),
+    ...renderDisk(node, slot, system),
     import_from: `\${${talosImage(castle, node).address}.id}`,
   };
   return {
@@ -47,7 +57,7 @@ export function virtualMachine(
     ...(connection.pool === undefined
       ? labelMachine(castle, node)
       : { pool_id: connection.pool, description: formatUntaggedNotes(castle.name) }),
-    on_boot: true,
+    on_boot: node.adopted === undefined,
     started: !startsLater(node, connection),
     // No graceful shutdown is needed, because the node has already left etcd.
     stop_on_destroy: true,
@@ -58,11 +68,11 @@ export function virtualMachine(
     // Disable ballooning, which breaks the kubelet's memory accounting and increases etcd latency.
     memory: { dedicated: node.memory, floating: 0 },
     scsi_hardware: SCSI_CONTROLLER,
-    boot_order: [SYSTEM_DISK],
+    boot_order: [slot],
     disk:
       data.length === 0
         ? systemDisk
-        : [systemDisk, ...data.map((disk, index) => renderDisk(`scsi${index + 1}`, disk))],
+        : [systemDisk, ...data.map((disk, index) => renderDisk(node, known(slots[index]), disk))],
     network_device: listCards(castle, node, connection).map(renderCard),
     ...renderHardware(node, system),
     initialization: renderCloudInit(castle, node, system.datastore),
@@ -73,11 +83,13 @@ export function virtualMachine(
 }
 
 /** The tags and notes of a new machine. */
-export function labelMachine({ name }: Castle, node: CastleNode) {
+export function labelMachine({ name }: Castle, node: NewNode) {
   return {
     tags: [
       ...machineTags(name, node),
       ...listDeviceTags(node),
+      ...(node.adopted ? [UNSHAPED_TAG] : []),
+      ...(node.awaitsMemberships ? [JOINING_TAG] : []),
       ...(node.driver === "qemu" ? [QEMU_TAG] : []),
     ].sort(),
     description: `${node.role} of the castle ${name}, managed by castle`,
@@ -86,10 +98,10 @@ export function labelMachine({ name }: Castle, node: CastleNode) {
 
 /** castle itself attaches data disks that exist, sets further options and the tags in a pool, and then starts the machine. */
 export function startsLater(
-  { storage, proxmox, awaitsDisks }: CastleNode & { readonly awaitsDisks?: boolean },
+  { storage, proxmox, adopted, awaitsDisks, awaitsMemberships }: NewNode,
   { pool }: ProxmoxConnection,
 ): boolean {
-  return awaitsDisks === true || storage !== undefined || proxmox !== undefined || pool !== undefined;
+  return [awaitsDisks, awaitsMemberships, storage, proxmox, adopted, pool].some(Boolean);
 }
 
 /** The system disk, then the data disks. */
@@ -104,19 +116,41 @@ export function listDisks(node: CastleNode, connection: ProxmoxConnection): read
 }
 
 /** The card on the cluster's network, then the additional ones. */
-export function listCards(
-  { network }: Castle,
-  node: CastleNode,
-  { bridge }: ProxmoxConnection,
-): readonly Card[] {
-  return [
-    { mac: node.mac, bridge, vlan: network.vlan, ...(network.mtu !== undefined && { mtu: network.mtu }) },
-    ...node.nics,
-  ];
+export function listCards(castle: Castle, node: CastleNode, connection: ProxmoxConnection): readonly Card[] {
+  return [specifyFirstCard(castle, node, connection), ...node.nics];
 }
 
-function renderDisk(slot: string, { datastore, ...rest }: Disk): Record<string, unknown> {
-  return { interface: slot, datastore_id: datastore, ...rest, discard: "on", iothread: false, ssd: true };
+/** In the key `vm`, a VLAN or an MTU of 0 stands for none. */
+export function specifyFirstCard(
+  { network }: Castle,
+  node: CastleNode,
+  connection: ProxmoxConnection,
+  slot = placeCards(node)[0],
+): Card {
+  const {
+    bridge = connection.bridge,
+    tag = network.vlan,
+    mtu = network.mtu,
+  } = Object.fromEntries(readShape(node, slot));
+  return {
+    mac: node.mac,
+    bridge,
+    vlan: Number(tag) || undefined,
+    ...(Number(mtu) > 0 && { mtu: Number(mtu) }),
+  };
+}
+
+function renderDisk(node: CastleNode, slot: string, { datastore, ...rest }: Disk): Record<string, unknown> {
+  const format = readShape(node, slot).get("format");
+  return {
+    interface: slot,
+    datastore_id: datastore,
+    ...rest,
+    ...(format !== undefined && { file_format: format }),
+    discard: "on",
+    iothread: false,
+    ssd: true,
+  };
 }
 
 function renderHardware(

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MachineSurvey } from "../../machines/adoption.ts";
+import type { VmShape } from "../../spec/adopted-vm.ts";
 import type { MachinePatch } from "../../spec/castle.ts";
 import { getAt, setAt } from "../../spec/config-tree.ts";
 import { locatePool } from "../../spec/edit/pool-section.ts";
@@ -20,7 +21,9 @@ const OF_ONE_NODE = new Set(["vmid", "mac", "nics", "metal.disk"]);
 
 export function findMostCommon<T>(values: readonly T[]): T | undefined {
   const count = (value: T) => values.filter((other) => isDeepStrictEqual(other, value)).length;
-  return values.toSorted((one, other) => count(other) - count(one))[0];
+  // Sorting would put undefined last, however common it is.
+  const most = Math.max(...values.map(count));
+  return values.find((value) => count(value) === most);
 }
 
 /**
@@ -77,6 +80,37 @@ export function draftNodes(
   };
 }
 
+/** The keys `vm` of the section `adopted`: what all machines have, and the rest by node name. */
+export function draftShapes(machines: MachineSurvey["machines"] = new Map()) {
+  const all = [...machines.values()];
+  const shapes = [...machines].map(([name, machine]) => {
+    const { card, vm } = machine;
+    const port = (["bridge", "vlan", "mtu"] as const)
+      .filter(
+        (key) =>
+          machine[key] !== findMostCommon(all.map((other) => other[key])) && !vm[card]?.includes(`${key}=`),
+      )
+      .map((key) => `${key === "vlan" ? "tag" : key}=${machine[key] ?? 0}`);
+    return { name, vm: port.length === 0 ? vm : { ...vm, [card]: [vm[card] ?? [], port].flat().join() } };
+  });
+  const select = (vm: VmShape, isShared: boolean) => {
+    const entries = Object.entries(vm)
+      .filter(
+        ([key, value]) =>
+          isShared === (shapes.length > 1 && shapes.every((other) => other.vm[key] === value)),
+      )
+      .map(([key, value]) => {
+        if (key === "disks" || key === "cards") return [key, value.split(",")] as const;
+        return [key, /^(0|[1-9]\d{0,9})$/.test(value) ? Number(value) : value] as const;
+      });
+    return entries.length === 0 ? undefined : Object.fromEntries<unknown>(entries);
+  };
+  return {
+    shared: select(shapes[0]?.vm ?? {}, true),
+    own: new Map(shapes.map(({ name, vm }) => [name, select(vm, false)])),
+  };
+}
+
 /** The largest set becomes `workers`, together with each virtual machine that has no equal. */
 function groupWorkers(workers: readonly Member[]): readonly (readonly [string, readonly Member[]])[] {
   const sets = new Map<string, Member[]>();
@@ -129,10 +163,7 @@ function draftPool(members: readonly Member[], spare: readonly string[]) {
   };
   const overrides = members.map(({ node, host, settings }) => {
     const own = Object.entries(settings).filter(([key, value]) => !isDeepStrictEqual(shared.get(key), value));
-    // An option of a node replaces that of its pool, with all its parts.
-    const options = own.flatMap(([key]) => /^proxmox\.\w+\./.exec(key) ?? []);
-    const parts = [...shared].filter(([key]) => options.some((option) => key.startsWith(option)));
-    return [node.name, { ...nest([...own, ...parts]), ...(!isPlaced && { host }) }] as const;
+    return [node.name, { ...nest(own), ...(!isPlaced && { host }) }] as const;
   });
   return { pool, overrides };
 }

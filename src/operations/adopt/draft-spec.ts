@@ -14,7 +14,7 @@ import { readComponentImages, versionOfImage } from "../../talos/component-image
 import { splitDocuments } from "../../talos/config-text.ts";
 import { ALL_CLAIMS } from "../../volumes/selection.ts";
 import { draftInstaller } from "./draft-image.ts";
-import { draftNodes, findMostCommon } from "./draft-nodes.ts";
+import { draftNodes, draftShapes, findMostCommon } from "./draft-nodes.ts";
 import type { PatchDraft } from "./draft-patches.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
@@ -55,6 +55,7 @@ export function draftSections(
   const machines = [...(survey?.machines.values() ?? [])];
   const select = <Key extends keyof FoundMachine>(key: Key) =>
     findMostCommon(machines.map((machine) => machine[key]));
+  const shapes = draftShapes(survey?.machines);
   const hosts = survey?.hosts ?? [];
   const datastore = cluster.lab === undefined ? select("datastore") : "local-lvm";
   const proxmox = {
@@ -86,12 +87,14 @@ export function draftSections(
     kubernetes: { version: findNewest(servers) ?? nodes[0].kubelet },
     backup: { volumes: { include: [ALL_CLAIMS] } },
     adopted: {
+      vm: shapes.shared,
       nodes: Object.fromEntries(
         nodes.map((node) => [
           node.name,
           {
             contract: contracts.get(node.name) ?? "v1.11",
             link: node.network.route?.link,
+            vm: shapes.own.get(node.name),
             dhcp: node.usesDhcp || undefined,
             ...draftInstaller(node),
           },

@@ -68,6 +68,7 @@ export async function takeOver(run: CastleRun, { marks, unmarked }: TakeOverPlan
     await askProviders(run, async (provider, own) => {
       await provider.manager?.restoreMarks(own, marks);
       await provider.manager?.adopt(own, await selectNodes(run, provider, unmarked));
+      await provider.manager?.record(own, run.report);
     });
     const names = [...marks, ...listVirtual({ nodes: unmarked })].map(({ name }) => name);
     return { detail: names.join(", ") || "no changes" };

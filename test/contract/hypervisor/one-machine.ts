@@ -24,7 +24,7 @@ export async function startOneMachine(settings: Partial<HypervisorSettings> = {}
   const managed = new Set<number>();
   const lab = await TestLab.start({
     grants: { "/": ROLE_PRIVILEGES },
-    jobs: { highAvailability: managed, replication: new Set(), backup: new Set() },
+    jobs: { highAvailability: managed },
     outages: { hosts: offline },
     ...settings,
   });

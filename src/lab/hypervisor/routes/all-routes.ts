@@ -6,8 +6,10 @@ import { cloneRoutes } from "./clone.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { configRoutes } from "./config.ts";
 import { diskRoutes } from "./disks.ts";
+import { firewallRoutes } from "./firewall.ts";
 import { hostRoutes } from "./hosts.ts";
 import { imageRoutes } from "./images.ts";
+import { highAvailabilityRoutes, jobRoutes } from "./jobs.ts";
 import { machineExtraRoutes } from "./machine-extras.ts";
 import { machineRoutes } from "./machines.ts";
 import { poolRoutes } from "./pools.ts";
@@ -18,7 +20,10 @@ import { taskRoutes } from "./tasks.ts";
 /** All implemented routes. Other requests get a 501. */
 export function allRoutes(datacenter: Datacenter): readonly Route[] {
   return [
-    ...accessRoutes(),
+    ...accessRoutes(datacenter),
+    ...firewallRoutes(datacenter),
+    ...jobRoutes(datacenter),
+    ...highAvailabilityRoutes(datacenter),
     ...clusterRoutes(datacenter),
     ...hostRoutes(datacenter),
     ...storageRoutes(datacenter),

@@ -11,8 +11,6 @@ import { hostSummary } from "./hosts.ts";
 /** The release whose answers this API is compared with. */
 const VERSION = { version: "9.2.11", release: "9.2", repoid: "castle-lab" };
 
-const BACKUP_JOB = { type: "vzdump", storage: "local", enabled: 1, schedule: "03:00", "next-run": 0 };
-
 export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
   const { settings, fleet } = datacenter;
   return [
@@ -43,23 +41,6 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
           ...(wanted("node") ? settings.hosts.map((host) => hostSummary(datacenter, host, access)) : []),
           ...(wanted("storage") ? storageResources(datacenter, access) : []),
         ];
-      },
-    },
-    {
-      method: "GET",
-      path: "cluster/replication",
-      handle: () => [...(settings.jobs?.replication ?? [])].map((guest) => ({ id: `${guest}-0`, guest })),
-    },
-    {
-      method: "GET",
-      path: "cluster/backup",
-      handle: ({ access }) => {
-        access.assertAllows("/", "Sys.Audit");
-        const vmid = [...(settings.jobs?.backup ?? [])].join(",");
-        return [
-          ...(vmid === "" ? [] : [{ id: "nightly", vmid }]),
-          ...Object.entries(settings.poolBackups ?? {}).map(([id, pool]) => ({ id, pool })),
-        ].map((job) => ({ ...BACKUP_JOB, ...job }));
       },
     },
     { method: "GET", path: "cluster/options", handle: ({ access }) => listTagRules(datacenter, access) },

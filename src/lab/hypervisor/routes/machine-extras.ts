@@ -13,15 +13,6 @@ export function machineExtraRoutes({ settings, fleet, power }: Datacenter): read
   return [
     {
       method: "GET",
-      path: "nodes/:host/qemu/:vmid/firewall/rules",
-      permission: onMachine("VM.Audit"),
-      handle: (call) => {
-        const { firewallRules = [], digest } = find(call);
-        return firewallRules.map((rule, pos) => ({ enable: 1, ipversion: 4, ...rule, pos, digest }));
-      },
-    },
-    {
-      method: "GET",
       path: "nodes/:host/qemu/:vmid/snapshot",
       permission: onMachine("VM.Audit"),
       handle: async (call) => {
@@ -32,24 +23,6 @@ export function machineExtraRoutes({ settings, fleet, power }: Datacenter): read
           { name: "current", description: "You are here!", parent: snapshots.at(-1), running, digest },
         ];
       },
-    },
-    {
-      method: "GET",
-      path: "access/acl",
-      handle: ({ access }) =>
-        [...(settings.extras ?? [])]
-          .filter(
-            ([vmid]) => access.allows("/access", "Sys.Audit") || access.allows(`/vms/${vmid}`, "VM.Allocate"),
-          )
-          .flatMap(([vmid, { users = [] }]) =>
-            users.map((ugid) => ({
-              path: `/vms/${vmid}`,
-              type: "user",
-              ugid,
-              roleid: "PVEVMUser",
-              propagate: 1,
-            })),
-          ),
     },
   ];
 }

@@ -13,7 +13,7 @@ import { assertValidVmId, parseVmId } from "./parameters.ts";
 
 /** Machines as a whole: list, create, delete, migrate. */
 export function machineRoutes(datacenter: Datacenter): readonly Route[] {
-  const { fleet, tasks, power, file, settings } = datacenter;
+  const { fleet, tasks, power, file, settings, memberships } = datacenter;
   return [
     {
       method: "GET",
@@ -36,13 +36,23 @@ export function machineRoutes(datacenter: Datacenter): readonly Route[] {
         if (vm.options["protection"] === "1") {
           throw new ApiError(500, `can't remove VM ${vm.vmid} - protection mode enabled`);
         }
+        const purges = isTrue(input.get("purge"));
+        if (!purges && memberships.managed.has(vm.vmid))
+          throw new ApiError(
+            500,
+            `unable to remove VM ${vm.vmid} - used in HA resources and purge parameter not set.`,
+          );
+        if (!purges && memberships.replications.some(({ guest }) => guest === vm.vmid))
+          throw new ApiError(
+            500,
+            `There is a replication job for guest '${vm.vmid}' - Please remove that first.`,
+          );
         if (await power.isOn(vm.vmid)) throw new ApiError(500, `VM ${vm.vmid} is running - destroy failed`);
         const request = { host: vm.host, type: "qmdestroy", id: String(vm.vmid), user };
         return tasks.begin(request, () =>
           power.queue.run(vm.vmid, async () => {
             if (hasForeignLock(vm)) fleet.unlocked(vm.host, vm.vmid);
-            if (isTrue(input.get("purge")))
-              for (const ids of Object.values(settings.jobs ?? {})) ids.delete(vm.vmid);
+            memberships.remove(vm.vmid, purges);
             settings.extras?.delete(vm.vmid);
             if (fleet.has(vm.vmid)) await fleet.remove(vm, isTrue(input.get("destroy-unreferenced-disks")));
           }),

@@ -6,7 +6,7 @@ import type { Datacenter } from "../datacenter.ts";
 /** Pools nest up to three levels deep. */
 const NAME = /^[A-Za-z0-9][-\w.]*(?:\/[A-Za-z][-\w.]*){0,2}$/;
 
-/** Clients read pools on every refresh. In the lab, a machine joins a pool only when it is created. */
+/** Clients read pools on every refresh. In the lab, a machine leaves its pool only when it is deleted. */
 export function poolRoutes({ file, fleet }: Datacenter): readonly Route[] {
   const { pools } = file.state;
   const listMembers = (id: string) =>
@@ -55,6 +55,13 @@ export function poolRoutes({ file, fleet }: Datacenter): readonly Route[] {
       path: "pools",
       handle: async (call) => {
         const id = existing(call, "update pools");
+        const added = call.input.get("vms")?.split(",") ?? [];
+        for (const vm of fleet.all().filter(({ vmid }) => added.includes(String(vmid)))) {
+          call.access.assertAllowsAny(`/vms/${vm.vmid}`, "Permissions.Modify", "VM.Allocate");
+          if (vm.pool !== undefined)
+            throw new ApiError(500, `update pools failed: VM ${vm.vmid} is already a pool member`);
+          vm.pool = id;
+        }
         pools.set(id, call.input.get("comment") ?? pools.get(id) ?? "");
         await file.save();
       },

@@ -1,7 +1,7 @@
 import type { CastleNode } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../../plan.ts";
 import { findDataDisks } from "../disk-settings.ts";
-import { listSnapshots } from "../machine-jobs.ts";
+import { listSnapshots } from "../snapshots.ts";
 import { readDiskSize, readStorage } from "../option-parts.ts";
 import { formatGrant, missingPrivileges } from "../privileges.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";

@@ -7,7 +7,7 @@ import { DATA_SLOTS, findDataDisks, listOwnDisks, readSlotsTag, setSlotsTag } fr
 import { listExtraDisks } from "../foreign-devices.ts";
 import { findMachine, shutDown } from "../machine-power.ts";
 import { assertMachinesReachable } from "../offline-hosts.ts";
-import { parseParts } from "../option-parts.ts";
+import { formatParts, parseParts } from "../option-parts.ts";
 import { assertOwned, parseTags } from "../ownership.ts";
 import { assertNoFaults } from "../preflight.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
@@ -82,9 +82,11 @@ async function createHolder(
 }
 
 /** Talos derives the disk keys `nodeID` and `kms` from the machine's UUID. */
-function copyUuid({ smbios1 = "" }: MachineOptions): MachineOptions {
+function copyUuid({ smbios1 = "" }: MachineOptions, target: MachineOptions = {}): MachineOptions {
   const uuid = parseParts(smbios1).get("uuid");
-  return uuid === undefined ? {} : { smbios1: `uuid=${uuid}` };
+  return uuid === undefined
+    ? {}
+    : { smbios1: formatParts(parseParts(target["smbios1"] ?? "").set("uuid", uuid)) };
 }
 
 /**
@@ -115,7 +117,10 @@ export async function returnDisks(query: ProxmoxQuery, node: CastleNode): Promis
   if (targets.length > chosen.length) {
     const isNew =
       chosen.length === 0 && (await client.status(machine.host, machine.vmid, signal)) === "stopped";
-    await configure(query, machine, { tags: setSlotsTag(tags, targets), ...(isNew && copyUuid(held)) });
+    await configure(query, machine, {
+      tags: setSlotsTag(tags, targets),
+      ...(isNew && copyUuid(held, options)),
+    });
   }
   for (const slot of slots)
     await reassign(query, [holder, slot], [machine, known(targets[sources.indexOf(slot)])]);
