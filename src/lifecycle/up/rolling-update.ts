@@ -42,6 +42,7 @@ export async function rollChanges(
     }),
   );
   const due = found.flatMap(({ node, restarts, config }) => (restarts || config !== undefined ? [node] : []));
+  if (due.length > 0) await run.recheckVersions?.();
   const outdated = new Set(await orderNodes(context, due));
   for (const node of outdated) {
     const change = await plan(node);

@@ -123,10 +123,12 @@ export async function runChange<P extends ChangePlan, T>(
       await findTalosctl(context, context.castle);
     const recovery = createRecovery(context, locked);
     const lostClaims = new LostClaims({ ...locked, recovery });
+    const recheckVersions = async (checked: readonly Effect[] = effects) =>
+      (await openVersionGuard(context, locked, change.targets))(checked);
     const extendPlan = async (more: readonly Effect[]) => {
       if (subtractEffects(more, effects).length === 0) return;
       const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
-      await (await openVersionGuard(context, locked, change.targets))(added.effects);
+      await recheckVersions(added.effects);
       const found = await reviewPlan(context, locked, added);
       effects.push(...subtractEffects(found.effects, effects));
       context.showPlan?.({ ...review, effects, refusals: found.refusals });
@@ -137,6 +139,7 @@ export async function runChange<P extends ChangePlan, T>(
       ...locked,
       effects,
       extendPlan,
+      recheckVersions,
       recovery: { ...recovery, hold: lostClaims.holdDeferred },
     };
     await saveOwnKeys(run, keys);
@@ -148,6 +151,8 @@ export async function runChange<P extends ChangePlan, T>(
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
       hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
+      // Only for the warning: these nodes were off before.
+      hasEffect(effects, "start") && recheckVersions([]),
     ]);
     assertClaimsRestored(run.recovery);
     return { plan, review, done: true, result };
