@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { afterEach, describe, expect, it } from "vitest";
 import { serveOnLoopback } from "../../test/fixtures/loopback-server.ts";
-import { registerSchematic, waitForImage } from "./image-factory.ts";
+import { downloadSchematic, registerSchematic, waitForImage } from "./image-factory.ts";
 import { schematic, schematicId } from "./schematic.ts";
 
 const GUEST_AGENT = "siderolabs/qemu-guest-agent";
@@ -27,6 +27,17 @@ async function factory(
   const address = server.address();
   return `http://127.0.0.1:${typeof address === "object" ? address?.port : address}`;
 }
+
+it("downloads a schematic, and does without one that the factory lacks or cannot serve", async () => {
+  let status = 200;
+  const options = { factory: await factory(() => ({ status, body: schematic([]) })), env: {} };
+  expect(await downloadSchematic("1", options)).toBe(schematic([]));
+  status = 404;
+  expect(await downloadSchematic("1", options)).toBeUndefined();
+  status = 200;
+  closers.pop()?.();
+  expect(await downloadSchematic("1", options)).toBeUndefined();
+});
 
 describe("registerSchematic", () => {
   it("sends the schematic text from which the ID is computed", async () => {

@@ -29,18 +29,22 @@ export function inheritImage(castle: Castle, node: AdoptedNode) {
   const mayShare = !renamesLinks && !(like !== undefined && mayIdentify);
   const isSame = kernelArgs.join(" ") === (recorded ?? []).join(" ");
   const hasMore = isUnknown || !unlisted.every((part) => DISK_PART.test(part));
+  // An added node may have other extensions than the pinned schematic.
+  const isPreferred = isSame && (like === undefined || unlisted.length > 0);
+  // That of a board may have an overlay, without which it does not boot.
+  const isIndispensable = isUnknown && node.metal !== undefined;
   const card = hasKernelLinkNames(platform, kernelArgs) ? "eth0" : undefined;
   return {
     platform,
     kernelArgs,
     meta: platform === "metal" && !node.metal ? buildMetaNetwork(castle, node, card) : undefined,
     /** The pinned schematic, if upgrades keep it. */
-    schematic: mayShare && (isSame || hasMore) ? schematic : undefined,
+    schematic: mayShare && (isPreferred || hasMore) ? schematic : undefined,
     installer: mayShare
       ? installer?.replace(/\/\w+(?=-installer[-\w]*\/[0-9a-f]{64}$)/, `/${platform}`)
       : undefined,
     /** The public factory has the pinned schematic, and a machine that boots it waits for its configuration. */
-    isBootable: isSame && isNeutral && installer === undefined,
+    isBootable: (isSame || isIndispensable) && isNeutral && installer === undefined,
     /** The installer may have more than the extensions and `kernelArgs`. */
     hasMore: mayShare && (hasMore || installer !== undefined),
   };

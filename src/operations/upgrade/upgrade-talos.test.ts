@@ -6,6 +6,7 @@ import { UpgradableNodes } from "../../../test/fixtures/talos/upgradable-nodes.t
 import { CastleError } from "../../errors/castle-error.ts";
 import type { StepEvent } from "../../journal/step.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
+import { getAt, setAt } from "../../spec/config-tree.ts";
 import { known } from "../../spec/known.ts";
 import { withProcessLock } from "../../support/process-lock.ts";
 import { readInstallerImage } from "../../talos/component-images.ts";
@@ -69,6 +70,34 @@ async function open(from: string) {
 
 const step = (from: string, to: string) =>
   ({ product: "talos", id: "talos-1.13", from: [from], to, nodes: NAMES }) as const;
+
+test("GRUB gets a successor's inherited arguments from the image, and its configuration is restored", async () => {
+  const { nodes, context } = await open("v1.12.6");
+  const name = known(NAMES[0]);
+  const { configs } = nodes.nodes;
+  const read = () => known(splitDocuments(known(configs.get(name)))[0]);
+  const install = { disk: "/dev/sda", extraKernelArgs: ["quiet"], grubUseUKICmdline: false };
+  configs.set(name, JSON.stringify(setAt(read(), "machine.install", install)));
+  const adopted = {
+    contract: "v1.12",
+    platform: "metal",
+    extraKernelArgs: ["quiet"],
+    patches: [],
+    isSuccessor: true,
+  } as const;
+  const castle = {
+    ...context.run.castle,
+    nodes: context.run.castle.nodes.map((node) => ({ ...node, adopted })),
+  };
+  let seen: unknown;
+  nodes.onCalled = () => (seen = getAt(read(), "machine.install"));
+  await upgradeTalos(
+    { ...context, run: { ...context.run, castle } },
+    { ...step("v1.12.6", "v1.13.9"), nodes: [name] },
+  );
+  expect(seen).toEqual({ disk: "/dev/sda", grubUseUKICmdline: true });
+  expect(getAt(read(), "machine.install")).toMatchObject(install);
+});
 
 test("nodes with Talos 1.12 are upgraded one at a time, each with a single Upgrade call", async () => {
   const { nodes, context, healthy, reached } = await open("v1.12.6");
