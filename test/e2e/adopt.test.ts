@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse, parseDocument } from "yaml";
 import { documents } from "../../src/cli/documents.ts";
+import { compareConfigs } from "../../src/lifecycle/up/config-diff.ts";
 import { exists } from "../../src/support/exists.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { HandMadeCluster, MACHINES, REGISTRY_PASSWORD } from "./adopt/hand-made-cluster.ts";
@@ -154,6 +155,7 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     await castle.run("scale", "--control-planes", "3");
     const { etcd, nodes } = await castle.ask(documents.CastleStatus, "status");
     expect(etcd.voters).toHaveLength(3);
+    expect(await readFile(join(castle.folder, "castle.yaml"), "utf8")).toContain("like: oak");
     expect(
       nodes
         .filter(({ etcd: member }) => member)
@@ -178,8 +180,15 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     await castle.run("plan");
   });
 
-  it("replaces a node with a machine of castle's that has the same ID and options", async () => {
+  it("replaces a node with one that has its ID, options, and configuration, and names what differs", async () => {
+    const readConfig = () =>
+      cluster.talosctl("-n", ELM.address, "get", "machineconfig", "v1alpha1", "-o", "jsonpath={.spec}");
+    const config = await readConfig();
+    await cluster.kubectl("label", "node", ELM.name, "zigbee=true");
+    const plan = await castle.run("replace", "elm.home.example", "--dry-run");
+    expect(plan.match(/the new node .*/g)).toEqual([expect.stringContaining("lack the labels zigbee=true")]);
     await castle.run("replace", ELM.name, "--yes");
+    expect(compareConfigs(config, await readConfig())).toEqual([]);
     const options = await readOptions(ELM);
     expect(options).toMatchObject({
       name: "elm",
