@@ -4,7 +4,8 @@ import { runStep, type StepResult } from "../journal/step.ts";
 import type { CastleNode } from "../spec/castle.ts";
 import { listUserPatches } from "../spec/patch-translation.ts";
 import { poll } from "../support/poll.ts";
-import { findNodeLink, hasOwnMetaNetwork, writeMetaNetwork } from "../talos/physical-config.ts";
+import { findNodeLink } from "../talos/physical-config.ts";
+import { hasOwnMetaNetwork, storeNetwork } from "../talos/store-network.ts";
 import { ignoreLostAnswer, readBootId, reboot } from "../talos/upgrade.ts";
 import type {
   DiscardOptions,
@@ -57,15 +58,15 @@ async function storeAddress(
   { client }: Guest,
 ): Promise<void> {
   const { name, address, adopted } = node;
-  // Without a static address, an adopted machine has it from DHCP.
-  if (adopted !== undefined && !JSON.stringify(listUserPatches(castle, node)).includes(`"${address}/`))
-    return;
-  if (await hasOwnMetaNetwork(client, { signal })) return;
+  const isStatic =
+    adopted === undefined || JSON.stringify(listUserPatches(castle, node)).includes(`"${address}/`);
   const link = await findNodeLink(client, address, { signal });
-  if (link?.isCard === true)
-    return writeMetaNetwork(client, castle.network, { address, link: link.name }, { signal });
+  // Without a configuration, Talos runs DHCP on every card.
+  if ((!isStatic && link?.isCard !== false) || (await hasOwnMetaNetwork(client, { signal }))) return;
+  const isStored = link && (await storeNetwork(client, castle, { ...link, address, isStatic }, { signal }));
+  if (isStored || !isStatic) return;
   throw new CastleError("infra/plan-refused", {
-    message: `${name} has the address ${address} on a bond, bridge or VLAN of its configuration, so castle would not find it after a wipe`,
+    message: `${name} has the address ${address} on ${link?.name ?? "a link"}, which only its configuration describes, so castle would not find it after a wipe`,
     hint: "nothing was wiped. Store its network settings in the key 0x0a of META, as the Talos guide to metal network configuration describes",
     details: { node: name, address },
   });

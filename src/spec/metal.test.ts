@@ -23,6 +23,18 @@ describe("a physical machine in castle.yaml", () => {
     });
   });
 
+  it.each([
+    ["/dev/sda", "", undefined],
+    ["/dev/sda", "disk: /dev/sdb", "/dev/sdb"],
+    ["{ size: 512GB }", "", { size: "512GB" }],
+  ])("that is added to an adopted pool with %s, and has { %s }, selects %j", (disk, own, expected) => {
+    const rest = `  overrides: { anvil: { metal: { ${own} } } }
+adopted: { nodes: { vm: { contract: v1.12, platform: metal }, anvil: { like: vm } } }`;
+    const [, adopted, added] = parseCastle(writeWorkers(`metal: { disk: ${disk} }`, rest)).nodes;
+    expect(adopted?.metal?.disk).toBeDefined();
+    expect(added?.metal?.disk).toEqual(expected);
+  });
+
   it("can be in a pool of virtual machines, without their devices, data disk and guest agent", () => {
     const rest = `  overrides: { anvil: { metal: {}, mac: "aa:bb:cc:00:00:01", secureBoot: true } }
 storage: { size: 10GiB }

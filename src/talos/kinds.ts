@@ -153,10 +153,24 @@ export const systemDisks: Kind<{ diskID: string }> = {
 };
 
 /** The id is the link's name. A physical card has no `kind`. */
-export const networkLinks: Kind<{ hardwareAddr: string; kind: string }> = {
+export const networkLinks = {
   namespace: "network",
   type: "LinkStatuses.net.talos.dev",
-  spec: z.object({ hardwareAddr: z.string().default(""), kind: z.string().default("") }),
+  spec: z.object({
+    hardwareAddr: z.string().default(""),
+    permanentAddr: z.string().optional(),
+    kind: z.string().default(""),
+    type: z.string().default("ether"),
+    altNames: z.array(z.string()).default([]),
+    index: z.number().optional(),
+    /** The parent of a VLAN. */
+    linkIndex: z.number().optional(),
+    masterIndex: z.number().optional(),
+    linkState: z.boolean().optional(),
+    driver: z.coerce.string().optional(),
+    busPath: z.coerce.string().optional(),
+    pciID: z.coerce.string().optional(),
+  }),
 };
 
 /** The keys in the META partition; the id is the key, such as 0x0a. */

@@ -1,14 +1,15 @@
-import { stringify } from "yaml";
-import type { CastleNode, MachinePatch, Network } from "../spec/castle.ts";
+import { isDeepStrictEqual } from "node:util";
+import type { CastleNode, MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, setAt } from "../spec/config-tree.ts";
-import { Secret } from "../support/secret.ts";
-import { calls } from "./calls.ts";
+import { INTERFACES } from "../spec/patch-links.ts";
+import type { Secret } from "../support/secret.ts";
+import type { Card } from "./card-selectors.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { joinDocuments, splitDocuments } from "./config-text.ts";
 import { pinInstallDisk } from "./install-config.ts";
-import { addressStatuses, metaKeys, networkLinks } from "./kinds.ts";
-import { getResource, listResources } from "./resources.ts";
-import { singleResponse } from "./single-response.ts";
+import { addressStatuses, networkLinks } from "./kinds.ts";
+import { keepCards, listOpenSelectors, pinCards } from "./pin-cards.ts";
+import { listResources } from "./resources.ts";
 
 /* The configuration of a physical machine names a disk and a network card, which only the machine itself knows. */
 
@@ -18,6 +19,8 @@ export interface NodeLink {
   readonly mac: string;
   /** False for a bond, a bridge or a VLAN. */
   readonly isCard: boolean;
+  /** All cards of the machine. */
+  readonly cards: readonly Card[];
 }
 
 /** The link that has this address now. Also available in maintenance mode. @throws CastleError talos/… */
@@ -30,27 +33,46 @@ export async function findNodeLink(
     listResources(client, addressStatuses, settings),
     listResources(client, networkLinks, settings),
   ]);
-  const name = addresses.find(({ spec }) => spec.address.startsWith(`${address}/`))?.spec.linkName;
-  const link = links.find(({ id }) => id === name);
-  return link && { name: link.id, mac: link.spec.hardwareAddr, isCard: link.spec.kind === "" };
+  const held = addresses.find(({ spec }) => spec.address.startsWith(`${address}/`))?.spec;
+  const link = links.find(({ id }) => id === held?.linkName);
+  if (link === undefined) return undefined;
+  const used = new Set([link]);
+  for (const {
+    spec: { index = -1, linkIndex = -1 },
+  } of used) {
+    for (const lower of links)
+      if (lower.spec.masterIndex === index || lower.spec.index === linkIndex) used.add(lower);
+  }
+  const cards = links
+    .filter(({ spec }) => spec.kind === "" && spec.type === "ether")
+    .map((card): Card => {
+      const { altNames, permanentAddr, hardwareAddr, driver, busPath, pciID, linkState } = card.spec;
+      const [names, mac] = [[card.id, ...altNames], permanentAddr || hardwareAddr];
+      return { names, mac, driver, busPath, pciID, isConnected: linkState, isUsed: used.has(card) };
+    });
+  const { hardwareAddr: mac, kind } = link.spec;
+  return { name: link.id, mac, isCard: kind === "", cards };
 }
 
 export interface Hardware {
   /** Undefined: the configuration keeps its own. */
   readonly disk: string | undefined;
   readonly mac: string | undefined;
+  /** Undefined: the configuration is known to fit them. */
+  readonly cards?: readonly Card[] | undefined;
 }
 
-const INTERFACES = "machine.network.interfaces";
-
-export function pinHardware(config: Secret, node: CastleNode, { disk, mac }: Hardware): Secret {
+/** @throws CastleError infra/install-refused */
+export function pinHardware(config: Secret, node: CastleNode, hardware: Hardware): Secret {
+  const { disk, mac } = hardware;
+  const documents = splitDocuments(config.reveal());
   const pinCard = (card: MachinePatch) =>
     getList(card, "addresses").some((entry) => String(entry).startsWith(`${node.address}/`))
       ? setAt(card, "deviceSelector.hardwareAddr", mac)
       : card;
   const isOpen = mac !== undefined && node.mac === "" && node.adopted === undefined;
   return joinDocuments(
-    splitDocuments(config.reveal()).map((written) => {
+    (hardware.cards === undefined ? documents : pinCards(documents, node, hardware.cards)).map((written) => {
       const document = disk === undefined ? written : pinInstallDisk(written, disk);
       const cards = getList(document, INTERFACES).filter(isMapping);
       return isOpen && cards.length > 0 ? setAt(document, INTERFACES, cards.map(pinCard)) : document;
@@ -65,45 +87,30 @@ export async function keepHardware(
   { wanted, active }: { readonly wanted: Secret; readonly active: string },
   settings: CallSettings,
 ): Promise<Secret> {
-  if (node.metal === undefined || node.adopted !== undefined) return wanted;
-  const disk = splitDocuments(active)
-    .map((document) => getAt(document, "machine.install.disk"))
-    .find((path) => typeof path === "string");
+  if (node.metal === undefined) return wanted;
+  const [written, running] = [splitDocuments(wanted.reveal()), splitDocuments(active)];
+  const kept = keepCards(written, node, running);
   const link = await findNodeLink(client, node.address, settings);
-  return pinHardware(wanted, node, { disk, mac: link?.mac });
+  const cards = listOpenSelectors(kept, node).length > 0 ? (link?.cards ?? []) : undefined;
+  const pinned = pinHardware(joinDocuments(kept), node, {
+    disk: findPinnedDisk(running, node),
+    mac: link?.mac,
+    cards,
+  });
+  return isDeepStrictEqual(splitDocuments(pinned.reveal()), written) ? wanted : pinned;
 }
 
-/** The key in META from which the metal platform reads its network settings. The console's dashboard writes it too. */
-const NETWORK_KEY = 0x0a;
-const MARK = "# Written by castle\n";
-
-/** Whether the machine's owner has stored network settings in META, which a reset keeps. */
-export async function hasOwnMetaNetwork(client: TalosClient, settings: CallSettings): Promise<boolean> {
-  const stored = await getResource(
-    client,
-    metaKeys,
-    `0x${NETWORK_KEY.toString(16).padStart(2, "0")}`,
-    settings,
-  );
-  return stored !== undefined && !stored.spec.value.startsWith(MARK);
-}
-
-/** Stores the node's address in META, so that the machine has it without a configuration. */
-export async function writeMetaNetwork(
-  client: TalosClient,
-  { prefix, gateway, dns }: Network,
-  { address, link }: { readonly address: string; readonly link: string },
-  settings: CallSettings,
-): Promise<void> {
-  const layer = "platform";
-  const common = { family: "inet4", scope: "global", layer };
-  const route = { table: "main", priority: 1024, type: "unicast", protocol: "static" };
-  const network = {
-    addresses: [{ address: `${address}/${prefix}`, linkName: link, flags: "permanent", ...common }],
-    links: [{ name: link, up: true, layer }],
-    routes: [{ gateway, outLinkName: link, ...route, ...common }],
-    resolvers: [{ dnsServers: dns, layer }],
-  };
-  const request = { key: NETWORK_KEY, value: Buffer.from(MARK + stringify(network)) };
-  singleResponse(client, "MetaWrite", await client.call(calls.metaWrite, request, settings));
+/** Undefined if an adopted configuration selects its disk in a way of its own. */
+function findPinnedDisk(documents: readonly MachinePatch[], { adopted }: CastleNode): string | undefined {
+  const disk = documents
+    .map((document) =>
+      document["kind"] === "UnattendedInstallConfig"
+        ? /"(\/dev\/[^"]+)"/.exec(String(getAt(document, "provisioning.diskSelector.match")))?.[1]
+        : getAt(document, "machine.install.disk"),
+    )
+    .find((path) => typeof path === "string");
+  if (disk === undefined || adopted === undefined) return disk;
+  // The owner of an adopted machine may replace a kernel name in its patches.
+  if (adopted.like === undefined && !disk.startsWith("/dev/disk/")) return undefined;
+  return documents.every((one) => isDeepStrictEqual(pinInstallDisk(one, disk), one)) ? disk : undefined;
 }

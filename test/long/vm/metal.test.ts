@@ -1,28 +1,28 @@
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { setAt } from "../../../src/spec/config-tree.ts";
+import { joinDocuments, splitDocuments } from "../../../src/talos/config-text.ts";
+import { versions } from "../../../src/versions.ts";
+import { systemsOf, waitForStatus } from "../../e2e/cluster.ts";
+import { nextPatch, prepareNextPatch } from "../../e2e/next-patch.ts";
 import { stopAfterFailure } from "../../e2e/one-castle.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { SLOWLY } from "./bare-vm.ts";
-import { ADDRESS, MAC, PhysicalMachine } from "./physical-machine.ts";
+import { buildNextImager } from "./next-image.ts";
+import { ADDRESS, MAC, PhysicalMachine, SELECTED } from "./physical-machine.ts";
 
 /** Without a kubelet, `castle up` gets no further. */
 const ETCD_RUNS = /^✓ etcd: all control planes/m;
-const SELECTED = { model: "Arch*", size: ">= 10GB" };
+const TEST_TIMEOUT_MS = 3_600_000;
 
-describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages", () => {
-  let machine: PhysicalMachine;
-  let before: readonly string[];
-  const hashDisks = () => Promise.all(["PHOTOS", "STICK", "SYSTEM"].map((serial) => machine.hash(serial)));
-  const plan = async () => (await machine.castle(["plan", "--install-tools"])).output;
-  const raise = async (...flags: readonly string[]) => {
-    const { output } = await machine.castle(["up", "--timeout=600", ...flags], ETCD_RUNS);
-    expect(output).toMatch(ETCD_RUNS);
-    return output;
-  };
+let machine: PhysicalMachine;
+let before: readonly string[];
+const hashDisks = () => Promise.all(["PHOTOS", "STICK", "SYSTEM"].map((serial) => machine.hash(serial)));
 
+function useMachine(name: string): void {
   beforeAll(async () => {
-    machine = await PhysicalMachine.prepare("t-metal");
+    machine = await PhysicalMachine.prepare(name);
     await machine.boot();
     before = await hashDisks();
   });
@@ -31,8 +31,59 @@ describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages
     process.stderr.write((await readFile(join(machine.folder, "console.log"), "utf8")).slice(-8_000));
   });
   afterAll(() => machine.remove());
-
   stopAfterFailure();
+}
+
+describe.skipIf(!canRunLab)("a physical worker", { timeout: TEST_TIMEOUT_MS }, () => {
+  const talosctl = (...args: readonly string[]) => machine.lab.talosctl("-n", ADDRESS, ...args);
+  const plan = async () => Object.values(await machine.lab.try("plan")).join("\n");
+
+  async function expectWorker(talos: string): Promise<void> {
+    await waitForStatus(machine.lab, ({ healthy }) => healthy, "healthy");
+    expect(await systemsOf(machine.lab)).toEqual(Array(2).fill(`Talos (${talos}), ${versions.kubernetes}`));
+    const commandLine = await talosctl("read", "/proc/cmdline");
+    expect(commandLine).toMatch(/talos\.platform=metal .*castle\.test=1/);
+    expect(commandLine).not.toContain(ADDRESS);
+    expect((await hashDisks()).slice(0, 2)).toEqual(before.slice(0, 2));
+  }
+
+  useMachine("t-anvil");
+
+  it("is installed with the metal platform, and joins", async () => {
+    await expect.poll(plan, { ...SLOWLY, interval: 10_000 }).toContain("would install Talos on anvil");
+    await machine.lab.run("up", "--yes", "--timeout=1200");
+    await expectWorker(versions.talos);
+  });
+
+  it("is upgraded to the next patch release by its installer", async () => {
+    await machine.serveInstaller(await buildNextImager(machine.lab), nextPatch.talos);
+    const patch = await prepareNextPatch(machine.lab);
+    await patch.upgrade({ talos: nextPatch.talos }, (run) => ({ ...run, timeout: SLOWLY.timeout }));
+    await expectWorker(nextPatch.talos);
+  });
+
+  it("returns from a reset on the address in META, with its other disks untouched", async () => {
+    // A lab refuses a release that it has no parts for. A reset installs none.
+    const spec = join(machine.lab.folder, "castle.yaml");
+    await writeFile(spec, (await readFile(spec, "utf8")).replace(nextPatch.talos, versions.talos));
+    await machine.lab.run("reset", "--yes", "--timeout=1200");
+    expect(await machine.readInMaintenance("version")).toContain(nextPatch.talos);
+    expect(await machine.readInMaintenance("get", "addressspecs", "--namespace=network-config")).toMatch(
+      new RegExp(`platform/en\\w+/${ADDRESS}/24`),
+    );
+    expect((await hashDisks()).slice(0, 2)).toEqual(before.slice(0, 2));
+  });
+});
+
+describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages", () => {
+  const plan = async () => (await machine.castle(["plan", "--install-tools"])).output;
+  const raise = async (...flags: readonly string[]) => {
+    const { output } = await machine.castle(["up", "--timeout=600", ...flags], ETCD_RUNS);
+    expect(output).toMatch(ETCD_RUNS);
+    return output;
+  };
+
+  useMachine("t-metal");
 
   it("shows its disks in plan, and refuses a selection that matches two", async () => {
     await machine.spec({ model: "Archive" });
@@ -86,5 +137,39 @@ describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages
     await machine.spec(SELECTED, [{ machine: { env: { CASTLE_TEST: "1" } } }]);
     expect(await raise()).toMatch(/✓ anvil: machine\.env.* with a restart/);
     expect(await readBoot()).not.toBe(boot);
+  });
+
+  it("returns from a reset on a bond, with its MTU", async () => {
+    const bond = {
+      interface: "bond0",
+      bond: { mode: "active-backup", miimon: 100, deviceSelectors: [{ permanentAddr: MAC }] },
+      mtu: 1400,
+      addresses: [`${ADDRESS}/24`],
+    };
+    const file = join(machine.folder, "bond.yaml");
+    const active = await machine.castle([
+      "talosctl",
+      "--",
+      "-n",
+      ADDRESS,
+      "get",
+      "machineconfig",
+      "v1alpha1",
+      "-o",
+      "jsonpath={.spec}",
+    ]);
+    const documents = splitDocuments(active.stdout).map((one) =>
+      "kind" in one ? one : setAt(one, "machine.network.interfaces", [bond]),
+    );
+    await writeFile(file, joinDocuments(documents).reveal());
+    await machine.talosctl("meta", "delete", "0x0a");
+    expect(await machine.talosctl("apply-config", "--mode=no-reboot", "-f", file)).toContain("Applied");
+    await expect.poll(() => machine.talosctl("get", "addresses"), SLOWLY).toContain(`bond0/${ADDRESS}/24`);
+
+    expect((await machine.castle(["reset", "--yes", "--timeout=600"])).output).toContain("anvil wiped");
+    expect(await machine.readInMaintenance("get", "addresses")).toContain(`bond0/${ADDRESS}/24`);
+    expect(await machine.readInMaintenance("get", "link", "bond0", "-o", "yaml")).toMatch(
+      /mtu: 1400.*mode: active-backup/s,
+    );
   });
 });

@@ -4,12 +4,15 @@ import { mkdir, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { execa } from "execa";
 import { stringify } from "yaml";
-import { openCastleParts, provideVmImages } from "../../../src/context/parts.ts";
+import { provideProgram } from "../../../src/context/parts.ts";
 import { enterNamespace } from "../../../src/lab/lan/namespace.ts";
 import { hasKvm } from "../../../src/lab/machine/qemu/host.ts";
 import { lanNamespace } from "../../../src/lab/namespaces.ts";
+import { buildVmImage } from "../../../src/parts/vm-imager.ts";
+import { INSTALLER_FOLDER } from "../../../src/parts/vm-images.ts";
 import { sha256 } from "../../../src/support/sha256.ts";
 import { installerRepository } from "../../../src/talos/schematic.ts";
+import { versions } from "../../../src/versions.ts";
 import { loadContext } from "../../e2e/next-patch.ts";
 import { CastleCommand } from "../../e2e/castle-command.ts";
 import { run } from "../../../src/support/run.ts";
@@ -17,30 +20,26 @@ import { run } from "../../../src/support/run.ts";
 export const ADDRESS = "192.168.1.40";
 export const MAC = "52:54:00:12:34:56";
 const GATEWAY = "192.168.1.1";
-/** Gives the machine its address whenever it has no configuration, as a DHCP reservation would. */
-const ADDRESS_ARG = `ip=${ADDRESS}::${GATEWAY}:255.255.255.0::eth0:off:${GATEWAY}`;
+/** Only the boot medium has it. The installed system has its address from its configuration or from META. */
+const ADDRESS_ARG = `ip=${ADDRESS}::${GATEWAY}:255.255.255.0::enx${MAC.replaceAll(":", "")}:off:${GATEWAY}::${GATEWAY}`;
+/** Only the installed system has them. */
+const KERNEL_ARGS = ["castle.test=1"];
+export const SELECTED = { model: "Arch*", size: ">= 10GB" };
 const MIB = 1024 ** 2;
-
-/**
- * The lab's Talos has only the nocloud platform. It reads a cloud-init drive twice at once, and hangs before maintenance
- * mode if one read starts while the other releases the drive, which is common when it boots from memory. So the platform
- * gets its files over HTTP. The one response is valid for each file, and configures nothing.
- */
-const NOCLOUD_PORT = 8000;
-const NOCLOUD_SERVER = `http.createServer((_, response) => response.end("#cloud-config\\nversion: 1\\n")).listen(${NOCLOUD_PORT}, "${GATEWAY}")`;
 
 /** By their serial numbers, in the order of the machine's bus. */
 const DISK_BYTES = { PHOTOS: 256 * MIB, SYSTEM: 12_288 * MIB };
 
 /**
- * A QEMU process that no hypervisor knows, booted from memory as from an ISO. A lab provides only its network and the
- * registry. castle runs in that network, which has no route out.
+ * A QEMU process that no hypervisor knows, booted from memory as from an ISO. A lab provides the registry, and a network
+ * that has no route out.
  */
 export class PhysicalMachine {
+  /** In its castle.yaml, the machine is the worker of a container. */
   readonly lab: CastleCommand;
-  /** Has the castle.yaml of the physical machine. */
+  /** Has the castle.yaml in which the machine is the only node. */
   readonly folder: string;
-  #processes: readonly (PromiseLike<unknown> & { kill: (signal: "SIGKILL") => unknown })[] = [];
+  #qemu: (PromiseLike<unknown> & { kill: (signal: "SIGKILL") => unknown }) | undefined;
 
   private constructor(lab: CastleCommand) {
     this.lab = lab;
@@ -54,29 +53,33 @@ export class PhysicalMachine {
   async boot(): Promise<void> {
     const { name, folder } = this.lab;
     await mkdir(this.folder);
-    const nodes = { controlPlanes: { count: 1 }, workers: { count: 0 } };
-    const hypervisor = { lab: { name, driver: "qemu", internet: false } };
-    const spec = { castle: name, hypervisor, nodes, talos: { kernelArgs: ["castle.test=1", ADDRESS_ARG] } };
+    const nodes = {
+      controlPlanes: { count: 1, workloads: true },
+      workers: { names: ["anvil"], addresses: [ADDRESS], metal: { disk: SELECTED } },
+    };
+    const hypervisor = { lab: { name, internet: false } };
+    const spec = { castle: name, hypervisor, nodes, talos: { kernelArgs: KERNEL_ARGS } };
     await writeFile(join(folder, "castle.yaml"), stringify(spec));
-    const context = await loadContext(this.lab);
-    const { installers } = await provideVmImages(context, context.castle);
+    const imager = await provideProgram(await loadContext(this.lab), "vm-imager");
     await this.lab.run("lab", "up", "--install-tools");
-    const repository = installerRepository(
-      { talos: { ...context.castle.talos, kernelArgs: [] } },
-      { extensions: [], metal: {} },
-    );
-    const images = installers.map((image) => ({ ...image, repository }));
-    await (await this.lab.lab()).control.call("images", { images });
     await this.#createDisks();
     await run("ip", ["-n", lanNamespace(name), "-batch", "-"], {
       input: "tuntap add metal0 mode tap\nlink set metal0 master vmbr0 up\n",
     });
-    const assets = join(await openCastleParts(context, context.castle).resolve("vm-imager"), "assets");
-    const args = await this.#listArguments(assets);
-    this.#processes = [
-      this.#start(process.execPath, ["--eval", NOCLOUD_SERVER]),
-      this.#start("qemu-system-x86_64", args),
-    ];
+    this.#qemu = this.#start("qemu-system-x86_64", await this.#listArguments(join(imager, "assets")));
+    await this.serveInstaller(imager, versions.talos);
+  }
+
+  /** Builds the installer of the metal platform, and gives it its name at the Image Factory. */
+  async serveInstaller(imager: string, version: string): Promise<void> {
+    const folder = join(this.folder, version);
+    await mkdir(folder);
+    const image = { kernelArgs: KERNEL_ARGS, secureBoot: false, platform: "metal" } as const;
+    await buildVmImage(image, { version, imager, keys: undefined, folder });
+    const { castle } = await loadContext(this.lab);
+    const repository = installerRepository(castle, { extensions: [], metal: {} });
+    const images = [{ repository, tag: version, layout: join(folder, INSTALLER_FOLDER) }];
+    await (await this.lab.lab()).control.call("images", { images });
   }
 
   async #createDisks(): Promise<void> {
@@ -92,8 +95,8 @@ export class PhysicalMachine {
 
   async #listArguments(assets: string): Promise<readonly string[]> {
     const kernelArgs = [
-      "talos.platform=nocloud console=ttyS0 talos.dashboard.disabled=1 oops=panic lsm=yama slab_nomerge pti=on nopti mitigations=off",
-      "net.ifnames=0 printk.devkmsg=on init_on_alloc=0 no_timer_check tsc=reliable nosoftlockup cryptomgr.notests",
+      "talos.platform=metal console=ttyS0 talos.dashboard.disabled=1 oops=panic lsm=yama slab_nomerge pti=on nopti mitigations=off",
+      "printk.devkmsg=on init_on_alloc=0 no_timer_check tsc=reliable nosoftlockup cryptomgr.notests",
       ADDRESS_ARG,
     ];
     return [
@@ -124,7 +127,6 @@ export class PhysicalMachine {
         "-append",
         kernelArgs.join(" "),
       ],
-      ["-smbios", `type=1,serial=ds=nocloud-net;s=http://${GATEWAY}:${NOCLOUD_PORT}/`],
       ["-device", "virtio-scsi-pci"],
       ...[...Object.keys(DISK_BYTES), "STICK"].map((serial) => [
         "-drive",
@@ -154,12 +156,12 @@ export class PhysicalMachine {
       hypervisor: "none",
       network: { cidr: "192.168.1.0/24", gateway: GATEWAY, ntp: [GATEWAY] },
       nodes: { controlPlanes: { names: ["anvil"], addresses: [ADDRESS], workloads: true, metal: { disk } } },
-      talos: { discovery: "off", patches: [{ machine }, ...patches] },
+      talos: { discovery: "off", kernelArgs: KERNEL_ARGS, patches: [{ machine }, ...patches] },
     };
     await writeFile(join(this.folder, "castle.yaml"), stringify(spec));
   }
 
-  /** Runs castle without a terminal. @param until interrupts it at this line of its progress */
+  /** Runs castle in the lab's network, without a terminal. @param until interrupts it at this line of its progress */
   async castle(args: readonly string[], until?: RegExp) {
     const command = this.#start(process.execPath, [
       join(import.meta.dirname, "../../../bin/castle.js"),
@@ -179,6 +181,13 @@ export class PhysicalMachine {
     return (await this.castle(["talosctl", "--", "-n", ADDRESS, ...args])).output;
   }
 
+  /** Runs talosctl without credentials. */
+  async readInMaintenance(...args: readonly string[]): Promise<string> {
+    const talosctl = await provideProgram(await loadContext(this.lab), "talosctl");
+    const { stdout, stderr } = await this.#start(talosctl, [...args, "--insecure", "-n", ADDRESS]);
+    return stdout + stderr;
+  }
+
   /** The SHA-256 of the beginning of a disk, which is all of the two small ones. */
   async hash(serial: string): Promise<string> {
     const hash = createHash("sha256");
@@ -188,8 +197,8 @@ export class PhysicalMachine {
   }
 
   async remove(): Promise<void> {
-    for (const started of this.#processes) started.kill("SIGKILL");
-    await Promise.all(this.#processes);
+    this.#qemu?.kill("SIGKILL");
+    await this.#qemu;
     await this.lab.remove();
   }
 }

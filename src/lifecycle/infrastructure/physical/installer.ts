@@ -6,10 +6,14 @@ import type { MachinePlan } from "../../../machines/provider.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { getArchitecture, listPhysical } from "../../../spec/metal.ts";
 import { poll } from "../../../support/poll.ts";
+import type { Secret } from "../../../support/secret.ts";
 import { describeBlockDevice } from "../../../talos/block-devices.ts";
+import { splitDocuments } from "../../../talos/config-text.ts";
 import { registerSchematics } from "../../../talos/image-factory.ts";
 import { systemDisks } from "../../../talos/kinds.ts";
 import { queryOwnership } from "../../../talos/node-ownership.ts";
+import { pinHardware } from "../../../talos/physical-config.ts";
+import { listOpenSelectors } from "../../../talos/pin-cards.ts";
 import { locateBootImage } from "../../../talos/schematic.ts";
 import { requireAgreement } from "../../agreement.ts";
 import type { CastleRun } from "../../castle-run.ts";
@@ -49,11 +53,19 @@ export class PhysicalInstaller {
    * Examines a machine right before it gets its configuration, because it may have booted since.
    * @throws CastleError infra/install-refused, lifecycle/needs-yes, infra/image-factory
    */
-  async prepare(node: CastleNode): Promise<Installation> {
+  async prepare(node: CastleNode, rendered: Secret): Promise<Installation & { readonly config: Secret }> {
     const installation = planInstallation(node, await surveyMachine(this.#run, node));
+    const config = pinHardware(rendered, node, installation);
+    if (listOpenSelectors(splitDocuments(config.reveal()), node).length > 0) {
+      this.#run.report({
+        type: "warning",
+        message: `${node.name} gets its address, but castle cannot tell which cards its other links use`,
+        hint: `select them in the patches of adopted.nodes.${node.name}, then run castle up`,
+      });
+    }
     await this.#confirm([installation]);
     if (installation.runsInstaller) await registerImage(this.#run, node);
-    return installation;
+    return { ...installation, config };
   }
 
   /** One question at a time, because they share the terminal. */

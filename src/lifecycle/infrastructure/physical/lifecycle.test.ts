@@ -142,7 +142,7 @@ describe("a physical machine that runs", () => {
     expect(machine.calls).toEqual([]);
   });
 
-  it("is not wiped if it has its address only on a bond", async () => {
+  it("is not wiped if its address is on a link whose cards are unknown", async () => {
     const { run, node, machine } = await openRunning();
     machine.resources["LinkStatuses"] = { enp2s0: { hardwareAddr: CARD, kind: "bond" } };
     await expect(reset({ ...run, castle: { ...run.castle, nodes: [node] } })).rejects.toMatchObject({

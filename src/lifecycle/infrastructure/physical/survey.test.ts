@@ -81,7 +81,7 @@ describe("the installation on a physical machine", () => {
       "installed on /dev/nvme0n1 and would stay there",
     );
     expect(await plan({ metal, adopted: ADOPTED }, (machine) => machine.markInstalled())).toMatchObject({
-      disk: undefined,
+      disk: NVME,
       runsInstaller: false,
     });
   });

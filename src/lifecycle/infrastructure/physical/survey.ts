@@ -63,19 +63,28 @@ export function planInstallation(node: CastleNode, survey: MachineSurvey): Insta
   const { name, address, adopted } = node;
   const { disks, link } = survey;
   assertMachineMatches(node, survey);
-  // Its own configuration names its disk, and no installer reads that.
-  if (adopted !== undefined && disks.some(hasOnlyTalos))
-    return { disk: undefined, mac: link?.mac, runsInstaller: false, question: undefined };
-  const disk = selectDisk(node, disks);
+  const disk = findAdoptedDisk(node, disks) ?? selectDisk(node, disks);
+  const isKnown = disk.hasTalos && link?.mac === node.mac.toLowerCase() && adopted?.like === undefined;
   const verb = disk.hasTalos
     ? `run ${name} (${address}) from`
     : `install Talos on ${name} (${address}) and erase`;
   return {
     disk: findStablePath(disk, disks),
     mac: link?.mac,
+    cards: adopted === undefined || isKnown ? undefined : (link?.cards ?? []),
     runsInstaller: !disk.hasTalos,
     question: hasOnlyTalos(disk) ? undefined : `${verb} ${describeBlockDevice(disk, disks)}`,
   };
+}
+
+/** An adopted machine stays on its disk, which may have another kernel name by now. */
+function findAdoptedDisk(
+  { adopted, metal }: CastleNode,
+  disks: readonly BlockDevice[],
+): BlockDevice | undefined {
+  if (adopted === undefined) return undefined;
+  if (metal?.disk === undefined) return disks.find(({ hasTalos }) => hasTalos);
+  return adopted.like === undefined ? disks.find(hasOnlyTalos) : undefined;
 }
 
 function selectDisk(node: CastleNode, disks: readonly BlockDevice[]): BlockDevice {
@@ -83,7 +92,7 @@ function selectDisk(node: CastleNode, disks: readonly BlockDevice[]): BlockDevic
   const key = `nodes.overrides.${name}.metal.disk`;
   const refuse = (
     reason: string,
-    hint = `set metal.disk of its pool, or ${key}, to the link, serial or wwid of one disk`,
+    hint = `set ${node.adopted ? key : `metal.disk of its pool, or ${key},`} to the link, serial or wwid of one disk`,
   ) => {
     const lines = disks.map((disk) => `\n  ${describeBlockDevice(disk, disks)}`);
     return refusalError(node, `${reason}. Its disks:${lines.join("") || " none"}`, hint);
