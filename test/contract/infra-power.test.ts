@@ -21,7 +21,7 @@ let warnings: string[];
 
 beforeEach(async () => {
   lab = await TestLab.start({
-    jobs: { highAvailability: new Set(), replication: new Set(), backup: new Set() },
+    jobs: { highAvailability: new Set() },
     storages: [
       { name: "local", type: "dir", content: ["import"] },
       { name: "nas", type: "dir", content: ["import"], isShared: true },

@@ -1,6 +1,7 @@
 import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
+import { isFailure } from "../../errors/failure.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import {
   affectNodes,
@@ -10,6 +11,7 @@ import {
   listKeptDisks,
 } from "../../lifecycle/effects.ts";
 import { listAdoptedDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
+import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { deleteVolumes, down, listOwnMachines } from "../../lifecycle/reset/down.ts";
 import { runChange } from "../../operations/change/run-change.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
@@ -57,8 +59,16 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
         listAdoptedDisks(run),
       ]);
       const planned = planDown(castle, doomed, [...disks, ...adopted], flags);
+      const nodes = run.castle.nodes.filter((node) => doomed.some(({ vmid }) => vmid === node.vmid));
+      const differences = await askProviders(run, ({ manager }, own) =>
+        manager?.describeDifferences(own, nodes),
+      ).catch((error: unknown) => {
+        if (!isFailure(error)) throw error;
+        return [`It is unknown what new machines would lack: ${error.message}`];
+      });
       return {
         ...planned,
+        notes: [...(planned.notes ?? []), ...differences],
         effects: [...planned.effects, ...listKeptDisks(flags.deleteVolumes ? [] : adopted)],
         doomed,
       };

@@ -26,7 +26,11 @@ export function firewallRoutes({ fleet, memberships }: Datacenter): readonly Rou
     route(
       "POST",
       "rules",
-      (call) => void find(call).rules.unshift({ enable: 0, ...readRow(call.input, RULE) }),
+      (call) =>
+        void find(call).rules.unshift({
+          ...readRow(call.input, RULE),
+          enable: Number(call.input.get("enable") ?? 0),
+        }),
     ),
     route("GET", "aliases", (call) =>
       addDigest(find(call).aliases.map((alias) => ({ ipversion: 4, ...alias }))),

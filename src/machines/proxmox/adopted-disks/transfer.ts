@@ -3,7 +3,14 @@ import { type Report, runStep } from "../../../journal/step.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { known } from "../../../spec/known.ts";
 import type { Machine } from "../../provider.ts";
-import { DATA_SLOTS, findDataDisks, listOwnDisks, readSlotsTag, setSlotsTag } from "../disk-settings.ts";
+import {
+  DATA_SLOTS,
+  findDataDisks,
+  listOwnDataDisks,
+  listOwnDisks,
+  readSlotsTag,
+  setSlotsTag,
+} from "../disk-settings.ts";
 import { listExtraDisks } from "../foreign-devices.ts";
 import { findMachine, shutDown } from "../machine-power.ts";
 import { assertMachinesReachable } from "../offline-hosts.ts";
@@ -54,10 +61,25 @@ export async function keepDisks(
         await configure(query, holder, { tags: setSlotsTag(holder.tags, targets), protection: "1" });
         for (const slot of slots)
           await reassign(query, [machine, slot], [holder, known(targets[sources.indexOf(slot)])]);
+        await assertTaken(query, node, machine);
         return { detail: `${slots.join(", ")} in VM ${holder.vmid}` };
       },
     );
   }
+}
+
+/** The machine is deleted next, with every disk that it still has. */
+async function assertTaken(
+  { client, signal }: ProxmoxQuery,
+  { name }: CastleNode,
+  machine: Machine,
+): Promise<void> {
+  const left = listOwnDataDisks(await client.options(machine, "next", signal), machine.vmid);
+  if (left.length === 0) return;
+  throw new CastleError("infra/api-failed", {
+    message: `VM ${machine.vmid} was not deleted, because it still has data disks of ${name}: ${left.join(", ")}`,
+    hint: "check its tasks in Proxmox, then run the same command again",
+  });
 }
 
 /** In the order of `disks` in castle.yaml. */
