@@ -219,7 +219,7 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/adopt*", "test/e2e/adopt"],
     covers: [
       "src/**/{adopt,leave,handover}*",
-      "src/operations/adopt/**",
+      "src/{operations/adopt,machines/proxmox/inheritance}/**",
       "src/talos/{config-edits,links}.ts",
       "src/lifecycle/platform/flux/**",
     ],

@@ -17,8 +17,6 @@ const recording = readRecording("answers-storage.jsonl");
 const replayed = recording.filter(({ line }) => !Object.values(LEFT_OUT).flat().includes(line));
 const jobs = {
   highAvailability: new Set<number>(),
-  replication: new Set<number>(),
-  backup: new Set<number>(),
 };
 let lab: TestLab;
 let unlock: () => void;

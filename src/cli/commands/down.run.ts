@@ -68,7 +68,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
       });
       return {
         ...planned,
-        notes: [...(planned.notes ?? []), ...differences],
+        notes: differences,
         effects: [...planned.effects, ...listKeptDisks(flags.deleteVolumes ? [] : adopted)],
         doomed,
       };

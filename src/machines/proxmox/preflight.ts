@@ -7,6 +7,7 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
+import { listOtherCards } from "./inheritance/layout.ts";
 import { findDeletionFaults, findOwnershipFaults } from "./machine-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { findOptionFaults, type OptionTarget } from "./option-faults.ts";
@@ -164,7 +165,12 @@ async function checkHost(
       .flatMap((name) => diskFaults({ host, storages }, check, name, newDisks)),
     ...(isVisible(connection.imageDatastore) ? await imageFaults({ host, storages }, check) : []),
     ...nodes.flatMap((node) =>
-      listCards(castle, node, connection).flatMap((card, index) =>
+      [
+        ...listCards(castle, node, connection),
+        ...(castle.hypervisor.kind === "lab"
+          ? []
+          : listOtherCards(node).filter(({ bridge }) => bridge !== "")),
+      ].flatMap((card, index) =>
         holdsAny(permissions, bridgePath(card), ["SDN.Use", "SDN.Audit"])
           ? findCardFaults(
               host,

@@ -7,13 +7,14 @@ import { defineFurtherOptions, listStatedTags } from "../machine-settings.ts";
 import { findExtraPrivilege, isTokenOption } from "../option-faults.ts";
 import { findCard, readDiskSize, readStorage } from "../option-parts.ts";
 import { parseTags } from "../ownership.ts";
-import { holdsAny } from "../privileges.ts";
+import { bridgePath, holdsAny } from "../privileges.ts";
 import type { MachineOptions } from "../proxmox-client.ts";
 import type { MachineSpec } from "../setting.ts";
 import { listSnapshots } from "../snapshots.ts";
 import { findStorageSlot } from "../storage/disk.ts";
 import { EFI_DISK, labelMachine, TPM_DISK } from "../virtual-machine.ts";
 import { isIdentity } from "./describe.ts";
+import { listOtherCards } from "./layout.ts";
 import { formatMembership } from "./memberships.ts";
 import { planOptions } from "./new-options.ts";
 import { findObstacle, isOfBackup, type JoinAccess, readJoinAccess, staysInBackups } from "./obstacles.ts";
@@ -110,7 +111,10 @@ function compareOptions(spec: MachineSpec, access: JoinAccess, old: Predecessor)
     (key) => !INERT.test(key) && key !== "nameserver" && !kept.includes(key) && !isReplaced(key),
   );
   return keys.sort().flatMap((key) => {
-    const needed = findExtraPrivilege(key, planned[key] ?? "");
+    const card = listOtherCards(node).find(({ slot }) => slot === key);
+    const needed = card
+      ? { path: bridgePath(card), privilege: "SDN.Use" }
+      : findExtraPrivilege(key, planned[key] ?? "");
     if (
       key in planned &&
       needed !== undefined &&

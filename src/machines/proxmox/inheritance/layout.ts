@@ -1,4 +1,4 @@
-import { listSlots } from "../../../spec/adopted-vm.ts";
+import { CARD_SLOT, listSlots } from "../../../spec/adopted-vm.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { known } from "../../../spec/known.ts";
 import { parseParts } from "../option-parts.ts";
@@ -44,4 +44,13 @@ function place(
 /** The parts that the key `vm` has for an option. */
 export function readShape({ adopted }: CastleNode, key: string): Map<string, string> {
   return parseParts(adopted?.vm?.[key] ?? "");
+}
+
+/** The inherited cards that are not in `nics`. */
+export function listOtherCards(node: CastleNode) {
+  return Object.keys(node.adopted?.vm ?? {}).flatMap((slot) => {
+    const { macaddr: mac, bridge = "", tag } = Object.fromEntries(readShape(node, slot));
+    if (!CARD_SLOT.test(slot) || mac === undefined || placeCards(node).includes(slot)) return [];
+    return { slot, mac, bridge, vlan: Number(tag) || undefined };
+  });
 }

@@ -16,7 +16,7 @@ import {
   SCSI_CONTROLLER,
   TPM_DISK,
 } from "../virtual-machine.ts";
-import { placeCards, placeDisks, readShape } from "./layout.ts";
+import { listOtherCards, placeCards, placeDisks, readShape } from "./layout.ts";
 import { INERT, joinParts, omitParts, splitOption } from "./options.ts";
 
 type Entry = readonly [string, string];
@@ -79,10 +79,7 @@ function planDisks({ node, connection }: MachineSpec): readonly Entry[] {
 
 function planCards({ castle, node, connection }: MachineSpec): readonly Entry[] {
   const [slots, cards] = [placeCards(node), listCards(castle, node, connection)];
-  const others = Object.keys(node.adopted?.vm ?? {}).filter(
-    (key) => CARD_SLOT.test(key) && readShape(node, key).has("macaddr"),
-  );
-  return [...new Set([...slots, ...others])].map((slot, index) => {
+  return [...slots, ...listOtherCards(node).map(({ slot }) => slot)].map((slot, index) => {
     const card = cards[index];
     const {
       model = "virtio",

@@ -30,6 +30,23 @@ async function shapeMachine(query: ProxmoxQuery, node: CastleNode, report: Repor
   const { next } = machine;
   const wanted = planOptions({ ...query, node });
   const write = (form: MachineOptions) => client.changeMachine(machine, { action: "config", form }, signal);
+  const inherit = (form: MachineOptions) =>
+    write(form).then(
+      () => true,
+      (error: unknown) => {
+        if (!isRefusal(error)) throw error;
+        const keys = Object.keys(form)
+          .filter((key) => key !== "delete")
+          .join(", ");
+        const hint = `to set it, run qm set ${machine.vmid} on ${machine.host}`;
+        report({
+          type: "warning",
+          message: `${node.name} did not inherit the option ${keys}: ${error.message}`,
+          hint,
+        });
+        return false;
+      },
+    );
   const cards = placeCards(node);
   const devices = Object.entries(wanted).filter(
     ([key, value]) => cards.includes(key) || (DEVICE.test(key) && value.includes("mapping=")),
@@ -40,25 +57,19 @@ async function shapeMachine(query: ProxmoxQuery, node: CastleNode, report: Repor
   const removed = Object.keys(next).filter(
     (key) => (DEVICE.test(key) || /^(ipconfig0|balloon)$/.test(key)) && !(key in placed),
   );
-  await write({ ...placed, ...(removed.length > 0 && { delete: removed.join() }) });
+  const isPlaced = await inherit({ ...placed, ...(removed.length > 0 && { delete: removed.join() }) });
   for (const [key, planned] of Object.entries(wanted)) {
+    // The slot of a further card may still have one of Terraform's.
+    if (!isPlaced && removed.includes(key)) continue;
     const present = removed.includes(key) ? undefined : next[key];
     const value = key in placed ? present : fitToVolume(key, planned, present);
-    if (value === undefined || value === present) continue;
-    await write({ [key]: value }).catch((error: unknown) => {
-      if (!isRefusal(error)) throw error;
-      const hint = `to set it, run on ${machine.host}: qm set ${machine.vmid} --${key} VALUE`;
-      report({
-        type: "warning",
-        message: `${node.name} did not inherit the option ${key}: ${error.message}`,
-        hint,
-      });
-    });
+    if (value !== undefined && value !== present) await inherit({ [key]: value });
   }
-  const tags = [
-    ...dropStaleTags({ ...wanted, tags: joinTags(machine.tags) }).filter((tag) => tag !== UNSHAPED_TAG),
-    ...devices.filter(([key]) => key !== cards[0]).map(([key, value]) => formatDeviceTag(key, value)),
-  ];
+  const marks = devices
+    .filter(([key]) => key !== cards[0])
+    .map(([key, value]) => formatDeviceTag(key, value));
+  const all = joinTags([...machine.tags.filter((tag) => tag !== UNSHAPED_TAG), ...marks]);
+  const tags = dropStaleTags({ ...(isPlaced ? wanted : next), tags: all });
   // Disks that a holder has bring this tag with them.
   const data = placeDisks(node)
     .slice(1)
