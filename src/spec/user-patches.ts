@@ -140,15 +140,19 @@ function fillPatch(draft: Draft, patch: UserPatch, takesVariables: boolean): Use
   };
 }
 
+/** The inline manifests of a patch, and the key of their text. */
+export function listInlineManifests(content: MachinePatch) {
+  return content["kind"] === "KubeInlineManifestConfig"
+    ? { manifests: [content], key: "manifest" }
+    : { manifests: [getList(content, "cluster.inlineManifests")].flat().filter(isMapping), key: "contents" };
+}
+
 /** Replaces "@path" as the text of an inline manifest with that file. */
 function includeManifests(draft: Draft, patch: UserPatch & { readonly content: MachinePatch }): UserPatch {
   const content = structuredClone(patch.content);
-  const [manifests, key] =
-    content["kind"] === "KubeInlineManifestConfig"
-      ? [content, "manifest"]
-      : [getList(content, "cluster.inlineManifests"), "contents"];
+  const { manifests, key } = listInlineManifests(content);
   let { encrypted } = patch;
-  for (const manifest of [manifests].flat().filter(isMapping)) {
+  for (const manifest of manifests) {
     const reference = manifest[key];
     if (typeof reference !== "string" || !reference.startsWith("@")) continue;
     const file = readReference(draft, patch.origin.path, reference);

@@ -31,6 +31,11 @@ export function hasPlaceholder(text: string): boolean {
   return text.search(ANY) >= 0;
 }
 
+/** The form in which a patch keeps this text as it is, below these keys. */
+export function escapePlaceholders(text: string, keys: Path): string {
+  return text.replaceAll(isInScript(keys) ? STORED_ONLY : ANY, (found) => `$${found}`);
+}
+
 /** Values are among a spec's files, each under its placeholder. Undefined: the text is not a single placeholder. */
 export function parsePlaceholder(text: string): { name: string; isVariable: boolean } | undefined {
   const [, stored, variable] = WHOLE.exec(text) ?? [];

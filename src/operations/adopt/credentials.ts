@@ -1,41 +1,86 @@
+import { Document, isMap, isPair, isScalar, visit } from "yaml";
 import type { MachinePatch } from "../../spec/castle.ts";
-import { getAt, isMapping } from "../../spec/config-tree.ts";
-import { hasPlaceholder } from "../../spec/values.ts";
+import { isMapping } from "../../spec/config-tree.ts";
+import { escapePlaceholders } from "../../spec/values.ts";
 import { Secret } from "../../support/secret.ts";
-
-const SECRET_PATH =
-  /secret|token|passw|passphrase|credential|psk|header|(private|api|preshared)key|\.(auth|content|env|environment)(\.|$)/i;
-/** A private key, a Secret, an assignment to a sensitive name, or a URL with a login or a query. */
-const SECRET_TEXT = /PRIVATE KEY|kind"?:\s*"?Secret|(secret|token|passw|key)[\w-]*"?\s*[=:]|:\/\/\S*[@?]/i;
-/** Tolerations and selectors have a `key` too, which is short or has a domain. */
-const KEY_TEXT = /^[^.]{20,}$/;
+import { isSetting } from "./credential-names.ts";
+import type { Span } from "./credential-text.ts";
+import { findCredentials } from "./credential-tree.ts";
 
 /**
- * Replaces what may be a credential with a reference to the secret store.
+ * Replaces each part of a string that may be a credential with a reference to the secret store, and escapes what castle
+ * would read as a placeholder.
  * @param values receives the replaced values by name; an equal value gets the same name
  */
-export function extractCredentials(patch: MachinePatch, values: Map<string, Secret>): unknown {
-  const visit = (value: unknown, path: string): unknown => {
-    if (Array.isArray(value)) return value.map((item: unknown) => visit(item, path));
-    if (isMapping(value))
-      return Object.fromEntries(
-        Object.entries(value).map(([key, item]) => [key, visit(item, `${path}.${key}`)]),
-      );
-    if (typeof value !== "string" || !isCredential(value, path)) return value;
-    const stem = [getAt(patch, "name") ?? [], path.split(".").slice(-2)].flat().map(String).join("-");
-    const wanted = stem.replaceAll(/\W+/g, "-").slice(-48).replace(/^-/, "").toLowerCase();
-    let name = wanted;
-    for (let count = 2; (values.get(name)?.reveal() ?? value) !== value; count++) name = `${wanted}-${count}`;
-    values.set(name, new Secret(value));
-    return `\${secret:${name}}`;
-  };
-  return visit(patch, "");
+export function extractCredentials(patch: MachinePatch, values: Map<string, Secret>): MachinePatch {
+  const document = new Document(patch, { aliasDuplicateObjects: false });
+  const found = findCredentials(document);
+  visit(document, {
+    Scalar(position, scalar, ancestors) {
+      const text = scalar.value;
+      if (position === "key" || typeof text !== "string") return;
+      const keys = ancestors.filter(isPair).map(({ key }) => String(isScalar(key) ? key.value : key));
+      const owners = ancestors.filter(isMap).flatMap((map) => {
+        const name = map.get("name", true) ?? map.get("path", true);
+        return isScalar(name) && !found.has(name) ? String(name.value).replace(/.*\//, "") : [];
+      });
+      let [written, offset] = ["", 0];
+      for (const [start, end] of mergeSpans(text, addRepetitions(text, found.get(scalar) ?? []))) {
+        const plain = text.slice(offset, start);
+        const label = plain
+          .slice(-200)
+          .match(/[a-z][\w.-]+/gi)
+          ?.findLast((word) => word !== "value");
+        const name = storeValue(
+          values,
+          [...owners, label ?? keys.slice(-2)].flat().join("-"),
+          text.slice(start, end),
+        );
+        written += `${escapePlaceholders(plain, keys)}\${secret:${name}}`;
+        offset = end;
+      }
+      scalar.value = written + escapePlaceholders(text.slice(offset), keys);
+    },
+  });
+  const extracted: unknown = document.toJS();
+  return isMapping(extracted) ? extracted : {};
 }
 
-function isCredential(value: string, path: string): boolean {
-  if (value === "" || path.endsWith(".$patch")) return false;
-  if (SECRET_PATH.test(path) || SECRET_TEXT.test(value)) return true;
-  // castle would read these as a reference, but takes a stored value as it is.
-  if (hasPlaceholder(value) || value.startsWith("@")) return true;
-  return path.endsWith(".key") && KEY_TEXT.test(value);
+/** A credential may appear again where nothing gives it away. A plain word would also match names. */
+function addRepetitions(text: string, spans: readonly Span[]): readonly Span[] {
+  const all = [...spans];
+  for (const value of new Set(spans.map((span) => text.slice(...span)))) {
+    if (value.length < 8 || /^[a-z-]+$/.test(value) || isSetting(value)) continue;
+    for (let at = text.indexOf(value); at >= 0; at = text.indexOf(value, at + value.length))
+      all.push([at, at + value.length]);
+  }
+  return all;
+}
+
+/** Sorts and joins spans. Each takes the dollar signs before it, which would escape its placeholder. */
+function mergeSpans(text: string, spans: readonly Span[]): readonly Span[] {
+  const merged: [number, number][] = [];
+  for (const [from, end] of spans
+    .filter((span) => span[0] < span[1])
+    .toSorted((one, other) => one[0] - other[0])) {
+    let start = from;
+    while (text[start - 1] === "$") start--;
+    const last = merged.at(-1);
+    if (last !== undefined && start <= last[1]) last[1] = Math.max(last[1], end);
+    else merged.push([start, end]);
+  }
+  return merged;
+}
+
+function storeValue(values: Map<string, Secret>, stem: string, value: string): string {
+  const wanted =
+    stem
+      .replaceAll(/\W+/g, "-")
+      .slice(-48)
+      .replace(/^[\d-]+/, "")
+      .toLowerCase() || "value";
+  let name = wanted;
+  for (let count = 2; (values.get(name)?.reveal() ?? value) !== value; count++) name = `${wanted}-${count}`;
+  values.set(name, new Secret(value));
+  return name;
 }

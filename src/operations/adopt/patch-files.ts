@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
+import type { MachinePatch } from "../../spec/castle.ts";
+import { listInlineManifests } from "../../spec/user-patches.ts";
 import type { Secret } from "../../support/secret.ts";
 import { type ConfigEdit, toPatches } from "../../talos/config-edits.ts";
 import { extractCredentials } from "./credentials.ts";
@@ -14,15 +16,61 @@ export interface PatchFolder {
 
 const YAML_OPTIONS = { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false } as const;
 
-/** Adds the file `FOLDER/NAME.yaml`, and what it refers to. */
+/** What castle does not read from a file as it is: it unifies line ends, drops a byte order mark, and decrypts. */
+const ALTERED_IN_FILE = /[\r\0\uFEFF\uFFFD]|ENC\[AES256_GCM,/;
+
+/** Adds the file `FOLDER/NAME.yaml`, and the manifests and credentials that it refers to. */
 export function writePatchFile(target: PatchFolder, name: string, edits: readonly ConfigEdit[]): void {
   // castle hides every value of a patch that has a credential, so the other settings get their own.
   const documents = [false, true]
     .flatMap((isSecret) => toPatches(edits.filter((edit) => hasCredential(edit) === isSecret)))
-    .map((patch) => stringify(extractCredentials(patch, target.values), YAML_OPTIONS));
+    .map((patch) => formatPatch(moveManifests(target, extractCredentials(patch, target.values))));
   target.files.set(`${target.folder}/${name}.yaml`, documents.join("---\n"));
 }
 
+/** An edit may have megabytes of manifests. */
+const scanned = new WeakMap<ConfigEdit, boolean>();
+
 export function hasCredential(edit: ConfigEdit): boolean {
-  return toPatches([edit]).some((patch) => !isDeepStrictEqual(extractCredentials(patch, new Map()), patch));
+  if (!scanned.has(edit)) {
+    const values = new Map<string, Secret>();
+    for (const patch of toPatches([edit])) extractCredentials(patch, values);
+    scanned.set(edit, values.size > 0);
+  }
+  return scanned.get(edit) === true;
+}
+
+/** Replaces the text of each inline manifest with "@FOLDER/manifests/NAME.yaml". */
+function moveManifests({ folder, files }: PatchFolder, patch: MachinePatch): MachinePatch {
+  const { manifests, key } = listInlineManifests(patch);
+  for (const manifest of manifests) {
+    const text = manifest[key];
+    if (typeof text !== "string" || text === "" || ALTERED_IN_FILE.test(text)) continue;
+    const words = String(manifest["name"])
+      .toLowerCase()
+      .replace(/\.ya?ml$/, "")
+      .match(/\w+/g);
+    const stem = `${folder}/manifests/${words?.join("-").slice(0, 100) ?? "manifest"}`;
+    let path = `${stem}.yaml`;
+    for (let count = 2; (files.get(path) ?? text) !== text; count++) path = `${stem}-${count}.yaml`;
+    files.set(path, text);
+    Object.assign(manifest, { [key]: `@${path}` });
+  }
+  return patch;
+}
+
+/** Falls back to quoted strings with escapes where the usual form would not be read back as it is. */
+function formatPatch(patch: MachinePatch): string {
+  const text = stringify(patch, YAML_OPTIONS);
+  if (!ALTERED_IN_FILE.test(text) && isDeepStrictEqual(parse(text, { logLevel: "silent" }), patch))
+    return text;
+  const quoted = {
+    defaultStringType: "QUOTE_DOUBLE",
+    defaultKeyType: "PLAIN",
+    doubleQuotedAsJSON: true,
+  } as const;
+  return stringify(patch, { ...YAML_OPTIONS, ...quoted }).replaceAll(
+    /[\uFEFF\uFFFD]|(?<=ENC)\[/g,
+    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }
