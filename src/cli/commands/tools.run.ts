@@ -4,6 +4,7 @@ import { findKubectl, findTalosctl } from "../../context/programs.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags } from "../flags.ts";
 import { createCommand, type PrintedResult } from "../output.ts";
@@ -46,7 +47,10 @@ function replaceNodeNames(castle: Castle, word: string, previous = ""): string {
   // A node may be named like a command or a service, such as "dashboard" or "etcd".
   const expectsNodes = prefix !== "" || /^(-[en]|(--[a-z-]*)?(endpoint|node)s?)$/.test(previous);
   if (!expectsNodes && !word.startsWith(`${castle.name}-`)) return word;
-  const names = word.slice(prefix.length).split(",");
+  const names = word
+    .slice(prefix.length)
+    .split(",")
+    .map((name) => resolveNodeName(castle, name));
   const nodes = names.map((name) => castle.nodes.find((node) => node.name === name));
   return nodes.every((node) => node !== undefined)
     ? prefix + nodes.map(({ address }) => address).join(",")

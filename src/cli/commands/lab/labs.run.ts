@@ -21,6 +21,7 @@ import { type LabSettings, readLabVersions, readSettings } from "../../../lab/da
 import type { LabFolders } from "../../../lab/folders.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import type { LabHypervisor } from "../../../spec/hypervisor.ts";
+import { dropDomain } from "../../../spec/identity.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { Context } from "../../context.ts";
@@ -208,7 +209,9 @@ export async function findMachine(
   node: string,
 ): Promise<LabMachine> {
   const { machines } = await control.call("status", {});
-  const machine = machines.find(({ name, vmid }) => name === node || String(vmid) === node);
+  const machine =
+    machines.find(({ name, vmid }) => name === node || String(vmid) === node) ??
+    machines.find(({ name }) => dropDomain(name.toLowerCase()) === dropDomain(node.toLowerCase()));
   if (machine !== undefined) return machine;
   const names = machines.map(({ name }) => name).join(", ");
   throw new CastleError("lab/unknown-machine", {

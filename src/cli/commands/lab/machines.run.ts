@@ -12,6 +12,7 @@ import type { LabFolders } from "../../../lab/folders.ts";
 import { prepareExecCgroup } from "../../../lab/machine/cgroup.ts";
 import { consoleSinceBoot } from "../../../lab/machine/console.ts";
 import { machineNames, runcRoot } from "../../../lab/machine/names.ts";
+import { resolveNodeName } from "../../../spec/node-names.ts";
 import { poll } from "../../../support/poll.ts";
 import type { Context } from "../../context.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
@@ -54,7 +55,8 @@ async function findVmId(
   const running = await findLab(folders);
   if (running !== undefined) return (await findMachine(folders.lab, running.control, node)).vmid;
   const { castle } = await readSpecFile(context, file);
-  const known = castle.nodes.find(({ name, vmid }) => name === node || String(vmid) === node);
+  const wanted = resolveNodeName(castle, node);
+  const known = castle.nodes.find(({ name, vmid }) => name === wanted || String(vmid) === node);
   if (known !== undefined) return known.vmid;
   throw new CastleError("lab/unknown-machine", {
     message: `${file} has no node ${node}; it has ${castle.nodes.map(({ name }) => name).join(", ")}`,
