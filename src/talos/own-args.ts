@@ -57,7 +57,7 @@ export function nameArg(argument: string): string {
 
 /** Whether it loads a configuration or may have a credential. Only its name may be stored, shown, or sent. */
 export function isPrivateArg(argument: string): boolean {
-  return /^(talos\.config[.=]|siderolink\.|ds=nocloud)|(secret|token|passw|passphrase|credential)[\w-]*=|(?<!hot)key=|:\/\/.*[@?]|^talos\.environment=.*@/i.test(
+  return /^(talos\.config[.=]|siderolink\.|ds=nocloud)|(secret|token|passw|passphrase|credential)[\w-]*=|(?<!hot)key=|(?<![a-z])(auth|jwt|pass|psk|pwd?)=|iscsi:[^@]+@|=(tskey-|gh[pousr]_|github_pat_|glpat-|eyJ)|:\/\/.*[@?]|^talos\.environment=.*@/i.test(
     argument,
   );
 }
