@@ -77,8 +77,15 @@ export class PhysicalMachine {
     const image = { kernelArgs: KERNEL_ARGS, secureBoot: false, platform: "metal" } as const;
     await buildVmImage(image, { version, imager, keys: undefined, folder });
     const { castle } = await loadContext(this.lab);
-    const repository = installerRepository(castle, { extensions: [], metal: {} });
-    const images = [{ repository, tag: version, layout: join(folder, INSTALLER_FOLDER) }];
+    // Without a lab, castle.yaml has the empty schematic, because castle would register any other with the factory.
+    const images = [KERNEL_ARGS, []].map((kernelArgs) => ({
+      repository: installerRepository(
+        { ...castle, talos: { ...castle.talos, kernelArgs } },
+        { extensions: [], metal: {} },
+      ),
+      tag: version,
+      layout: join(folder, INSTALLER_FOLDER),
+    }));
     await (await this.lab.lab()).control.call("images", { images });
   }
 
@@ -156,7 +163,7 @@ export class PhysicalMachine {
       hypervisor: "none",
       network: { cidr: "192.168.1.0/24", gateway: GATEWAY, ntp: [GATEWAY] },
       nodes: { controlPlanes: { names: ["anvil"], addresses: [ADDRESS], workloads: true, metal: { disk } } },
-      talos: { discovery: "off", kernelArgs: KERNEL_ARGS, patches: [{ machine }, ...patches] },
+      talos: { discovery: "off", patches: [{ machine }, ...patches] },
     };
     await writeFile(join(this.folder, "castle.yaml"), stringify(spec));
   }
