@@ -130,6 +130,15 @@ export function withReplaced(castle: Castle, replaced: readonly ReplacedNode[]):
   return { ...castle, nodes };
 }
 
+/** A spec that was parsed again does not know which machines were replaced. */
+export function keepReplaced(parsed: Castle, running: Castle): Castle {
+  const unresolved = new Set(parsed.nodes.filter(hasAdoptedMachine).map(({ name }) => name));
+  const replaced = listWithEntries(running)
+    .filter((node) => unresolved.has(node.name) && !hasAdoptedMachine(node))
+    .map(({ name, adopted }) => ({ name, inherits: adopted !== undefined }));
+  return replaced.length === 0 ? parsed : withReplaced(parsed, replaced);
+}
+
 /** Also those whose current machines were created without their entries. */
 export function listWithEntries({ nodes }: Pick<Castle, "nodes">): readonly CastleNode[] {
   return nodes.filter(({ adopted, declared }) => (adopted ?? declared) !== undefined);

@@ -11,15 +11,21 @@ import { draftShapes } from "../../src/operations/adopt/draft-nodes.ts";
 import { parseDraft } from "../../src/operations/adopt/draft.ts";
 import type { SecretValues } from "../../src/secrets/store.ts";
 import { locateSystemDisk } from "../../src/spec/adopted-vm.ts";
-import { withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
+import { keepReplaced, withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
 import { known } from "../../src/spec/known.ts";
 import { part } from "../fixtures/parts.ts";
-import type { Body } from "./hypervisor/lab.ts";
+import {
+  ASH,
+  createHandmadeMachines,
+  ELM,
+  ELM_MAC,
+  OAK,
+  OAK_MAC,
+  OTHER_MAC,
+} from "./hypervisor/handmade-machines.ts";
 import { POOL_GRANTS } from "./hypervisor/one-machine.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
-const [OAK, ELM, ASH] = [301, 302, 303];
-const [OAK_MAC, ELM_MAC, OTHER_MAC] = ["02:00:00:00:00:01", "02:00:00:00:00:02", "02:00:00:00:01:02"];
 const signal = new AbortController().signal;
 const grants: Record<string, readonly string[]> = { "/": privileges };
 let rack: Rack;
@@ -127,44 +133,6 @@ function readMemberships(): unknown {
   ]);
 }
 
-async function call(method: "POST" | "PUT", path: string, body: Body): Promise<void> {
-  expect(await rack.lab.call(method, path, body)).toMatchObject({ status: 200 });
-}
-
-async function addMemberships(): Promise<void> {
-  const firewall = `nodes/pve1/qemu/${ELM}/firewall`;
-  await call("POST", `${firewall}/aliases`, { name: "lan", cidr: "192.0.2.0/24" });
-  await call("POST", `${firewall}/ipset`, { name: "ipfilter-net1" });
-  await call("POST", `${firewall}/ipset/ipfilter-net1`, { cidr: "192.0.2.21" });
-  await call("POST", `${firewall}/rules`, { type: "in", action: "DROP" });
-  await call("POST", `${firewall}/rules`, {
-    type: "in",
-    action: "ACCEPT",
-    source: "lan",
-    dest: "192.0.2.21",
-    enable: 1,
-  });
-  await call("PUT", `${firewall}/options`, { enable: 1, policy_in: "REJECT" });
-  await call("PUT", "access/acl", { path: `/vms/${ELM}`, roles: "PVEVMUser", groups: "family" });
-  await call("POST", "cluster/backup", { id: "own", vmid: `${ELM}`, schedule: "01:00", enabled: 0 });
-  await call("POST", "cluster/backup", { id: "mixed", vmid: `100,${OAK},${ELM}`, schedule: "02:00" });
-  await call("POST", "cluster/backup", { id: "rest", all: 1, exclude: `${ELM}`, schedule: "03:00" });
-  await call("POST", "cluster/replication", { id: `${ELM}-0`, type: "local", target: "pve2", rate: 10 });
-  for (const vmid of [OAK, ELM])
-    await call("POST", "cluster/ha/resources", {
-      sid: `vm:${vmid}`,
-      type: "vm",
-      state: "started",
-      max_restart: 3,
-    });
-  await call("POST", "cluster/ha/rules", {
-    rule: "near",
-    type: "resource-affinity",
-    affinity: "positive",
-    resources: `vm:${OAK},vm:${ELM}`,
-  });
-}
-
 beforeAll(async () => {
   rack = await startRack(await part("terraform-provider-proxmox"), {
     grants,
@@ -173,51 +141,7 @@ beforeAll(async () => {
   });
   const { lab } = rack;
   vi.spyOn(lab.driver, "hasBeenReady").mockResolvedValue(false);
-  const url = "https://factory.talos.dev/image/0/v1.11.5/nocloud-amd64.iso";
-  await lab.task("POST", "nodes/pve1/storage/local/download-url", {
-    content: "iso",
-    filename: "talos.iso",
-    url,
-  });
-  await call("POST", "pools", { poolid: "k8s" });
-  const common = {
-    memory: 4096,
-    cpu: "host",
-    ostype: "l26",
-    scsihw: "virtio-scsi-single",
-    ide2: "local:iso/talos.iso,media=cdrom",
-    pool: "k8s",
-    start: true,
-  };
-  await lab.task("POST", "nodes/pve1/qemu", {
-    ...common,
-    vmid: OAK,
-    name: "oak",
-    cores: 4,
-    onboot: 1,
-    startup: "order=1",
-    scsi0: "local-lvm:20",
-    boot: "order=scsi0;ide2",
-    net0: `virtio=${OAK_MAC},bridge=vmbr0`,
-  });
-  await lab.task("POST", "nodes/pve1/qemu", {
-    ...common,
-    vmid: ELM,
-    name: "elm",
-    cores: 2,
-    sockets: 2,
-    machine: "pc-q35-8.1",
-    hotplug: "disk",
-    description: "Ask Ann",
-    virtio1: "local-lvm:20,iothread=1",
-    scsi0: "local-lvm:10,serial=logs,wwn=0x5000000000000001",
-    virtio0: "local-lvm:30,backup=0",
-    tpmstate0: "local-lvm:1,version=v2.0",
-    boot: "order=virtio1;ide2",
-    net1: `virtio=${ELM_MAC},bridge=vmbr1,tag=20,mtu=1,firewall=1`,
-    net3: `e1000=${OTHER_MAC},bridge=vmbr1,trunks=30;40`,
-  });
-  await addMemberships();
+  await createHandmadeMachines(lab);
   original = { memberships: readMemberships(), oak: readHardware(OAK), elm: readHardware(ELM) };
   lab.editAsRoot(ELM, { args: "-fw_cfg name=opt/key,string=private" });
 });
@@ -356,6 +280,8 @@ it("keeps a machine in its backup job with a pool token, and goes on without an 
 it("leaves castle's defaults to a machine without the tag, until it is replaced", async () => {
   rack.lab.editAsRoot(OAK, { tags: "castle;castle-home;controlplane" });
   const { castle } = (await open()).run;
+  const parsed = { ...castle, nodes: castle.nodes.map((node) => node.declared ?? node) };
+  expect(keepReplaced(parsed, castle)).toEqual(castle);
   expect(castle.nodes[0]).not.toHaveProperty("adopted");
   for (const next of [
     withNewMachines(castle, ["oak"]),

@@ -63,7 +63,7 @@ async function readDisks(vmid = VMID): Promise<Record<string, string>> {
 
 const SAME = { scsi1: "200 GiB,backup=0,serial=tables,size=200G", virtio3: "30 GiB,size=30G" };
 const ORIGINAL = { ...SAME, scsi0: "10 GiB,serial=logs,size=10G" };
-/** The system disk of a new machine has scsi0. */
+/** Without a record of the old machine, the system disk of a new one has scsi0. */
 const RETURNED = { ...SAME, scsi2: ORIGINAL.scsi0 };
 
 async function expectReturned(): Promise<void> {

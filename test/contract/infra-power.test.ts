@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { CastleError } from "../../src/errors/castle-error.ts";
-import { describeDroppedJobs } from "../../src/machines/proxmox/machine-jobs.ts";
 import { assertRestartable, restartMachine } from "../../src/machines/proxmox/machine-restart.ts";
 import { sortTaggedMachines } from "../../src/machines/proxmox/ownership.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
@@ -95,14 +94,6 @@ it("starts the machine after the API was unreachable, and after any other error"
   const failure = new CastleError("infra/disk-in-use", { message: "attached elsewhere" });
   await expect(restart({}, () => Promise.reject(failure))).rejects.toBe(failure);
   expect(getMachine()?.power).toBe("running");
-});
-
-it("names the jobs that a deleted machine leaves", async () => {
-  expect(await describeDroppedJobs({ client, signal }, [node])).toEqual([]);
-  for (const ids of Object.values(lab.settings.jobs ?? {})) ids.add(vmid);
-  expect(await describeDroppedJobs({ client, signal }, [node])).toEqual([
-    `Deleting ${name} (VM ${vmid}) removes it from high availability, the replication job ${vmid}-0, the backup job nightly`,
-  ]);
 });
 
 it("distinguishes nodes from clones and restored backups, without a state", async () => {

@@ -1,5 +1,6 @@
 import { readFile, stat } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
+import { keepReplaced } from "../../spec/adoption.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { recordInheritance } from "../../spec/edit/inheritance.ts";
 import { type Counts, type Layout, scaleLayout, shiftLayout } from "../../spec/edit/layout.ts";
@@ -138,6 +139,7 @@ export function specChangedError(path: string): CastleError {
 }
 
 /** The same run for the cluster of an edited spec, on the same infrastructure. */
-export function runForCastle(run: CastleRun, { castle }: Pick<EditedSpec, "castle">): CastleRun {
+export function runForCastle(run: CastleRun, edited: Pick<EditedSpec, "castle">): CastleRun {
+  const castle = keepReplaced(edited.castle, run.castle);
   return { ...run, castle, infrastructure: run.infrastructure.of(castle) };
 }

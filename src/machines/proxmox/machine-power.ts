@@ -3,7 +3,8 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import { poll, tryPoll } from "../../support/poll.ts";
 import type { Machine, MachinePlace, MachinePower, ShutdownOptions } from "../provider.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
-import { type Guest, isSuccess, type ProxmoxClient } from "./proxmox-client.ts";
+import { type Guest, type ProxmoxClient } from "./proxmox-client.ts";
+import { isSuccess } from "./proxmox-failure.ts";
 
 /** Milliseconds that Proxmox may take to cut a machine's power, or its HA manager to act on a request. */
 const SWITCH_TIMEOUT_MS = 120_000;

@@ -12,7 +12,13 @@ import type { ProxmoxConnection } from "./connection.ts";
 import { createConnector } from "./failover.ts";
 import { readKnownHosts } from "./known-hosts.ts";
 import { parseTags } from "./ownership.ts";
-import { connectionFailure, isConnectionLost, quoteTaskLog, responseFailure } from "./proxmox-failure.ts";
+import {
+  connectionFailure,
+  isConnectionLost,
+  isSuccess,
+  quoteTaskLog,
+  responseFailure,
+} from "./proxmox-failure.ts";
 import {
   GuestsResponse,
   type InterfaceResponse,
@@ -70,6 +76,8 @@ export interface MachineRequest {
   /** It allocates storage, and is sent with POST, which Proxmox answers with a task. */
   readonly isSlow?: true;
 }
+
+type Form = MachineOptions | [string, string][];
 
 interface Change {
   readonly method: "POST" | "PUT" | "DELETE";
@@ -297,17 +305,9 @@ export class ProxmoxClient {
     return this.#parse(path, answer, parseJson(await response.text()));
   }
 
-  /** Writes to a path of the API that starts no task. @param form the values of a list are on separate lines */
-  async write(
-    method: "POST" | "PUT",
-    path: string,
-    form: MachineOptions,
-    signal?: AbortSignal,
-  ): Promise<void> {
-    const fields = Object.entries(form).flatMap(([key, value]) =>
-      (key === "exclude-path" ? value.split("\n") : [value]).map((one): [string, string] => [key, one]),
-    );
-    const response = await this.#send(path, signal, method, fields);
+  /** Writes to a path of the API that starts no task. */
+  async write(method: "POST" | "PUT", path: string, form: Form, signal?: AbortSignal): Promise<void> {
+    const response = await this.#send(path, signal, method, form);
     if (!response.ok) throw await responseFailure(this.#connection, path, response);
   }
 
@@ -348,12 +348,7 @@ export class ProxmoxClient {
     throw failure;
   }
 
-  async #send(
-    path: string,
-    signal?: AbortSignal,
-    method = "GET",
-    form?: MachineOptions | [string, string][],
-  ): Promise<Response> {
+  async #send(path: string, signal?: AbortSignal, method = "GET", form?: Form): Promise<Response> {
     const send = () =>
       fetch(`${this.#connection.endpoint}/api2/json/${path}`, {
         method,
@@ -381,11 +376,6 @@ export class ProxmoxClient {
     const message = `${this.#connection.endpoint} returned an unexpected response to ${path}`;
     throw new CastleError("infra/api-failed", { message, cause: parsed.error });
   }
-}
-
-/** A task that ended with warnings has done its work. */
-export function isSuccess(exitStatus: string): boolean {
-  return exitStatus === "OK" || /^WARNINGS: \d+$/.test(exitStatus);
 }
 
 /** Opens a client for the duration of the callback. */

@@ -131,3 +131,8 @@ function adviseGrant({ token, pool }: Pick<ProxmoxConnection, "token" | "pool">,
 export function isRefusal(error: unknown): error is CastleError {
   return error instanceof CastleError && Number(error.details["status"]) <= 501;
 }
+
+/** A task that ended with warnings has done its work. */
+export function isSuccess(exitStatus: string): boolean {
+  return exitStatus === "OK" || /^WARNINGS: \d+$/.test(exitStatus);
+}

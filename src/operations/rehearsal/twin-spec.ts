@@ -19,16 +19,18 @@ export function createTwinSpec(castle: Castle, running: Versions): Castle {
   const hosts = hypervisor.kind === "none" ? LAB_HOSTS : hypervisor.hosts;
   const taken = new Set(castle.nodes.map(({ vmid }) => vmid));
   let vmid = FIRST_VM_ID;
-  const nodes = castle.nodes.map(({ adopted: _adopted, proxmox: _proxmox, metal, ...node }, index) => {
-    if (metal === undefined) return node;
-    while (taken.has(vmid)) vmid++;
-    return {
-      ...node,
-      vmid: vmid++,
-      mac: node.mac || deriveMac(name, node.name),
-      host: hostOf(hosts, node.role, index),
-    };
-  });
+  const nodes = castle.nodes.map(
+    ({ adopted: _adopted, declared: _declared, proxmox: _proxmox, metal, ...node }, index) => {
+      if (metal === undefined) return node;
+      while (taken.has(vmid)) vmid++;
+      return {
+        ...node,
+        vmid: vmid++,
+        mac: node.mac || deriveMac(name, node.name),
+        host: hostOf(hosts, node.role, index),
+      };
+    },
+  );
   // The copy consists of containers.
   const isPortable = listContainers(castle).length === nodes.length;
   const { cidr, prefix, gateway, vip, endpoint, vipWarden, cni, kubeProxy, coreDns } = network;

@@ -120,7 +120,11 @@ async function tryJoin(run: JoinRun, guest: Guest, membership: Membership): Prom
   try {
     const request = await planRequest(run, guest, membership);
     if (request === undefined) return "it no longer exists";
-    await run.client.write(...request, run.signal);
+    const [method, path, fields] = request;
+    const form = Object.entries(fields).flatMap(([key, value]) =>
+      (key === "exclude-path" ? value.split("\n") : [value]).map((one): [string, string] => [key, one]),
+    );
+    await run.client.write(method, path, form, run.signal);
     return undefined;
   } catch (error) {
     if (!isRefusal(error)) throw error;
