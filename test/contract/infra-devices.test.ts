@@ -150,9 +150,13 @@ describe("a machine with devices, step by step", () => {
   });
 });
 
-it("a machine with secure boot gets a TPM and the signed image", async () => {
+it.each<[string, Partial<CastleNode>]>([
+  ["a machine", {}],
+  ["a successor", { adopted: { contract: "v1.11", platform: "metal", patches: [], isSuccessor: true } }],
+])("%s with secure boot gets a TPM and the signed image", async (_, settings) => {
   const secure: CastleNode = {
     ...plain,
+    ...settings,
     vmid: 64_201_150,
     machine: "q35",
     firmware: "uefi",
