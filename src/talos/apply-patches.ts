@@ -1,11 +1,11 @@
 import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { parse, stringify } from "yaml";
+import { parse } from "yaml";
 import type { CastleNode, MachinePatch, Role, UserPatch } from "../spec/castle.ts";
 import { getAt, isDeletion, isMapping, mergeTrees, valueAt } from "../spec/config-tree.ts";
 import { identifyDocument, splitPatch } from "../spec/patch-translation.ts";
 import { indexDocuments } from "./config-edits.ts";
-import { joinDocuments, splitDocuments } from "./config-text.ts";
+import { formatYaml, joinDocuments, splitDocuments } from "./config-text.ts";
 import { moveSections, needsMove } from "./move-sections.ts";
 import { type Talosctl, type TalosctlAnswer, tryTalosctl } from "./talosctl.ts";
 
@@ -29,7 +29,7 @@ export async function patchRole(
     return join(own, name);
   };
   const apply = async (config: string, list: readonly unknown[]) => {
-    const files = await Promise.all(list.map((patch, index) => write(`${index}.yaml`, stringify(patch))));
+    const files = await Promise.all(list.map((patch, index) => write(`${index}.yaml`, formatYaml(patch))));
     return tryTalosctl(tool, ["machineconfig", "patch", config, ...files.map((file) => `--patch=@${file}`)]);
   };
   const generated = locateRole(folder, node.role, node.adopted?.contract);

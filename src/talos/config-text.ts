@@ -1,4 +1,11 @@
-import { parseAllDocuments, stringify } from "yaml";
+import {
+  type CreateNodeOptions,
+  Document,
+  parseAllDocuments,
+  type SchemaOptions,
+  type ToStringOptions,
+  visit,
+} from "yaml";
 import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
 import { API_PORT } from "../spec/control-planes.ts";
@@ -23,7 +30,24 @@ const YAML_OPTIONS = { compat: "yaml-1.1", indent: 4, lineWidth: 0, aliasDuplica
 
 /** Like `joinDocuments`, for a configuration that people read. */
 export function formatDocuments(documents: readonly MachinePatch[]): Secret {
-  return new Secret(documents.map((document) => stringify(document, YAML_OPTIONS)).join("---\n"));
+  return new Secret(documents.map((document) => formatYaml(document, YAML_OPTIONS)).join("---\n"));
+}
+
+/**
+ * Keeps every byte of every string. The library's folded and multi-line quoted forms alter lines that have only spaces,
+ * and its blocks alter text that starts with white space.
+ */
+export function formatYaml(
+  value: unknown,
+  options: CreateNodeOptions & SchemaOptions & ToStringOptions = {},
+): string {
+  const document = new Document(value, options);
+  visit(document, {
+    Scalar(_key, scalar) {
+      if (typeof scalar.value === "string" && /^\s/.test(scalar.value)) scalar.type = "QUOTE_DOUBLE";
+    },
+  });
+  return document.toString({ ...options, lineWidth: 0, doubleQuotedAsJSON: true });
 }
 
 const INTERFACES = "machine.network.interfaces";

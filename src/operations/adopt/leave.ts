@@ -1,4 +1,3 @@
-import { stringify } from "yaml";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
@@ -12,7 +11,7 @@ import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
-import { splitDocuments } from "../../talos/config-text.ts";
+import { formatYaml, splitDocuments } from "../../talos/config-text.ts";
 import { saveMarks } from "./saved-marks.ts";
 
 /**
@@ -39,9 +38,7 @@ export async function collectHandover(run: CastleRun): Promise<ReadonlyMap<strin
         message: `${node.name} does not respond, so its configuration is the one in castle.yaml`,
       });
     const documents = splitDocuments(active ?? getNodeConfig(identity, node).reveal());
-    const text = documents
-      .map((document) => stringify(document, { compat: "yaml-1.1", lineWidth: 0 }))
-      .join("---\n");
+    const text = documents.map((document) => formatYaml(document, { compat: "yaml-1.1" })).join("---\n");
     return [`nodes/${node.name}.yaml`, new Secret(text)] as const;
   };
   const configs = await Promise.all(castle.nodes.map(readConfig)).finally(() => clients.close());

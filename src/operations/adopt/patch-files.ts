@@ -1,9 +1,8 @@
-import { isDeepStrictEqual } from "node:util";
-import { parse, stringify } from "yaml";
 import type { MachinePatch } from "../../spec/castle.ts";
 import { listInlineManifests } from "../../spec/user-patches.ts";
 import type { Secret } from "../../support/secret.ts";
 import { type ConfigEdit, toPatches } from "../../talos/config-edits.ts";
+import { formatYaml } from "../../talos/config-text.ts";
 import { extractCredentials } from "./credentials.ts";
 
 export interface PatchFolder {
@@ -14,7 +13,7 @@ export interface PatchFolder {
   readonly values: Map<string, Secret>;
 }
 
-const YAML_OPTIONS = { compat: "yaml-1.1", lineWidth: 0, aliasDuplicateObjects: false } as const;
+const YAML_OPTIONS = { compat: "yaml-1.1", aliasDuplicateObjects: false } as const;
 
 /** What castle does not read from a file as it is: it unifies line ends, drops a byte order mark, and decrypts. */
 const ALTERED_IN_FILE = /[\r\0\uFEFF\uFFFD]|ENC\[AES256_GCM,/;
@@ -59,17 +58,15 @@ function moveManifests({ folder, files }: PatchFolder, patch: MachinePatch): Mac
   return patch;
 }
 
-/** Falls back to quoted strings with escapes where the usual form would not be read back as it is. */
+/** Escapes what castle would not read from the file as it is. */
 function formatPatch(patch: MachinePatch): string {
-  const text = stringify(patch, YAML_OPTIONS);
-  if (!ALTERED_IN_FILE.test(text) && isDeepStrictEqual(parse(text, { logLevel: "silent" }), patch))
-    return text;
-  const quoted = {
+  const text = formatYaml(patch, YAML_OPTIONS);
+  if (!ALTERED_IN_FILE.test(text)) return text;
+  return formatYaml(patch, {
+    ...YAML_OPTIONS,
     defaultStringType: "QUOTE_DOUBLE",
     defaultKeyType: "PLAIN",
-    doubleQuotedAsJSON: true,
-  } as const;
-  return stringify(patch, { ...YAML_OPTIONS, ...quoted }).replaceAll(
+  }).replaceAll(
     /[\uFEFF\uFFFD]|(?<=ENC)\[/g,
     (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
