@@ -12,7 +12,6 @@ import { testCastle } from "./infra-castle.ts";
 
 const node = { ...known(testCastle().nodes[0]), disk: 2 };
 const { vmid, name, mac } = node;
-const { signal } = new AbortController();
 const tags = "castle;castle-fortress";
 let lab: TestLab;
 let client: ProxmoxClient;

@@ -35,7 +35,7 @@ type Records = ReadonlyMap<string, MachineRecord>;
 export type InheritanceQuery = ProxmoxQuery & Pick<MachineQuery, "store">;
 
 /** The machine from which a new one inherits. */
-export interface Predecessor extends MachineRecord, Memberships {
+export interface Predecessor extends MachineRecord, Pick<Memberships, "unread"> {
   /** The same node, or the sibling of an added one. */
   readonly node: CastleNode;
   /** Undefined: it is known only from its record. */
