@@ -151,10 +151,7 @@ export async function inspectCastle<T>(
       infrastructure,
       programs: needsTools
         ? { ...(await findPrograms(context)), terraformConfig: await writeTerraformConfig(context, scratch) }
-        : {
-            ...UNUSED_PROGRAMS,
-            talosctl: deferTalosctl(context, castle),
-          },
+        : { ...UNUSED_PROGRAMS, talosctl: deferTalosctl(context, castle) },
       store: openSecretStore(context, context.report),
     });
     const resolved = await resolveReplaced(run).catch((error: unknown) => {
