@@ -128,7 +128,7 @@ async function renderNode(
   const patches = buildPatches(castle, node, environment, diskKey);
   const { stdout, rejections } = await patchRole(tool, folder, node, patches);
   if (rejections.length === 0) {
-    if (isContainer(castle, node) && node.adopted === undefined) return new Secret(`${stdout}\n`);
+    if (isContainer(castle, node) && node.adopted === undefined) return new Secret(stdout);
     // After the user's patches, because it depends on their result.
     const { version, kernelArgs } = castle.talos;
     const documents =

@@ -49,7 +49,8 @@ export async function tryTalosctl(
   // Exit code 2 is a panic, which an empty list item can cause.
   const options = { timeout: TIMEOUT_MS, accept: [1, 2], ...(signal === undefined ? {} : { signal }) };
   const { exitCode, stdout, stderr } = await run(await locate(path), args, options);
-  return { stdout, rejections: exitCode === 0 ? [] : parseRejections(stderr) };
+  // `run` drops the last line break, which may belong to a file or manifest.
+  return { stdout: `${stdout}\n`, rejections: exitCode === 0 ? [] : parseRejections(stderr) };
 }
 
 /** Gives `work` a folder of mode 0700 for files that talosctl wants to read or write, and removes it afterwards. */

@@ -9,8 +9,8 @@ const TEXTS = [
   // Helm leaves lines that have only spaces.
   `${LONG}\na:\n  b: c\n      \n\n---\nkind: Secret\ndata:\n  a: hunter2\n`,
   `${LONG}\r\n \ntoken: hunter2\r\nb: c`,
-  `  ${LONG}\n  a: b\n`,
   "run: echo ${A} $${B} ${secret:c} --token hunter2\n\n\n",
+  `  ${LONG}\n  a: b\n`,
 ];
 
 it("files and manifests reach the adopted machine and its successor byte for byte", async () => {
