@@ -41,7 +41,7 @@ export function describeVmImage(castle: Castle, node: CastleNode): VmImage {
   };
 }
 
-function describeSystem(image: Customization & { platform: string; schematic: string }): VmSystem {
+function describeSystem(image: Customization & { platform: string; schematic: string }): Required<VmSystem> {
   const { platform, kernelArgs, schematic: id } = image;
   const text = formatCustomization(image);
   return { platform, kernelArgs, schematic: { id, ...(sha256(text) === id && { text }) } };
