@@ -45,6 +45,8 @@ const spec = z.object({
   layer: z.enum(["platform", "cmdline", "operator"]).optional().catch(undefined),
   address: text,
   linkName: text,
+  outLinkName: text,
+  protocol: text,
   dst: text,
   gateway: text,
   name: text,
@@ -77,6 +79,12 @@ const KINDS: Readonly<Record<string, (found: z.infer<typeof spec>) => Described>
   TimeServerSpecs: ({ timeServers }) => timeServers.map((server) => [`the time server ${server}`, server]),
 };
 
+/** Host DNS, KubeSpan, SideroLink, and BGP share their layer with DHCP, but a new node sets them up by itself. */
+function isFromFeature({ layer, protocol, name, linkName, outLinkName }: z.infer<typeof spec>): boolean {
+  const link = name || linkName || outLinkName;
+  return layer === "operator" && (protocol === "bgp" || /^(lo|kubespan|siderolink\w*)$/.test(link));
+}
+
 async function listNetworkSettings(
   client: TalosClient,
   settings: CallSettings,
@@ -85,7 +93,7 @@ async function listNetworkSettings(
     const kind = { namespace: "network", type: `${name}.net.talos.dev`, spec };
     return (await listResources(client, kind, settings)).flatMap(({ spec: found }) => {
       const { layer } = found;
-      if (layer === undefined) return [];
+      if (layer === undefined || isFromFeature(found)) return [];
       return describe(found).map(([title, ...words]) => ({ title, words: words.filter(Boolean), layer }));
     });
   });

@@ -65,14 +65,8 @@ describe.skipIf(!canRunLab)("a metal VM that was made without castle", { timeout
     const readState = async () => [await readBoot(), await vm.talosctl("get", "machineconfig", "v1alpha1")];
     const before = await readState();
     const { endpoint } = (await castle.lab()).descriptor.api;
-    await castle.run(
-      "adopt",
-      "--talosconfig",
-      vm.cluster.talosconfig,
-      "--endpoint",
-      endpoint,
-      "--install-tools",
-    );
+    const flags = ["--talosconfig", vm.cluster.talosconfig, "--endpoint", endpoint, "--install-tools"];
+    expect(await castle.run("adopt", ...flags)).not.toMatch(/would (lack|differ)/);
     expect(await readState()).toEqual(before);
   });
 
