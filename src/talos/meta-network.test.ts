@@ -60,7 +60,7 @@ it("describes a VLAN on a bond in either form of the configuration", () => {
   ).toEqual(meta);
 });
 
-it("uses no alias, which a node without a configuration lacks", () => {
+it("gives a member its main names and no alias, which a node without a configuration lacks", () => {
   const documents = [
     { kind: "LinkAliasConfig", name: "net%d" },
     { kind: "BridgeConfig", name: "lan", links: ["net0"] },
@@ -68,7 +68,7 @@ it("uses no alias, which a node without a configuration lacks", () => {
   expect(build({ link: "lan" }, ...documents)).toMatchObject({
     links: [
       { name: "lan", kind: "bridge" },
-      { name: CARD, bridgeSlave: { masterName: "lan" } },
+      ...[CARD, "ens18", "enp6s18"].map((name) => ({ name, bridgeSlave: { masterName: "lan" } })),
     ],
   });
 });

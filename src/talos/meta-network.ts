@@ -7,6 +7,8 @@ import { sha256 } from "../support/sha256.ts";
 export const META_NETWORK_KEY = 0x0a;
 
 const DEFAULT_METRIC = 1024;
+/** The PCI slot of net0 on Proxmox. */
+const FIRST_SLOT = 18;
 const KINDS: Readonly<Record<string, Link["kind"]>> = {
   LinkConfig: "card",
   BondConfig: "bond",
@@ -49,7 +51,7 @@ export function buildMetaNetwork(castle: Castle, node: CastleNode, card = nameBy
   const keepsDhcp = node.adopted?.dhcp && !node.adopted.like && findLink(links, name).kind === "card";
   return formatMetaNetwork(castle, node.address, {
     name,
-    links: keepsDhcp ? [] : describeLink(links, name, card),
+    links: keepsDhcp ? [] : describeLink(links, name, card).flatMap((one) => addMainNames(one, node, card)),
     priority: Number(getAt(ownRoute, "metric")) || DEFAULT_METRIC,
   });
 }
@@ -79,7 +81,21 @@ export function formatMetaNetwork(
   });
 }
 
-function nameByMac({ mac }: CastleNode): string {
+/**
+ * Talos keeps releasing a member of a bond or bridge that is described only by an altname, because its default for the
+ * main name has no master. That name depends on the VM's chipset, and Talos skips a name that no card has.
+ */
+function addMainNames(link: MachinePatch, node: CastleNode, card: string): readonly MachinePatch[] {
+  const index = [node, ...node.nics].findIndex((nic, at) =>
+    [nameByMac(nic), `enp0s${FIRST_SLOT + at}`, `enp6s${FIRST_SLOT + at}`].includes(String(link["name"])),
+  );
+  if (index === -1 || !("masterName" in link || "bridgeSlave" in link)) return [link];
+  const slot = FIRST_SLOT + index;
+  const names = card === "eth0" ? [`eth${index}`] : [`ens${slot}`, `enp6s${slot}`];
+  return [...new Set([link["name"], ...names])].map((name) => ({ ...link, name }));
+}
+
+function nameByMac({ mac }: Pick<CastleNode, "mac">): string {
   return `enx${mac.replaceAll(":", "").toLowerCase()}`;
 }
 
