@@ -41,6 +41,7 @@ export const longSuites: readonly Suite[] = [
       "{src/lab/machine/qemu,parts/{talos,vm}}/**",
       "src/lab/{hypervisor/config/virtual-hardware,lan/time-server,machine/drivers}.ts",
       "src/{parts/vm-*,talos/{block-devices,install-config,physical-config,store-network,volumes},machines/proxmox/{image,virtual-machine}}.ts",
+      "src/{spec/successor,talos/{inherited-image,meta-network,node-state,read-image,schematic}}.ts",
       "src/lifecycle/infrastructure/physical/**",
       "src/{lifecycle/reset/wipe-node,operations/upgrade/{talos-installer,upgrade-talos,undo-upgrade}}.ts",
       "src/volumes/claims/{mounts,snapshot-claims,volume-content}.ts",
