@@ -88,10 +88,11 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
     const plan = await castle.ask(documents.CastleAdopted, ...adopt, "--dry-run");
     expect(parse(plan.files[0]?.text ?? "")).toMatchObject({
       network: { vip: "192.168.1.50" },
+      adopted: { nodes: { ash: { link: "eth0", vm: { balloon: 2048 } } } },
       backup: { volumes: { include: ["*/*"] } },
       nodes: {
         controlPlanes: { names: ["oak.home.example", "elm.home.example"], cores: 2, cpuType: "host" },
-        workers: { disks: [{ size: "5GiB" }], proxmox: { balloon: 2048 } },
+        workers: { disks: [{ size: "5GiB" }] },
         overrides: { oak: { vmid: 310 }, elm: { vmid: 127 }, ash: { vmid: 4711 } },
       },
     });
