@@ -1,6 +1,5 @@
 import type { CastleNode } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
-import { SYSTEM_DISK_LINK } from "./identity.ts";
 import { proxmoxOptions } from "./proxmox-options.ts";
 
 /**
@@ -44,22 +43,4 @@ export function listSlots(
   key: "disks" | "cards",
 ): readonly string[] {
   return adopted?.vm?.[key]?.match(/[^,]+/g) ?? [];
-}
-
-/**
- * The path of a new machine's system disk that is the same at every boot. Undefined for SATA and IDE disks, and for a SCSI
- * disk with a serial number, whose links depend on the version of QEMU.
- */
-export function locateSystemDisk(node: Pick<CastleNode, "adopted">): string | undefined {
-  const [system = "scsi0", ...others] = listSlots(node, "disks");
-  if (system.startsWith("scsi"))
-    return node.adopted?.vm?.[system]?.includes("serial=")
-      ? undefined
-      : SYSTEM_DISK_LINK.replace(/scsi0$/, system);
-  if (!system.startsWith("virtio")) return undefined;
-  // Linux names VirtIO disks in the order of their PCI addresses, which is that of their slots.
-  const earlier = others.filter(
-    (slot) => slot.startsWith("virtio") && Number(slot.slice(6)) < Number(system.slice(6)),
-  );
-  return `/dev/vd${"abcdefghijklmnop".charAt(earlier.length)}`;
 }

@@ -3,11 +3,20 @@ import type { CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, getList, getMapping, omitAt, setAt } from "./config-tree.ts";
 import { dropPrefix, listLinkAddresses, mapContent, mapLinks, readAddress } from "./patch-links.ts";
 
+const PROVIDER_IDS = [
+  "machine.kubelet.extraArgs.provider-id",
+  "machine.kubelet.extraConfig.providerID",
+  "extraArgs.provider-id",
+  "config.providerID",
+];
+
 /** Removes what would make an added node pass for another: addresses, tunnel keys, and the labels that it has itself. */
 export function omitIdentity(patch: UserPatch, node: CastleNode): UserPatch {
   return mapContent(
     mapLinks(patch, (link) => (isTunnel(link) ? undefined : omitAddresses(link, node))),
-    (content) => {
+    (written) => {
+      const rest = PROVIDER_IDS.reduce(omitAt, written);
+      const content: MachinePatch = Object.keys(rest).length === 0 ? { machine: {} } : rest;
       if (content["duidRaw"] !== undefined) return ["duidRaw", "clientIdentifier"].reduce(omitAt, content);
       const path = content["kind"] === "KubeNodeConfig" ? "labels" : "machine.nodeLabels";
       const labels = Object.entries(getMapping(content, path));

@@ -64,21 +64,33 @@ export function isDefaultRoute(route: unknown): boolean {
 }
 
 /** Replaces names and addresses in all strings, unless they are part of a longer one. Ignores the letter case. */
-export function replaceWords(tree: MachinePatch, words: ReadonlyMap<string, string>): MachinePatch {
+export function replaceWords(
+  tree: MachinePatch,
+  words: ReadonlyMap<string, string>,
+  skippedKeys?: RegExp,
+): MachinePatch {
   const escaped = [...words.keys()].map((word) => word.replaceAll(/[^\w:-]/g, String.raw`\$&`));
   const pattern = new RegExp(String.raw`(?<![\w.-])(${escaped.join("|")})(?![\w-])`, "gi");
-  return mapStrings(tree, (text) =>
-    text.replaceAll(pattern, (word) => words.get(word.toLowerCase()) ?? word),
+  return mapStrings(
+    tree,
+    (text) => text.replaceAll(pattern, (word) => words.get(word.toLowerCase()) ?? word),
+    skippedKeys,
   );
 }
 
-export function mapStrings(tree: MachinePatch, change: (text: string) => string): MachinePatch {
+export function mapStrings(
+  tree: MachinePatch,
+  change: (text: string) => string,
+  skippedKeys?: RegExp,
+): MachinePatch {
   const visit = (value: unknown): unknown => {
     if (typeof value === "string") return change(value);
     if (Array.isArray(value)) return value.map(visit);
-    return isMapping(value) ? mapStrings(value, change) : value;
+    return isMapping(value) ? mapStrings(value, change, skippedKeys) : value;
   };
-  return Object.fromEntries(Object.entries(tree).map(([key, value]) => [key, visit(value)]));
+  return Object.fromEntries(
+    Object.entries(tree).map(([key, value]) => [key, skippedKeys?.test(key) ? value : visit(value)]),
+  );
 }
 
 /** Leaves a JSON patch as it is. */

@@ -58,9 +58,10 @@ test("the entry of an added node is removed with it", () => {
   expect(scale(text, "workers", []).text).not.toContain("like");
 });
 
+const replaceOak = (castle: Castle) => withReplaced(castle, [{ name: "oak", inherits: false }]);
+
 test("a node whose machine has castle's defaults is no model", () => {
-  const resolve = (castle: Castle) => withReplaced(castle, [{ name: "oak", inherits: false }]);
-  expect(scale(RELEASED, "workers", ["192.0.2.21"], resolve).text).not.toContain("like");
+  expect(scale(RELEASED, "workers", ["192.0.2.21"], replaceOak).text).not.toContain("like");
 });
 
 test.each([

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { isIdentityArg } from "../talos/own-args.ts";
+import { matchesPattern } from "../support/pattern.ts";
 import { ADOPTED_NODES } from "./adoption.ts";
 import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
-import { getList, getMapping, isDeletion, isMapping, omitAt, setAt } from "./config-tree.ts";
+import { getMapping, isDeletion, isMapping, omitAt } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath } from "./fault.ts";
 import { deriveMac } from "./identity.ts";
@@ -34,7 +34,12 @@ export function addSiblingSettings(castle: Castle, draft: Draft): Castle {
   return { ...castle, nodes };
 }
 
-const MAC = /\b[\da-f]{2}(:[\da-f]{2}){5}\b/gi;
+export const MAC = /\b[\da-f]{2}(:[\da-f]{2}){5}\b/gi;
+
+const MAC_PATTERN = /\b([\da-f]{2}:){1,5}[\da-f]{0,2}\*[\da-f:*]*/gi;
+
+/** Here, the address of the sibling is that of a server. */
+const SERVERS = /^(nameservers|gateway|endpoint|image)$/;
 
 function copySettings(castle: Castle, sibling: AdoptedNode, declared: AdoptedNode): CastleNode {
   const cards = sibling.nics.map(({ address: _address, ...card }, index) => ({
@@ -48,10 +53,14 @@ function copySettings(castle: Castle, sibling: AdoptedNode, declared: AdoptedNod
   const unknown = [...new Set(JSON.stringify(sibling.adopted.patches).toLowerCase().match(MAC))];
   const hide = (mac: string) =>
     UNKNOWN_MAC.slice(0, -2) + (unknown.indexOf(mac.toLowerCase()) + 1).toString(16).padStart(2, "0");
+  const fitPattern = (pattern: string) => {
+    const [, mac = pattern] = [...words].find(([old]) => matchesPattern(old, pattern.toLowerCase())) ?? [];
+    return mac === UNKNOWN_MAC || matchesPattern(mac, pattern.toLowerCase()) ? pattern : mac;
+  };
   const copy = (patch: UserPatch) =>
     mapContent(patch, (content) =>
-      mapStrings(replaceWords(omitHostname(content), words), (text) =>
-        text.replaceAll(MAC, (mac) => (own.has(mac) ? mac : hide(mac))),
+      mapStrings(replaceWords(omitHostname(content), words, SERVERS), (text) =>
+        text.replaceAll(MAC, (mac) => (own.has(mac) ? mac : hide(mac))).replaceAll(MAC_PATTERN, fitPattern),
       ),
     );
   const { schematic, installer, link, ...system } = sibling.adopted;
@@ -84,21 +93,10 @@ function isOfNode({ origin }: UserPatch): boolean {
   return origin.path[1] === "overrides" || origin.path[1] === "patches";
 }
 
-const EXTRA_ARGS = "machine.install.extraKernelArgs";
-
-/** Also from the kernel arguments. The node gets its own when its configuration is rendered. */
+/** The node gets its own when its configuration is rendered. */
 function omitHostname(content: MachinePatch): MachinePatch {
   if (content["kind"] === "HostnameConfig" && !isDeletion(content)) return { machine: {} };
-  if ("kind" in content) return content;
-  const rest = { machine: {}, ...omitAt(content, "machine.network.hostname") };
-  const args = getList(rest, EXTRA_ARGS).map(String);
-  return args.some(isIdentityArg)
-    ? setAt(
-        rest,
-        EXTRA_ARGS,
-        args.filter((one) => !isIdentityArg(one)),
-      )
-    : rest;
+  return "kind" in content ? content : { machine: {}, ...omitAt(content, "machine.network.hostname") };
 }
 
 /** The IP and MAC addresses of one node, each with that of the other, in lower case. */

@@ -1,6 +1,7 @@
 import { isUsable, parseAddress, parseCidr } from "./address.ts";
 import type { Adoption, Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
-import { getAt, getList, nestAt, omitAt } from "./config-tree.ts";
+import { getAt, getList, nestAt, omitAt, setAt } from "./config-tree.ts";
+import { isForeignArg } from "./kernel-args.ts";
 import { known } from "./known.ts";
 import {
   dropPrefix,
@@ -29,7 +30,10 @@ export function toSuccessor(castle: Castle, node: CastleNode): CastleNode {
 
 /** Changes the inherited links only where they disagree with the addresses in castle.yaml. */
 export function fitNetwork(castle: Castle, node: AdoptedNode): AdoptedNode {
-  return [moveAddress, stateAddress, moveVip, addCards].reduce((next, step) => step(castle, next), node);
+  return [dropForeignArgs, moveAddress, addCards, stateAddress, moveVip].reduce(
+    (next, step) => step(castle, next),
+    node,
+  );
 }
 
 function isInNetwork({ network }: Castle, address: unknown): boolean {
@@ -41,15 +45,15 @@ export function statesAddress(castle: Castle, node: CastleNode, address = node.a
 }
 
 /** The link or DHCPv4Config that gives the node its address. Undefined: the platform or the default DHCP client does. */
-function findUplink(castle: Castle, { adopted, address, mac, nics }: AdoptedNode): MachinePatch | undefined {
+function findUplink(castle: Castle, node: AdoptedNode): MachinePatch | undefined {
+  const { adopted, address, mac } = node;
   const { patches, link: name } = adopted;
   const vlan = /\.(\d+)$/.exec(name ?? "")?.[1];
   const links = [...listLinks(patches), ...listDocuments(patches, "DHCPv4Config")].filter(
-    (link) => !nics.some((card) => JSON.stringify(link).toUpperCase().includes(card.mac)) || "bond" in link,
+    (link) => "bond" in link || !isOfOtherCard(node, link),
   );
-  // Another name may be an alias of the same link.
-  const canBe = (link: MachinePatch) =>
-    (name === undefined || !("interface" in link)) && !("vlanId" in link || "vlanID" in link);
+  const canBe = (link: MachinePatch) => mayBeUplink(node, link);
+  const leased = links.filter(runsDhcp);
   const signs: readonly ((link: MachinePatch) => boolean)[] = [
     (link) => hasAddress(link, address),
     (link) => name !== undefined && (link["interface"] ?? link["name"]) === name,
@@ -57,10 +61,52 @@ function findUplink(castle: Castle, { adopted, address, mac, nics }: AdoptedNode
     (link) => listLinkAddresses(link).some((one) => isInNetwork(castle, one) && !one.endsWith("/32")),
     (link) => isInNetwork(castle, getAt(link, "vip.ip")),
     (link) => canBe(link) && getList(link, "routes").some(isDefaultRoute),
-    (link) => canBe(link) && (link["dhcp"] === true || link["kind"] === "DHCPv4Config"),
+    (link) => runsDhcp(link) && (canBe(link) || (leased.length === 1 && needsLease(node))),
     (link) => getAt(link, "deviceSelector.hardwareAddr") === mac.toLowerCase(),
   ];
   return signs.flatMap((isSign) => links.filter(isSign))[0];
+}
+
+function runsDhcp(link: MachinePatch): boolean {
+  return link["dhcp"] === true || link["kind"] === "DHCPv4Config";
+}
+
+/** For an entry without `link`: the node has one card and no cloud-init, so its only lease is its address. */
+export function needsLease({ adopted, nics }: CastleNode): boolean {
+  return adopted?.platform === "metal" && adopted.link === undefined && nics.length === 0;
+}
+
+function findAlias({ adopted }: AdoptedNode, link: MachinePatch): MachinePatch | undefined {
+  return listDocuments(adopted.patches, "LinkAliasConfig").find(
+    ({ name }) => String(name).replace("%d", "0") === link["name"],
+  );
+}
+
+function isOfOtherCard(node: AdoptedNode, link: MachinePatch): boolean {
+  const text = JSON.stringify([link, findAlias(node, link)]).toUpperCase();
+  return node.nics.some(({ mac, address = "" }) => text.includes(mac) || hasAddress(link, address));
+}
+
+/** For a link that does not have the name in the node's entry. */
+function mayBeUplink(node: AdoptedNode, link: MachinePatch): boolean {
+  const label = link["interface"] ?? link["name"];
+  if ("vlanId" in link || "vlanID" in link) return false;
+  if (typeof label !== "string" || findAlias(node, link) !== undefined) return true;
+  const isFirstCard =
+    /^(eth0|ens18|enp[06]s18)$/.test(label) || label === `enx${node.mac.replaceAll(":", "").toLowerCase()}`;
+  return isFirstCard || (node.adopted.link === undefined && /^(bond|br)\w*$/.test(label));
+}
+
+function dropForeignArgs(_castle: Castle, node: AdoptedNode): AdoptedNode {
+  const path = "machine.install.extraKernelArgs";
+  const drop = (content: MachinePatch) => {
+    const kept = getList(content, path).filter((argument) => !isForeignArg(String(argument), node));
+    return kept.length === getList(content, path).length ? content : setAt(content, path, kept);
+  };
+  return withPatches(
+    node,
+    node.adopted.patches.map((patch) => mapContent(patch, drop)),
+  );
 }
 
 function listDocuments(patches: readonly UserPatch[], kind: string): readonly MachinePatch[] {
@@ -137,21 +183,24 @@ function moveVip(castle: Castle, node: AdoptedNode): AdoptedNode {
   return append(node, { apiVersion: "v1alpha1", kind: "Layer2VIPConfig", name: vip, link: link["name"] });
 }
 
-/** The addresses in `nics` that the old machine had from cloud-init. */
+/** The addresses in `nics` that the old machine had from cloud-init or from the default DHCP client. */
 function addCards(castle: Castle, node: AdoptedNode): AdoptedNode {
-  const cards = node.nics.flatMap(({ mac, address }) =>
-    address === undefined || dropPrefix(address) === node.address || statesAddress(castle, node, address)
-      ? []
-      : { ...selectCard(mac), addresses: [address] },
-  );
+  const patches = listUserPatches(castle, node);
+  const statesDhcp = [...listLinks(patches), ...listDocuments(patches, "DHCPv4Config")].some(runsDhcp);
+  const cards = node.nics.flatMap(({ mac, address, dhcp }): MachinePatch[] => {
+    if (address === undefined) return dhcp && !statesDhcp ? [{ ...selectCard(mac), dhcp }] : [];
+    const isStated = dropPrefix(address) === node.address || statesAddress(castle, node, address);
+    return isStated ? [] : [{ ...selectCard(mac), addresses: [address] }];
+  });
   return cards.length === 0 ? node : append(node, nestAt(INTERFACES, cards));
 }
 
 function extendLink(node: AdoptedNode, link: MachinePatch | undefined, fields: MachinePatch): AdoptedNode {
   const { link: name, patches } = node.adopted;
-  // A VLAN has the MAC address of its card, so a selector would match both.
-  const hasVlan = name !== undefined && listDocuments(patches, "VLANConfig").length > 0;
-  const card = hasVlan ? { interface: name } : selectCard(node.mac);
+  // A VLAN or bond has the MAC address of its card, so a selector would match both.
+  const isShared =
+    name !== undefined && (/\.\d+$|^bond\d/.test(name) || listDocuments(patches, "VLANConfig").length > 0);
+  const card = isShared ? { interface: name } : selectCard(node.mac);
   if (link === undefined) return append(node, nestAt(INTERFACES, [{ ...card, ...fields }]));
   const extend = (one: MachinePatch) => (one === link ? { ...one, ...fields } : one);
   return withPatches(

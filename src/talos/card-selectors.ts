@@ -73,8 +73,9 @@ function resolveLink(documents: Documents, name: string, above: readonly string[
   });
   const ofDocuments = documents
     .filter((document) => [name, name.replace(/\d+$/, "%d")].includes(String(document["name"])))
-    .flatMap((document) => [...getList(document, "links"), document["parent"] ?? document["selector"] ?? []])
-    .flat();
+    .flatMap((document) =>
+      [getList(document, "links"), document["parent"] ?? document["selector"] ?? []].flat(),
+    );
   const below = [...ofDevices, ...ofDocuments];
   if (below.length === 0) return [name];
   return below.flatMap((one) =>
@@ -82,23 +83,25 @@ function resolveLink(documents: Documents, name: string, above: readonly string[
   );
 }
 
+const numberSelectors = (key: string, selectors: readonly unknown[]) =>
+  selectors.filter(isMapping).map((selector, index) => [`${key} ${index}`, selector] as const);
+
+const getSelector = ({ deviceSelector }: MachinePatch) => deviceSelector;
+
 /** By keys that stay the same when the selectors or other links change, as far as the configuration allows. */
 export function listSelectors(documents: Documents, address: string): ReadonlyMap<string, MachinePatch> {
   const devices = listDevices(documents);
   const selecting = devices.filter((device) => isMapping(device["deviceSelector"]));
   const own = selecting.filter((device) => withVlans(device).some((link) => hasAddress(link, address)));
-  const number = (key: string, selectors: readonly unknown[]) =>
-    selectors.filter(isMapping).map((selector, index) => [`${key} ${index}`, selector] as const);
-  const getSelector = ({ deviceSelector }: MachinePatch) => deviceSelector;
   return new Map([
-    ...number("own", own.map(getSelector)),
-    ...number("other", selecting.filter((device) => !own.includes(device)).map(getSelector)),
+    ...numberSelectors("own", own.map(getSelector)),
+    ...numberSelectors("other", selecting.filter((device) => !own.includes(device)).map(getSelector)),
     ...devices.flatMap((one) =>
-      number(`bond ${String(one["interface"])}`, getList(one, "bond.deviceSelectors")),
+      numberSelectors(`bond ${String(one["interface"])}`, getList(one, "bond.deviceSelectors")),
     ),
     ...documents
       .filter(({ kind }) => kind === "LinkAliasConfig")
-      .flatMap((alias) => number(`alias ${String(alias["name"])}`, [getMapping(alias, "selector")])),
+      .flatMap((alias) => numberSelectors(`alias ${String(alias["name"])}`, [getMapping(alias, "selector")])),
   ]);
 }
 
@@ -125,9 +128,10 @@ export function canMatch(reference: CardReference, card: Card): boolean {
       const value = property && card[property];
       return (
         !value ||
-        !pattern ||
-        matchesPattern(value, String(pattern).toLowerCase()) ||
-        matchesPattern(value, String(pattern))
+        typeof pattern !== "string" ||
+        pattern === "" ||
+        matchesPattern(value, pattern.toLowerCase()) ||
+        matchesPattern(value, pattern)
       );
     }),
   );
@@ -141,12 +145,13 @@ const COMPARISONS = [
   String.raw`${FIELD}\.startsWith\(${TEXT}\)`,
 ].map((form) => new RegExp(`^${form}$`));
 
+const parseTerm = (term: string) => {
+  const { field = "", text = "" } = COMPARISONS.map((form) => form.exec(term)).find(Boolean)?.groups ?? {};
+  return [field, term.includes(".startsWith(") ? `${text}*` : text] as const;
+};
+
 /** Reads CEL that joins simple comparisons with && and ||. Any other expression has no known condition. */
 function parseExpression(expression: string): (readonly [string, unknown])[][] {
-  const parseTerm = (term: string) => {
-    const { field = "", text = "" } = COMPARISONS.map((form) => form.exec(term)).find(Boolean)?.groups ?? {};
-    return [field, term.includes(".startsWith(") ? `${text}*` : text] as const;
-  };
   const alternatives = expression
     .replaceAll(/\s/g, "")
     .split("||")

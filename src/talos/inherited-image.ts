@@ -1,10 +1,9 @@
-import type { Adoption, Castle, CastleNode } from "../spec/castle.ts";
+import type { Castle } from "../spec/castle.ts";
 import { getList } from "../spec/config-tree.ts";
+import { isForeignArg, isPrivateArg, KERNEL_LINK_NAMES } from "../spec/kernel-args.ts";
 import { listUserPatches } from "../spec/patch-translation.ts";
+import type { AdoptedNode } from "../spec/successor.ts";
 import { buildMetaNetwork, describeAddressLink } from "./meta-network.ts";
-import { isIdentityArg, isPrivateArg, KERNEL_LINK_NAMES } from "./own-args.ts";
-
-export type AdoptedNode = CastleNode & { readonly adopted: Adoption };
 
 /** The parts of a schematic that neither identify nor configure a node. */
 const NEUTRAL_PART = /^(bootloader|diskImage|secureboot|overlay)$/;
@@ -13,31 +12,43 @@ const DISK_PART = /^(bootloader|diskImage|secureboot|meta)$/;
 
 /** What a new machine takes from the image of an adopted one. */
 export function inheritImage(castle: Castle, node: AdoptedNode) {
-  const { schematic, installer, like, unlisted = [], kernelArgs: recorded } = node.adopted;
+  const { kernelArgs: recorded } = node.adopted;
   const link = describeAddressLink(castle, node);
   const platform = selectPlatform(node, link.kind);
   const own = joinArgs(recorded ?? [], listExtraArgs(castle, node))
-    .filter((one) => !isPrivateArg(one) && !(like !== undefined && isIdentityArg(one)))
+    .filter((one) => !isPrivateArg(one) && !isForeignArg(one, node))
     .filter((one) => !one.startsWith("talos.platform=") || one.endsWith(`=${platform}`));
   const naming = keepLinkNames(node, platform, own, link.name);
   const kernelArgs = joinArgs([...own, ...naming], castle.talos.kernelArgs);
-  const isUnknown = schematic !== undefined && recorded === undefined;
-  const isNeutral = unlisted.every((part) => NEUTRAL_PART.test(part));
-  const mayIdentify = isUnknown || !isNeutral || recorded?.some(isIdentityArg) === true;
-  // The old installer would rename the links of another platform.
-  const renamesLinks = naming.length > 0 && platform !== node.adopted.platform;
-  const mayShare = !renamesLinks && !(like !== undefined && mayIdentify);
-  const isSame = kernelArgs.join(" ") === (recorded ?? []).join(" ");
-  const hasMore = isUnknown || !unlisted.every((part) => DISK_PART.test(part));
-  // An added node may have other extensions than the pinned schematic.
-  const isPreferred = isSame && (like === undefined || unlisted.length > 0);
-  // That of a board may have an overlay, without which it does not boot.
-  const isIndispensable = isUnknown && node.metal !== undefined;
   const card = hasKernelLinkNames(platform, kernelArgs) ? "eth0" : undefined;
   return {
     platform,
     kernelArgs,
     meta: platform === "metal" && !node.metal ? buildMetaNetwork(castle, node, card) : undefined,
+    ...inheritInstaller(node, platform, kernelArgs, naming.length > 0 && platform !== node.adopted.platform),
+  };
+}
+
+/** @param renamesLinks the old installer would give the links of the new platform other names */
+function inheritInstaller(
+  node: AdoptedNode,
+  platform: string,
+  kernelArgs: readonly string[],
+  renamesLinks: boolean,
+) {
+  const { schematic, installer, like, unlisted = [], kernelArgs: recorded = [] } = node.adopted;
+  const isUnknown = schematic !== undefined && node.adopted.kernelArgs === undefined;
+  const isNeutral = unlisted.every((part) => NEUTRAL_PART.test(part));
+  const hasForeign = recorded.some((one) => isForeignArg(one, node));
+  const mayIdentify = like !== undefined && (isUnknown || !isNeutral);
+  const mayShare = ![renamesLinks, hasForeign, mayIdentify].includes(true);
+  const isSame = kernelArgs.join(" ") === recorded.join(" ");
+  const hasMore = isUnknown || !unlisted.every((part) => DISK_PART.test(part));
+  // An added node may have other extensions than the pinned schematic.
+  const isPreferred = isSame && (like === undefined || unlisted.length > 0);
+  // That of a board may have an overlay, without which it does not boot.
+  const isIndispensable = isUnknown && node.metal !== undefined;
+  return {
     /** The pinned schematic, if upgrades keep it. */
     schematic: mayShare && (isPreferred || hasMore) ? schematic : undefined,
     installer: mayShare

@@ -1,6 +1,7 @@
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
-import { getAt, getList, isDeletion } from "../spec/config-tree.ts";
+import { getAt, getList, isDeletion, nestAt } from "../spec/config-tree.ts";
 import { listUserPatches } from "../spec/patch-translation.ts";
+import { needsLease } from "../spec/successor.ts";
 import { sha256 } from "../support/sha256.ts";
 
 /** The key of the META partition from which the metal platform reads its network. */
@@ -111,7 +112,9 @@ function findAddressLink(links: readonly Link[], node: CastleNode): string | und
   if (link !== undefined || holder !== undefined) return link ?? holder?.name;
   const leased = links.filter(({ settings }) => getAt(settings, "dhcp") === true);
   const isMaster = ({ name = "" }: Link) => /bond|bridge/.test(findLink(links, name).kind);
-  return leased.find(isMaster)?.name;
+  const isOnlyVlan = ({ name = "" }: Link) =>
+    leased.length === 1 && needsLease(node) && findLink(links, name).kind === "vlan";
+  return (leased.find(isMaster) ?? leased.find(isOnlyVlan))?.name;
 }
 
 /** Kernel arguments and cloud-init define links too, which only their names reveal. */
@@ -138,9 +141,12 @@ function describeLink(links: readonly Link[], name: string, card: string): reado
     });
   if (kind === "bridge") return [logical, ...describeLower(() => ({ bridgeSlave: { masterName: name } }))];
   if (kind === "bond") {
-    const mode = getAt(settings, "bond.mode") ?? getAt(settings, "bondMode") ?? "balance-rr";
+    const mode = getAt(settings, "bond.mode") ?? getAt(settings, "bondMode");
     const members = describeLower((slaveIndex) => ({ masterName: name, slaveIndex }));
-    return [{ ...logical, bondMaster: describeBond(String(mode)) }, ...members];
+    return [
+      { ...logical, bondMaster: describeBond(typeof mode === "string" ? mode : "balance-rr") },
+      ...members,
+    ];
   }
   const vlan = {
     vlanID: getAt(settings, "vlanId") ?? getAt(settings, "vlanID"),
@@ -166,15 +172,16 @@ function describeBond(mode: string): MachinePatch {
 }
 
 function listLinks(castle: Castle, node: CastleNode, card: string): readonly Link[] {
-  const documents = listUserPatches(castle, node)
-    .map(({ content }): unknown => content)
-    .filter((document) => !isDeletion(document));
+  const documents = [
+    readBondArgs(node),
+    ...listUserPatches(castle, node).map(({ content }): unknown => content),
+  ].filter((document) => !isDeletion(document));
   // An alias exists only once the node has its configuration.
-  const aliases = documents.flatMap((one) =>
-    getAt(one, "kind") === "LinkAliasConfig" ? [getAt(one, "name")] : [],
+  const aliases = new Set(
+    documents.flatMap((one) => (getAt(one, "kind") === "LinkAliasConfig" ? [getAt(one, "name")] : [])),
   );
   const isName = (name: unknown): name is string =>
-    typeof name === "string" && !aliases.includes(name) && !aliases.includes(name.replace(/\d+$/, "%d"));
+    typeof name === "string" && !aliases.has(name) && !aliases.has(name.replace(/\d+$/, "%d"));
   const readDevice = (settings: unknown): readonly Link[] => {
     const name = [getAt(settings, "interface")].find(isName);
     const kind = (["bond", "bridge"] as const).find((key) => getAt(settings, key) !== undefined) ?? "card";
@@ -208,4 +215,14 @@ function nameVlan(parent: string, id: number): string {
 
 function isShortened(vlan: string): boolean {
   return /^en\w\w[0-9a-f]{6}\./.test(vlan);
+}
+
+/** The arguments bond=NAME:CARDS:OPTIONS, as a patch. */
+function readBondArgs({ adopted }: CastleNode): MachinePatch {
+  const bonds = [adopted?.kernelArgs ?? [], adopted?.extraKernelArgs ?? []].flat().flatMap((argument) => {
+    const [, name, cards] = /^bond=([^:]+):([^:]+)/.exec(argument) ?? [];
+    const mode = /\bmode=([^,:]+)/.exec(argument)?.[1];
+    return cards === undefined ? [] : { interface: name, bond: { interfaces: cards.split(","), mode } };
+  });
+  return nestAt("machine.network.interfaces", bonds);
 }

@@ -1,10 +1,11 @@
 import { parseDocument } from "yaml";
 import { getAt, getList, isMapping } from "../spec/config-tree.ts";
+import { listOwnArgs } from "../spec/kernel-args.ts";
 import { type MetalSettings, metalSection } from "../spec/metal.ts";
 import { Secret } from "../support/secret.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { readImageRecord } from "./extensions.ts";
-import { listOwnArgs, readCommandLine } from "./kernel-args.ts";
+import { readNodeFile } from "./files.ts";
 import { schematic as formatSchematic, schematicId } from "./schematic.ts";
 
 /** The system that a node runs. */
@@ -58,4 +59,9 @@ export function parseSchematic(text = ""): unknown {
   const document = parseDocument(text);
   const content: unknown = document.errors.length === 0 ? document.toJS() : undefined;
   return isMapping(getAt(content, "customization")) ? content : undefined;
+}
+
+/** @throws CastleError talos/… */
+export async function readCommandLine(client: TalosClient, settings: CallSettings): Promise<string> {
+  return (await readNodeFile(client, "/proc/cmdline", settings)).trim();
 }

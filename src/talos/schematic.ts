@@ -1,9 +1,10 @@
 import { stringify } from "yaml";
-import type { Castle, CastleNode } from "../spec/castle.ts";
+import type { Adoption, Castle, CastleNode } from "../spec/castle.ts";
 import { getArchitecture, type MetalSettings } from "../spec/metal.ts";
+import type { AdoptedNode } from "../spec/successor.ts";
 import { minorOf } from "../spec/versions.ts";
 import { sha256 } from "../support/sha256.ts";
-import { type AdoptedNode, inheritImage, joinArgs } from "./inherited-image.ts";
+import { inheritImage, joinArgs } from "./inherited-image.ts";
 import { META_NETWORK_KEY } from "./meta-network.ts";
 
 export const TALOS_FACTORY = "https://factory.talos.dev";
@@ -84,23 +85,28 @@ function isAdopted(node: ImageNode): node is AdoptedNode {
   return node.adopted !== undefined;
 }
 
+function selectSource(castle: Castle, node: ImageNode): Partial<Adoption> {
+  if (!isAdopted(node)) return {};
+  return node.adopted.isSuccessor ? inheritImage(castle, node) : node.adopted;
+}
+
 /** What upgrades install on the node. */
 export function describeInstaller(castle: Castle, node: ImageNode) {
   const { extensions, metal, adopted } = node;
-  const source = isAdopted(node) && adopted?.isSuccessor ? inheritImage(castle, node) : adopted;
-  const kernelArgs = joinArgs(source?.kernelArgs ?? [], castle.talos.kernelArgs);
+  const source = selectSource(castle, node);
+  const kernelArgs = joinArgs(source.kernelArgs ?? [], castle.talos.kernelArgs);
   const own = schematicId(extensions, kernelArgs, metal?.overlay);
   // A pinned schematic that the entry describes in full can take further arguments.
   const isExtended = kernelArgs.length > (adopted?.kernelArgs?.length ?? Infinity) && !adopted?.unlisted;
-  const id = isExtended ? own : (source?.schematic ?? own);
-  const isOwn = id === own && source?.installer === undefined;
+  const id = isExtended ? own : (source.schematic ?? own);
+  const isOwn = id === own && source.installer === undefined;
   return {
-    platform: source?.platform ?? (metal ? "metal" : "nocloud"),
+    platform: source.platform ?? (metal ? "metal" : "nocloud"),
     extensions,
     kernelArgs: isOwn ? kernelArgs : joinArgs(adopted?.kernelArgs ?? [], castle.talos.kernelArgs),
     overlay: metal?.overlay,
     schematic: id,
-    installer: source?.installer,
+    installer: source.installer,
   };
 }
 

@@ -1,11 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { draftSections, formatSpec } from "../../src/operations/adopt/draft-spec.ts";
-import { parseDraft } from "../../src/operations/adopt/draft.ts";
-import type { LiveNode } from "../../src/operations/adopt/read-nodes.ts";
-import { findExtraDisks } from "../../src/machines/proxmox/foreign-devices.ts";
 import { describeChange } from "../../src/machines/plan.ts";
 import { surveyMachines } from "../../src/machines/proxmox/adopt-survey.ts";
+import { findExtraDisks } from "../../src/machines/proxmox/foreign-devices.ts";
 import {
   listReplaced,
   listTagged,
@@ -14,6 +11,9 @@ import {
 } from "../../src/machines/proxmox/handover.ts";
 import { preflight } from "../../src/machines/proxmox/preflight.ts";
 import { type ProxmoxQuery, withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
+import { parseDraft } from "../../src/operations/adopt/draft.ts";
+import { draftSections, formatSpec } from "../../src/operations/adopt/draft-spec.ts";
+import type { LiveNode } from "../../src/operations/adopt/read-nodes.ts";
 import { withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";
@@ -60,7 +60,6 @@ const nodes = NAMES.map((name, index): LiveNode => {
     cards: [{ mac, dhcp: true, address: undefined }, ...storage],
     config: new Secret(JSON.stringify(config)),
     network: { addresses: [], macs: new Map(), dhcpLinks: [], vips: [], route, nameServers: [] },
-    systemDisk: "/dev/vda",
   };
 });
 

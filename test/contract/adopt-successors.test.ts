@@ -7,10 +7,9 @@ import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
 import { createProxmoxProvider } from "../../src/machines/proxmox/provider.ts";
 import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
 import { locateTerraform } from "../../src/machines/terraform-program.ts";
-import { draftShapes } from "../../src/operations/adopt/draft-nodes.ts";
 import { parseDraft } from "../../src/operations/adopt/draft.ts";
+import { draftShapes } from "../../src/operations/adopt/draft-nodes.ts";
 import type { SecretValues } from "../../src/secrets/store.ts";
-import { locateSystemDisk } from "../../src/spec/adopted-vm.ts";
 import { keepReplaced, withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
 import { known } from "../../src/spec/known.ts";
 import { part } from "../fixtures/parts.ts";
@@ -165,7 +164,6 @@ it("describes the machines in a few lines, and names only what a new one cannot 
     obstacles: [],
     notes: ["elm: a new VM would lack args, which only root can set"],
   });
-  expect(run.castle.nodes.map(locateSystemDisk)).toEqual([expect.stringMatching(/drive-scsi0$/), "/dev/vdb"]);
   await manager.adopt(run, run.castle.nodes);
   await manager.record(run, run.report);
 });

@@ -1,15 +1,15 @@
 import type { Node } from "../../kubernetes/model/core.ts";
 import type { Castle, CastleNode, MachinePatch } from "../../spec/castle.ts";
 import { getAt, getList, getMapping, isMapping, mergeTrees, omitAt } from "../../spec/config-tree.ts";
-import { INTERFACES, isLinkDocument, replaceWords } from "../../spec/patch-links.ts";
+import { isPrivateArg, listOwnArgs, nameArg } from "../../spec/kernel-args.ts";
+import { INTERFACES, isLinkDocument, mapStrings, replaceWords } from "../../spec/patch-links.ts";
 import { listUserPatches, translatePatch } from "../../spec/patch-translation.ts";
-import { pairIdentities } from "../../spec/siblings.ts";
+import { MAC, pairIdentities } from "../../spec/siblings.ts";
 import type { Secret } from "../../support/secret.ts";
 import { keepComponentVersions } from "../../talos/component-images.ts";
 import { joinDocuments, splitDocuments } from "../../talos/config-text.ts";
 import { isForControlPlanes } from "../../talos/document-kinds.ts";
 import type { EffectiveState } from "../../talos/node-state.ts";
-import { isPrivateArg, listOwnArgs, nameArg } from "../../talos/own-args.ts";
 import { listPatchValues } from "../../talos/rejections.ts";
 import { describeImage, describeInstaller, normalizeSchematic } from "../../talos/schematic.ts";
 import { compareConfigs } from "../up/config-diff.ts";
@@ -105,16 +105,21 @@ function compareSettings(
   const secrets = listPatchValues(encrypted.map(({ content }) => content));
   // In both, because the address of the old node may also be the cluster's endpoint.
   const words = new Map([...pairIdentities(old, node), [old.name, node.name]]);
+  // castle finds the cards of an added physical machine when it installs Talos.
+  const maskCards = (text: string) =>
+    node.metal && old.name !== node.name ? text.replaceAll(MAC, "MAC") : text;
   const [before = "", after = ""] = [active, keepComponentVersions(config, active).reveal()].map((text) =>
     joinDocuments(
       unifyForms(
-        splitDocuments(text).map((document) => replaceWords(document, words)),
+        splitDocuments(text).map((document) => mapStrings(replaceWords(document, words), maskCards)),
         node,
       ),
     ).reveal(),
   );
-  const hide = (value: string) =>
-    secrets.some((secret) => value.includes(JSON.stringify(secret).slice(1, -1))) ? "(hidden)" : value;
+  const show = (value: string) =>
+    value === "(hidden)" || secrets.some((secret) => value.includes(JSON.stringify(secret).slice(1, -1)))
+      ? ""
+      : ` ${value}`;
   return compareConfigs(before, after).flatMap(({ path, from, to }) => {
     // These state what the old node had from its platform or from DHCP.
     const isStated = from === "(none)" && /^((Link|DHCPv4)Config|machine\.network\.nameservers)\b/.test(path);
@@ -122,7 +127,6 @@ function compareSettings(
     const name = path
       .replace(/^LinkConfig\//, "the link ")
       .replace(/^the (link .*)\.([a-z]\w+)$/i, "the $2 of the $1");
-    const show = (value: string) => (hide(value) === "(hidden)" ? "" : ` ${value}`);
     if (to === "(none)") return `would lack ${name}${show(from) && `:${show(from)}`}`;
     if (from === "(none)") return `would also have ${name}${show(to) && `:${show(to)}`}`;
     return `would differ in ${name}${show(from) && show(to) && `: ${from} → ${to}`}`;

@@ -75,9 +75,10 @@ const SHAPES = [
 ].map((source) => compile(source));
 const QUERY = compile(String.raw`[?&](?<=://[^\s"']{1,2000})(?:(?<name>[\w.-]+)=)?(?<value>[^\s"'&]+)`);
 
+const isPrivate: Filter = (_, name) => /sensitive|unknown/.test(classifyName(name)) && name !== "sslmode";
+
 /** What is a credential wherever it is. */
 export function findShapes(text: string): readonly Span[] {
-  const isPrivate: Filter = (_, name) => /sensitive|unknown/.test(classifyName(name)) && name !== "sslmode";
   return [...findMatches(text, SHAPES), ...findMatches(text, [QUERY], isPrivate)];
 }
 
@@ -178,9 +179,10 @@ export function findAllValues(text: string): readonly Span[] {
 const PUBLIC =
   /-----BEGIN (CERTIFICATE|(?:\w+ )?PUBLIC KEY(?: BLOCK)?)-----[\w\s+/=\\]*-----END \1-----|\bsha(?:256|512):[\da-f]+|\b(?:ssh-\w+|ecdsa-sha2-\w+) AAAA\S+|\bage1\w{58}|\/dev\/[\w/.:-]+|\biqn\.\d[\w.:-]+|factory\.talos\.dev\/[\w/-]+|\/\/(?:raw\.githubusercontent|github)\.com\/[\w/.-]+/g;
 
+const mask = (found: string) => " ".repeat(found.length);
+
 /** Replaces certificates, public keys, digests and the like with as many spaces. */
 function maskPublic(text: string): string {
-  const mask = (found: string) => " ".repeat(found.length);
   return text
     .replaceAll(PUBLIC, mask)
     .replaceAll(/LS0tLS1CRUdJTi[\w+/=]+/g, (found) =>

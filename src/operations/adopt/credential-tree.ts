@@ -27,8 +27,8 @@ import {
   findNamed,
   findRandom,
   findShapes,
-  shiftSpans,
   type Span,
+  shiftSpans,
   spanAll,
 } from "./credential-text.ts";
 
@@ -81,36 +81,46 @@ const SELECTOR = /(?:Ref|^(?:tolerations|match(?:Expressions|Fields)|items|extra
 const SECTION =
   /^(?:authentication|authorization(?:Config)?|(?:external|sealed)-secrets|credentialProviderConfig|serviceAccountToken)$/;
 
+function readField(map: YAMLMap, ...keys: string[]): string | undefined {
+  return keys.map((key) => readText(map.get(key, true))).find(Boolean);
+}
+
+function isManifest({ name }: Scope, key: string): boolean {
+  return key === "manifest" || name === "inlineManifests";
+}
+
+function holdsSecrets({ name, kind }: Scope, map: YAMLMap, key: string): boolean {
+  return (
+    (/^(?:string|binary)?data$/i.test(key) && (key !== "data" || readField(map, "kind") === "Secret")) ||
+    key === "literals" ||
+    (/(?:passwords|tokens|api_?keys|^secrets)$/i.test(key) && isMap(map.get(key))) ||
+    /^(?:static\.passphrase|auth\.password)$/.test(`${name}.${key}`) ||
+    (kind === "talos" && /headers$|^password$/i.test(key))
+  );
+}
+
 function enterKey(scope: Scope, map: YAMLMap, key: string): Scope {
-  const read = (...keys: string[]) => keys.map((one) => readText(map.get(one, true))).find(Boolean);
   const { kind } = scope;
   if (key === "$patch" || key === "openAPIV3Schema") return { name: key, kind: "schema" };
   if (kind === "secret" || kind === "schema") return { name: key, kind };
-  const isData = /^(?:string|binary)?data$/i.test(key);
-  if (
-    (isData && (key !== "data" || read("kind") === "Secret")) ||
-    key === "literals" ||
-    (/(?:passwords|tokens|api_?keys|^secrets)$/i.test(key) && isMap(map.get(key)))
-  )
-    return { name: key, kind: "secret" };
-  if (
-    /^(?:static\.passphrase|auth\.password)$/.test(`${scope.name}.${key}`) ||
-    (kind === "talos" && /headers$|^password$/i.test(key))
-  )
-    return { name: key, kind: "secret" };
+  if (holdsSecrets(scope, map, key)) return { name: key, kind: "secret" };
   if (kind === "talos" && /^(?:env|environment|variables)$/.test(key))
     return { name: "", kind: "environment" };
   if (kind === "talos" && /^(?:sysctls|sysfs|params)$/.test(scope.name) && !/(?:secret|_key)$/.test(key))
     return { name: "", kind };
-  const isManifest = key === "manifest" || scope.name === "inlineManifests";
-  if (kind !== "sensitive" && /^contents?$/.test(key) && !isManifest)
-    return { name: "", kind: "free", file: read("path", "mountPath", "name") ?? "" };
+  if (kind !== "sensitive" && /^contents?$/.test(key) && !isManifest(scope, key))
+    return { name: "", kind: "free", file: readField(map, "path", "mountPath", "name") ?? "" };
   if (
     /^(?:key|secretKey)$/.test(key) &&
     (SELECTOR.test(scope.name) || ["operator", "effect", "remoteRef"].some((one) => map.has(one)))
   )
     return { name: "label", kind: "free" };
-  const name = key === "value" ? (read("name", "key", "path") ?? scope.name) : key;
+  return enterName(scope, map, key);
+}
+
+function enterName(scope: Scope, map: YAMLMap, key: string): Scope {
+  const { kind } = scope;
+  const name = key === "value" ? (readField(map, "name", "key", "path") ?? scope.name) : key;
   const nameClass = classifyName(name);
   if (
     scope.name === "data" &&
@@ -127,7 +137,7 @@ function enterKey(scope: Scope, map: YAMLMap, key: string): Scope {
       !/\.items$|^auth\.database$/.test(`${scope.name}.${key}`))
   )
     return { name, kind: "sensitive" };
-  const isFree = kind === "sensitive" || isManifest || /^(?:pods?|args|entrypoint)$/.test(key);
+  const isFree = kind === "sensitive" || isManifest(scope, key) || /^(?:pods?|args|entrypoint)$/.test(key);
   return { name, kind: isFree ? "free" : kind };
 }
 
@@ -150,8 +160,17 @@ function findInCommand(node: unknown): readonly (readonly [Scalar, readonly Span
   });
 }
 
+/** Nothing explains an unknown variable, or a file with a single word. tokenFile may be the content instead of a path. */
+function isUnexplained(text: string, { name, kind, file }: Scope): boolean {
+  return (
+    (kind === "environment" && isUnexplainedVariable(name, text)) ||
+    (file !== undefined && /^(?![[{<])[^\s=]+=*$/.test(text.trim()) && classifyName(file) === "unknown") ||
+    (/file$/i.test(name) && isCredentialFile(name) && !/^[\w$(){}.-]*\/[\w$(){}./-]*$/.test(text))
+  );
+}
+
 function findInValue(text: string, scope: Scope): readonly Span[] {
-  const { name, kind, file } = scope;
+  const { name, kind } = scope;
   if (kind === "secret") return spanAll(text);
   if (isHarmless(text.trim())) return [];
   if (kind === "sensitive" || isLoginOrHook(name, text)) return spanAll(text);
@@ -164,12 +183,7 @@ function findInValue(text: string, scope: Scope): readonly Span[] {
     };
     return shiftSpans(findInValue(text.slice(variable.length + 1), inner), variable.length + 1);
   }
-  // Nothing explains an unknown variable, or a file with a single word. tokenFile may be the content instead of a path.
-  const isUnexplained =
-    (kind === "environment" && isUnexplainedVariable(name, text)) ||
-    (file !== undefined && /^(?![[{<])[^\s=]+=*$/.test(text.trim()) && classifyName(file) === "unknown") ||
-    (/file$/i.test(name) && isCredentialFile(name) && !/^[\w$(){}.-]*\/[\w$(){}./-]*$/.test(text));
-  if (isUnexplained && !isSetting(text.trim())) return spanAll(text);
+  if (isUnexplained(text, scope) && !isSetting(text.trim())) return spanAll(text);
   return /:\s|":|^- /.test(text) ? findInDocuments(text, scope) : findInText(text, scope);
 }
 

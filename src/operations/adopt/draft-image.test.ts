@@ -133,7 +133,11 @@ describe("the image of a successor", () => {
   it.each([true, false])(
     "has no identity of the node that it is like (schematic readable: %s)",
     (isReadable) => {
-      const args = ["ip=192.0.2.9::192.0.2.1:255.255.255.0::eth0", "talos.hostname=oak", "quiet"];
+      const args = [
+        `ip=${adopt({}).next.address}::192.0.2.1:255.255.255.0::eth0`,
+        "talos.hostname=oak",
+        "quiet",
+      ];
       const running = { args, text: schematic([], args) + BOOTLOADER, isReadable };
       expect(adopt(running).image.kernelArgs).toEqual(args);
       const { next, image } = adopt(running, { like: "oak" });

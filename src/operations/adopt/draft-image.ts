@@ -1,12 +1,12 @@
 import type { Adoption, Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt, getList, getMapping } from "../../spec/config-tree.ts";
+import { isPrivateArg, listOwnArgs, nameArg, splitArgs } from "../../spec/kernel-args.ts";
 import { toSuccessor } from "../../spec/successor.ts";
 import { readInstallerImage } from "../../talos/component-images.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import { findMissingArgs } from "../../talos/install-config.ts";
-import { isPrivateArg, listOwnArgs, nameArg, splitArgs } from "../../talos/own-args.ts";
-import { describeImage, describeInstaller, schematicId } from "../../talos/schematic.ts";
 import { type LiveImage, parseSchematic } from "../../talos/read-image.ts";
+import { describeImage, describeInstaller, schematicId } from "../../talos/schematic.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
 type ImageSource = LiveImage & Pick<LiveNode, "platform" | "config" | "secureBoot">;

@@ -44,9 +44,7 @@ export interface LiveNode extends EffectiveState, NodeCards {
 
   readonly object?: Node;
 
-  /** For example /dev/sda. A container has none. */
-  readonly systemDisk: string | undefined;
-  /** Its serial number or WWID, if the node reports one. */
+  /** The system disk's serial number or WWID, if the node reports one. */
   readonly diskIdentity?: DiskSelector | undefined;
 }
 
@@ -177,7 +175,6 @@ async function readNode(
     })),
     network,
 
-    systemDisk: disk?.spec.devPath,
     diskIdentity: disk && identifySystemDisk(await listBlockDevices(client, settings)),
   };
 }

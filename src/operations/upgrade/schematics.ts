@@ -1,13 +1,13 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { describeInstaller, normalizeSchematic, schematicId } from "../../talos/schematic.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isContainer } from "../../spec/driver.ts";
 import { minorOf } from "../../spec/versions.ts";
-import { readCommandLine } from "../../talos/kernel-args.ts";
-import { findMissingArgs } from "../../talos/install-config.ts";
 import { readSchematic, schematicOfImage } from "../../talos/extensions.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import { findMissingArgs } from "../../talos/install-config.ts";
+import { readCommandLine } from "../../talos/read-image.ts";
+import { describeInstaller, normalizeSchematic, schematicId } from "../../talos/schematic.ts";
 import type { RunningNode } from "./components.ts";
 import type { UpgradeStep } from "./path.ts";
 

@@ -34,23 +34,23 @@ function useMachine(name: string): void {
   stopAfterFailure();
 }
 
+const talosctl = (...args: readonly string[]) => machine.lab.talosctl("-n", ADDRESS, ...args);
+
+const planInLab = async () => Object.values(await machine.lab.try("plan")).join("\n");
+
+async function expectWorker(talos: string): Promise<void> {
+  await waitForStatus(machine.lab, ({ healthy }) => healthy, "healthy");
+  expect(await systemsOf(machine.lab)).toEqual(Array(2).fill(`Talos (${talos}), ${versions.kubernetes}`));
+  const commandLine = await talosctl("read", "/proc/cmdline");
+  expect(commandLine).toMatch(/talos\.platform=metal .*castle\.test=1/);
+  expect(commandLine).not.toContain(ADDRESS);
+  expect((await hashDisks()).slice(0, 2)).toEqual(before.slice(0, 2));
+}
 describe.skipIf(!canRunLab)("a physical worker", { timeout: TEST_TIMEOUT_MS }, () => {
-  const talosctl = (...args: readonly string[]) => machine.lab.talosctl("-n", ADDRESS, ...args);
-  const plan = async () => Object.values(await machine.lab.try("plan")).join("\n");
-
-  async function expectWorker(talos: string): Promise<void> {
-    await waitForStatus(machine.lab, ({ healthy }) => healthy, "healthy");
-    expect(await systemsOf(machine.lab)).toEqual(Array(2).fill(`Talos (${talos}), ${versions.kubernetes}`));
-    const commandLine = await talosctl("read", "/proc/cmdline");
-    expect(commandLine).toMatch(/talos\.platform=metal .*castle\.test=1/);
-    expect(commandLine).not.toContain(ADDRESS);
-    expect((await hashDisks()).slice(0, 2)).toEqual(before.slice(0, 2));
-  }
-
   useMachine("t-anvil");
 
   it("is installed with the metal platform, and joins", async () => {
-    await expect.poll(plan, { ...SLOWLY, interval: 10_000 }).toContain("would install Talos on anvil");
+    await expect.poll(planInLab, { ...SLOWLY, interval: 10_000 }).toContain("would install Talos on anvil");
     await machine.lab.run("up", "--yes", "--timeout=1200");
     await expectWorker(versions.talos);
   });
@@ -75,14 +75,15 @@ describe.skipIf(!canRunLab)("a physical worker", { timeout: TEST_TIMEOUT_MS }, (
   });
 });
 
-describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages", () => {
-  const plan = async () => (await machine.castle(["plan", "--install-tools"])).output;
-  const raise = async (...flags: readonly string[]) => {
-    const { output } = await machine.castle(["up", "--timeout=600", ...flags], ETCD_RUNS);
-    expect(output).toMatch(ETCD_RUNS);
-    return output;
-  };
+const plan = async () => (await machine.castle(["plan", "--install-tools"])).output;
 
+const raise = async (...flags: readonly string[]) => {
+  const { output } = await machine.castle(["up", "--timeout=600", ...flags], ETCD_RUNS);
+  expect(output).toMatch(ETCD_RUNS);
+  return output;
+};
+
+describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages", () => {
   useMachine("t-metal");
 
   it("shows its disks in plan, and refuses a selection that matches two", async () => {

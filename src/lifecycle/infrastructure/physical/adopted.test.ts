@@ -74,6 +74,8 @@ describe("the disk of an adopted physical node", () => {
   });
 });
 
+const withThird = (linkState: boolean) => install(ADDED, BOND, { eno1: { hardwareAddr: OLD, linkState } });
+
 describe("the cards of a machine with an adopted configuration", () => {
   it.each([
     [devices(`{ deviceSelector: ${OPEN}, ${STATIC} }`), [CARD]],
@@ -92,8 +94,6 @@ describe("the cards of a machine with an adopted configuration", () => {
   });
 
   it("are not guessed for a bond if more are connected than it has", async () => {
-    const withThird = (linkState: boolean) =>
-      install(ADDED, BOND, { eno1: { hardwareAddr: OLD, linkState } });
     await expect(withThird(true)).rejects.toThrow("cannot tell which cards");
     expect(listMacs(await withThird(false))).toEqual([CARD, SECOND]);
   });

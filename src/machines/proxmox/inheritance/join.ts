@@ -99,12 +99,12 @@ function adapt(membership: Membership, old: Predecessor, node: CastleNode): Memb
     return { kind, name: old.host, fields: { ...fields, target: old.host } };
   if (old.address === node.address) return membership;
   const isOld = (text = "") => text.replace(/\/32$/, "") === old.address;
-  const aliases = old.memberships
-    .filter((one) => one.kind === "alias" && isOld(one.fields["cidr"]))
-    .map((one) => one.name);
+  const aliases = new Set(
+    old.memberships.filter((one) => one.kind === "alias" && isOld(one.fields["cidr"])).map((one) => one.name),
+  );
   const move = (list: string) =>
     list.replaceAll(/[^,]+/g, (one) =>
-      isOld(one) || aliases.includes(one.replace(/^guest\//, "")) ? node.address : one,
+      isOld(one) || aliases.has(one.replace(/^guest\//, "")) ? node.address : one,
     );
   const key = fields["type"] === "out" ? "source" : "dest";
   if (kind === "rule" && fields[key] !== undefined) return nameRule({ ...fields, [key]: move(fields[key]) });

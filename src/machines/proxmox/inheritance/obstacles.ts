@@ -48,7 +48,11 @@ export function findObstacle(
     return "only root may write that job";
   if (isAdded && old.host !== node.host && !allowsHost(access, membership, node.host))
     return `Proxmox could move the machine away from ${node.host}`;
-  const own = `/vms/${node.vmid}`;
+  return findMissingPrivileges(access, `/vms/${node.vmid}`, membership);
+}
+
+function findMissingPrivileges(access: JoinAccess, own: string, membership: Membership): string | undefined {
+  const { kind, fields } = membership;
   const holds = (path: string, privilege: string) =>
     [path, ...(path === own && access.pool !== undefined ? [`/pool/${access.pool}`] : [])].some((one) =>
       holdsAny(access.permissions, one, [privilege]),

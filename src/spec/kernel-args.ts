@@ -1,3 +1,5 @@
+import type { CastleNode } from "./castle.ts";
+
 /** What some release of Talos puts on every command line. */
 const DEFAULTS: ReadonlySet<string> = new Set([
   "consoleblank=0",
@@ -25,6 +27,8 @@ const CLOUD_CONSOLES = /^console=tty1 console=ttyS0$/;
 /** Links are called eth0, eth1, and so on. */
 export const KERNEL_LINK_NAMES = "net.ifnames=0";
 
+const isConsole = (argument: string) => nameArg(argument) === "console";
+
 /**
  * The arguments that Talos does not add by itself on this platform. They may include private ones: see `isPrivateArg`.
  * A container has none, because it shows the command line of its host.
@@ -32,7 +36,6 @@ export const KERNEL_LINK_NAMES = "net.ifnames=0";
 export function listOwnArgs(commandLine: string, platform: string): readonly string[] {
   if (platform === "container") return [];
   const all = splitArgs(commandLine);
-  const isConsole = (argument: string) => nameArg(argument) === "console";
   // One console argument replaces all of the platform's, so they are kept or left out together.
   const hasDefaultConsoles = (platform === "metal" ? METAL_CONSOLES : CLOUD_CONSOLES).test(
     all.filter(isConsole).join(" "),
@@ -57,14 +60,21 @@ export function nameArg(argument: string): string {
 
 /** Whether it loads a configuration or may have a credential. Only its name may be stored, shown, or sent. */
 export function isPrivateArg(argument: string): boolean {
-  return /^(talos\.config[.=]|siderolink\.|ds=nocloud)|(secret|token|passw|passphrase|credential)[\w-]*=|(?<!hot)key=|(?<![a-z])(auth|jwt|pass|psk|pwd?)=|iscsi:[^@]+@|=(tskey-|gh[pousr]_|github_pat_|glpat-|eyJ)|:\/\/.*[@?]|^talos\.environment=.*@/i.test(
+  return /^(talos\.config[.=]|siderolink\.|ds=nocloud)|(secret|token|passw|passphrase|credential)[\w-]*=|(?<!hot)key=|(?<![a-z])(auth|jwt|pass|psk|pwd?)=|iscsi:[^@]+@|=(tskey-|gh[pousr]_|github_pat_|glpat-|eyJ)|:\/\/.*[@?]|^talos\.environment=(?!((https?|no)_proxy=[^@;]*(;|$))+$)/i.test(
     argument,
   );
 }
 
 /** Whether it has the address, name, or MAC of one machine. */
-export function isIdentityArg(argument: string): boolean {
+function isIdentityArg(argument: string): boolean {
   return /^(talos\.hostname|hostname|ifname|netconsole)=|^ip=(?!([\w.]+:)?(dhcp|on|any)$)|\benx[0-9a-f]{12}\b/.test(
     argument,
   );
+}
+
+/** Whether it identifies the sibling of an added node, or sets an address that the node had before a shift. */
+export function isForeignArg(argument: string, { adopted, address, nics, metal }: CastleNode): boolean {
+  if (adopted?.like !== undefined) return isIdentityArg(argument);
+  const stated = /^ip=([\d.]{7,})(:|$)/.exec(argument)?.[1] ?? address;
+  return !metal && stated !== address && !nics.some((card) => card.address?.startsWith(`${stated}/`));
 }
