@@ -68,7 +68,7 @@ describe("a node", () => {
     expect(listFaults(`${nodes}, workers: { names: [oak.other.example], from: 192.0.2.21 }`)).toContain(
       "its own name",
     );
-    expect(listFaults(`${nodes}, overrides: { oak.lab.example: {} }`)).toContain("did you mean oak?");
+    expect(listFaults(`${nodes}, overrides: { oak.lab.example: {} }`)).toBe("");
   });
 
   it("cannot share its VM ID", () => {

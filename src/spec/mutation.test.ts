@@ -170,7 +170,7 @@ const mutations: Readonly<Record<string, Mutation>> = {
   "talos without v": talosVersion("1.11.5"),
   "talos unknown": talosVersion("v1.2.0"),
   "kubernetes too old": kubernetesVersion("v1.20.0"),
-  "kubernetes too new": kubernetesVersion("v1.40.0"),
+  "kubernetes too new": kubernetesVersion("v2.0.0"),
   "kubernetes a number": kubernetesVersion("1.33"),
   "pool reversed": set("pool", ({ net }) => `${net}.120-${net}.100`),
   "pool holds the vip": set("pool", ({ net }) => `${net}.9-${net}.10`),

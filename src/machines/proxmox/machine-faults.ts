@@ -23,7 +23,7 @@ export function findOwnershipFaults(
       return [];
     return {
       message: `VM ${node.vmid} ${isAdopted ? "was adopted" : "has the settings of an adopted machine"}, but castle.yaml has no adopted.nodes.${node.name}`,
-      hint: `put that entry back: without it, the node would get another configuration and restart. For a new machine with castle's defaults, run castle replace ${node.name}`,
+      hint: `put that entry back: without it, the node would get another configuration and restart. For a new machine with castle's defaults and an empty system disk, run castle replace ${node.name}`,
     };
   });
 }
