@@ -186,7 +186,7 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
       cluster.talosctl("-n", ELM.address, "get", "machineconfig", "v1alpha1", "-o", "jsonpath={.spec}");
     const config = await readConfig();
     await cluster.kubectl("label", "node", ELM.name, "zigbee=true");
-    const plan = await castle.run("replace", "elm.home.example", "--dry-run");
+    const { stdout: plan } = await castle.try("replace", "elm.home.example", "--dry-run");
     expect(plan.match(/the new node .*/g)).toEqual([expect.stringContaining("lack the labels zigbee=true")]);
     await castle.run("replace", ELM.name, "--yes");
     expect(compareConfigs(config, await readConfig())).toEqual([]);
