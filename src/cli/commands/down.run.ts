@@ -1,18 +1,17 @@
 import { type CastleContext, labFoldersFor } from "../../context/context.ts";
 import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { isFailure } from "../../errors/failure.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import {
   affectNodes,
-  listDiskDeletions,
   type Effect,
   listDeletedDisks,
+  listDiskDeletions,
   listKeptDisks,
 } from "../../lifecycle/effects.ts";
 import { listAdoptedDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
-import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { deleteVolumes, down, listOwnMachines } from "../../lifecycle/reset/down.ts";
+import { findMachineDifferences } from "../../operations/change/differences.ts";
 import { runChange } from "../../operations/change/run-change.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
@@ -60,12 +59,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
       ]);
       const planned = planDown(castle, doomed, [...disks, ...adopted], flags);
       const nodes = run.castle.nodes.filter((node) => doomed.some(({ vmid }) => vmid === node.vmid));
-      const differences = await askProviders(run, ({ manager }, own) =>
-        manager?.describeDifferences(own, nodes),
-      ).catch((error: unknown) => {
-        if (!isFailure(error)) throw error;
-        return [`It is unknown what new machines would lack: ${error.message}`];
-      });
+      const differences = await findMachineDifferences(run, nodes);
       return {
         ...planned,
         notes: differences,

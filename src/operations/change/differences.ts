@@ -58,13 +58,7 @@ export async function findDifferences(
     pairs.length === 0
       ? []
       : compareNodes(run, castle, pairs).catch((error: unknown) => explain(pairs, error)),
-    created.length === 0
-      ? []
-      : askProviders(runForCastle(run, { castle }), ({ manager }, own) =>
-          manager?.describeDifferences(own, created),
-        )
-          // A guard reports a hypervisor that cannot be read.
-          .catch(ignoreFailure),
+    created.length === 0 ? [] : findMachineDifferences(runForCastle(run, { castle }), created),
   ]);
   const unread = gone.map(
     ({ name }): Finding => [
@@ -72,7 +66,20 @@ export async function findDifferences(
       "the old node is gone, so the new one gets only what castle.yaml records of it",
     ],
   );
-  return [...groupByText([...ofNodes, ...unread]), ...(ofMachines ?? [])];
+  return [...groupByText([...ofNodes, ...unread]), ...ofMachines];
+}
+
+/** The part that the hypervisor knows. */
+export function findMachineDifferences(
+  run: CastleRun,
+  nodes: readonly CastleNode[],
+): Promise<readonly string[]> {
+  return askProviders(run, ({ manager }, own) => manager?.describeDifferences(own, nodes)).catch(
+    (error: unknown) => {
+      if (!isFailure(error)) throw error;
+      return [`It is unknown what new machines would lack: ${error.message}`];
+    },
+  );
 }
 
 type Finding = readonly [node: string, text: string];
