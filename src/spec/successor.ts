@@ -67,7 +67,7 @@ function findUplink(castle: Castle, node: AdoptedNode): MachinePatch | undefined
   return signs.flatMap((isSign) => links.filter(isSign))[0];
 }
 
-function runsDhcp(link: MachinePatch): boolean {
+export function runsDhcp(link: MachinePatch): boolean {
   return link["dhcp"] === true || link["kind"] === "DHCPv4Config";
 }
 

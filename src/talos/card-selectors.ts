@@ -1,6 +1,7 @@
 import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, getMapping, isMapping } from "../spec/config-tree.ts";
 import { hasAddress, INTERFACES } from "../spec/patch-links.ts";
+import { runsDhcp } from "../spec/successor.ts";
 import { matchesPattern } from "../support/pattern.ts";
 
 /* How a machine configuration refers to network cards, in v1alpha1 and in the documents that replace it. */
@@ -56,7 +57,7 @@ export function listAddressLinks(documents: Documents, address: string): readonl
   ];
   const fixed = find((link) => hasAddress(link, address), false);
   if (fixed.length > 0) return fixed;
-  return find((link) => getAt(link, "dhcp") === true || getAt(link, "kind") === "DHCPv4Config", true);
+  return find(runsDhcp, true);
 }
 
 /** Follows VLANs, bridges, bonds and aliases down to the cards. */

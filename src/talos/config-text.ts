@@ -9,6 +9,7 @@ import {
 import type { MachinePatch } from "../spec/castle.ts";
 import { getAt, getList, isMapping, omitAt, setAt } from "../spec/config-tree.ts";
 import { API_PORT } from "../spec/control-planes.ts";
+import { INTERFACES } from "../spec/patch-links.ts";
 import { minorOf } from "../spec/versions.ts";
 import { Secret } from "../support/secret.ts";
 import { listExtraArgs } from "./install-config.ts";
@@ -49,8 +50,6 @@ export function formatYaml(
   });
   return document.toString({ ...options, lineWidth: 0, doubleQuotedAsJSON: true });
 }
-
-const INTERFACES = "machine.network.interfaces";
 
 /** Removes the VIP from a machine configuration. */
 export function withoutVip(config: string): Secret {

@@ -1,5 +1,6 @@
 import type { Castle, CastleNode, MachinePatch } from "../spec/castle.ts";
-import { getAt, getList, isDeletion, nestAt } from "../spec/config-tree.ts";
+import { getAt, getList, isDeletion, isMapping, nestAt } from "../spec/config-tree.ts";
+import { hasAddress } from "../spec/patch-links.ts";
 import { listUserPatches } from "../spec/patch-translation.ts";
 import { needsLease } from "../spec/successor.ts";
 import { sha256 } from "../support/sha256.ts";
@@ -102,11 +103,7 @@ function nameByMac({ mac }: Pick<CastleNode, "mac">): string {
 
 function findAddressLink(links: readonly Link[], node: CastleNode): string | undefined {
   const { link, like } = node.adopted ?? {};
-  const holder = links.findLast(({ settings }) =>
-    [...getList(settings, "addresses"), getAt(settings, "cidr")].some(
-      (one) => String(getAt(one, "address") ?? one).split("/")[0] === node.address,
-    ),
-  );
+  const holder = links.findLast(({ settings }) => isMapping(settings) && hasAddress(settings, node.address));
   // Such a name has the MAC of the other node.
   if (like !== undefined && link?.startsWith("enx")) return holder?.name;
   if (link !== undefined || holder !== undefined) return link ?? holder?.name;
