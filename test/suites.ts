@@ -1,4 +1,6 @@
+import { configSuites } from "./config-suites.ts";
 import { longSuites } from "./long-suites.ts";
+import { monitoringSuites } from "./monitoring-suites.ts";
 import { previewSuites } from "./preview-suites.ts";
 import { API_SERVER, BARE, CHROMIUM, FLUX, PLATFORM, STORAGE, type Suite } from "./suite.ts";
 
@@ -20,17 +22,6 @@ export const coreSuite: Suite = {
 };
 
 const regularSuites: readonly Suite[] = [
-  {
-    name: "config",
-    tests: ["test/contract/{patches,spec-files}"],
-    covers: [
-      "src/spec/{patch-*,user-patches.ts,references.ts,locked-files.ts}",
-      "src/talos/{apply-patches,config*,conflicts,move-sections,patch*,validate}.ts",
-      "src/context/{referenced-files,spec-file,validate-configs}.ts",
-      "src/operations/restore/open-backup.ts",
-    ],
-    parts: ["talosctl"],
-  },
   {
     name: "infra",
     tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
@@ -272,13 +263,14 @@ const regularSuites: readonly Suite[] = [
     sets: PLATFORM,
     tools: [CHROMIUM],
   },
-  {
-    name: "monitoring",
-    tests: ["test/contract/{grafana-dashboards,monitoring-rules}"],
-    covers: ["{src/platform,parts}/monitoring/**"],
-    parts: ["promtool"],
-  },
 ];
 
 /** Every test file belongs to exactly one of them. */
-export const suites: readonly Suite[] = [coreSuite, ...regularSuites, ...previewSuites, ...longSuites];
+export const suites: readonly Suite[] = [
+  coreSuite,
+  ...configSuites,
+  ...regularSuites,
+  ...monitoringSuites,
+  ...previewSuites,
+  ...longSuites,
+];
