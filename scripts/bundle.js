@@ -31,8 +31,6 @@ const FOR_NODE = {
   target: "node20.19",
   minifyWhitespace: true,
   minifySyntax: true,
-  // Large, and loaded only if Infisical is the secret store.
-  external: ["@infisical/sdk"],
   // CommonJS packages need `require` to load built-in modules.
   banner: {
     js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',
