@@ -66,7 +66,7 @@ expect "^vm-image-.* pulled " castle parts list
 run_on_volume "echo kept >file"
 check_cluster "$from"
 
-castle upgrade --talos "$to" --no-prove
+castle upgrade --talos "$to" --no-verify
 check_cluster "$to"
 
 castle upgrade --undo

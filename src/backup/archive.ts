@@ -172,7 +172,7 @@ function parse<T>(shape: z.ZodType<T>, content: Buffer | undefined, name: string
 function damagedError(name: string, why: string, cause?: unknown): CastleError {
   return new CastleError("backup/damaged", {
     message: `${name} is damaged: ${why}`,
-    hint: "castle backups lists the others",
+    hint: "castle backup list shows the others",
     cause,
   });
 }

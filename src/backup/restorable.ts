@@ -45,7 +45,7 @@ function assertSameCastle(
   const foreignError = (why: string) =>
     new CastleError("backup/foreign", {
       message: `${name} is not a backup of ${who}: ${why}`,
-      hint: `castle backups lists this cluster's backups; use -f FILE for another cluster${manifest.castle === castle.name ? '. If the cluster has a new identity since, see "Go back to an earlier identity" in docs/secrets.md' : ""}`,
+      hint: `castle backup list shows this cluster's backups; use -f FILE for another cluster${manifest.castle === castle.name ? '. If the cluster has new secrets since, see "Go back to earlier cluster secrets" in docs/secrets.md' : ""}`,
       details: { castle: manifest.castle, cluster: manifest.cluster },
     });
   if (manifest.castle !== castle.name) throw foreignError(`it belongs to cluster ${manifest.castle}`);
@@ -103,7 +103,7 @@ function assertRecent({ name, manifest }: RestoreCandidate, { newest, now }: Res
   const oldError = (why: string) =>
     new CastleError("backup/old", {
       message: `${name} is old: ${why}`,
-      hint: "restore a newer one (castle backups), or pass --allow-old",
+      hint: "restore a newer one (castle backup list), or pass --allow-old",
       details: { taken: manifest.taken },
     });
   if (newest !== undefined && newest > taken)

@@ -2,8 +2,8 @@ import { buildApplication } from "@stricli/core";
 import { describeVersion } from "./version.ts";
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { adoptCommand, leaveCommand } from "./commands/adopt.ts";
-import { appRoutes, appsCommand } from "./commands/apps.ts";
-import { backupCommand, backupsCommand } from "./commands/backup.ts";
+import { appListCommand, appRoutes } from "./commands/apps.ts";
+import { backupListCommand, backupRoutes } from "./commands/backup.ts";
 import { certsCommand } from "./commands/certs.ts";
 import { completionCommand } from "./commands/completion.ts";
 import { dashboardCommand } from "./commands/dashboard.ts";
@@ -50,7 +50,6 @@ export const COMMAND_GROUPS: CommandGroups = {
     down: downCommand,
   },
   "Applications and sites": {
-    apps: appsCommand,
     open: openCommand,
     publish: publishCommand,
     releases: releasesCommand,
@@ -83,8 +82,7 @@ export const COMMAND_GROUPS: CommandGroups = {
     rotate: rotateCommand,
   },
   "Backups and storage": {
-    backup: backupCommand,
-    backups: backupsCommand,
+    backup: backupRoutes,
     restore: restoreCommand,
     volumes: volumesRoutes,
   },
@@ -109,9 +107,13 @@ export const COMMAND_GROUPS: CommandGroups = {
   },
 };
 
+/** Earlier releases' names of commands. They keep working, but help and completion omit them. */
+const FORMER_COMMANDS = { apps: appListCommand, backups: backupListCommand };
+
 const root = buildGroupedRoutes(
   "castle creates and manages Talos Kubernetes clusters on Proxmox or locally.",
   COMMAND_GROUPS,
+  FORMER_COMMANDS,
 );
 
 export const app = buildApplication(root, {

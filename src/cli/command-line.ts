@@ -26,13 +26,23 @@ export function visibleEntries(target: Target, name: string): readonly TableEntr
   ];
 }
 
+/** The command that runs under the target's own name: the target itself, or a group's hidden default command. */
+export function findOwnCommand(target: Target): Command<CommandLine> | undefined {
+  if (!isRouteMap(target)) return target;
+  const command = target.getDefaultCommand();
+  return target.getAllEntries().some((entry) => entry.hidden && entry.target === command)
+    ? command
+    : undefined;
+}
+
 export function listCommands(
   root: Target,
   prefix = "castle",
 ): readonly { readonly name: string; readonly command: Command<CommandLine> }[] {
-  return visibleEntries(root, prefix).flatMap(({ name, target }) =>
-    isRouteMap(target) ? [] : [{ name, command: target }],
-  );
+  return visibleEntries(root, prefix).flatMap(({ name, target }) => {
+    const command = findOwnCommand(target);
+    return command === undefined ? [] : [{ name, command }];
+  });
 }
 
 /** castle's own words, and those after `--`, which belong to another program. */
@@ -78,21 +88,24 @@ export interface CommandFlag {
   readonly alias: string | undefined;
   readonly variable: string;
   readonly boolean: boolean;
+  /** Help does not show it. */
+  readonly hidden: boolean;
 }
 
 /** The flags of a command as users type them. */
 export function listFlags(command: Command<CommandLine>): readonly CommandFlag[] {
   const { flags = {}, aliases = {} } = command.parameters as {
-    readonly flags?: Readonly<Record<string, { readonly kind: string }>>;
+    readonly flags?: Readonly<Record<string, { readonly kind: string; readonly hidden?: boolean }>>;
     readonly aliases?: Readonly<Record<string, string>>;
   };
-  return Object.entries(flags).map(([name, { kind }]) => {
+  return Object.entries(flags).map(([name, { kind, hidden = false }]) => {
     const words = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     return {
       flag: `--${words}`,
       alias: Object.entries(aliases).find(([, long]) => long === name)?.[0],
       variable: `CASTLE_${words.replaceAll("-", "_").toUpperCase()}`,
       boolean: kind === "boolean",
+      hidden,
     };
   });
 }

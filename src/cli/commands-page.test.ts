@@ -18,7 +18,7 @@ test("the overview has a row for every command that help shows, and no other", (
   const shown = visibleEntries(app.root, "castle").map(({ name }) => name);
   const groups = new Set(shown.filter((name) => shown.some((other) => other.startsWith(`${name} `))));
   expect(rows.length).toBeGreaterThan(10);
-  expect(rows).toEqual(shown.filter((name) => !groups.has(name)));
+  expect(rows).toEqual(shown.filter((name) => name === "castle backup" || !groups.has(name)));
 });
 
 test("the commands page omits the lab's internal commands", () => {

@@ -1,6 +1,6 @@
 import { type Application, type CommandContext, generateHelpTextForAllCommands } from "@stricli/core";
 import { app, COMMAND_GROUPS } from "./app.ts";
-import { listCommands } from "./command-line.ts";
+import { listCommands, type Target } from "./command-line.ts";
 
 /** Path from the repository's root. */
 export const COMMANDS_PAGE = "docs/commands.md";
@@ -29,7 +29,6 @@ When castle suggests a command, it includes the \`-f FILE\` that you passed.
 const GUIDES = new Map([
   ["castle up", "gitops.md"],
   ["castle app", "apps.md"],
-  ["castle apps", "apps.md"],
   ["castle volumes", "storage.md"],
   ["castle open", "gitops.md"],
   ["castle certs", "gitops.md"],
@@ -43,7 +42,6 @@ const GUIDES = new Map([
   ["castle shift", "moves.md"],
   ["castle upgrade", "upgrade.md"],
   ["castle backup", "backup.md"],
-  ["castle backups", "backup.md"],
   ["castle restore", "backup.md"],
   ["castle status", "troubleshooting.md"],
   ["castle dashboard", "dashboard.md"],
@@ -64,12 +62,9 @@ const GUIDES = new Map([
 
 /** Renders docs/commands.md. The result only depends on the commands. */
 export function renderCommandsPage(): string {
-  const commands = listCommands(app.root);
-  const visible = new Set(commands.map(({ name }) => name));
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no command runs, so the context does not matter
-  const sections = generateHelpTextForAllCommands(app as unknown as Application<CommandContext>)
-    .filter(([route]) => visible.has(route))
-    .map(([route, text]) => `## ${route}\n\n\`\`\`text\n${text.trimEnd()}\n\`\`\`\n`);
+  const sections = listCommands(app.root).map(
+    ({ name, command }) => `## ${name}\n\n\`\`\`text\n${formatHelp(name, command).trimEnd()}\n\`\`\`\n`,
+  );
   const tables = Object.entries(COMMAND_GROUPS).map(([title, routes]) => {
     const rows = Object.entries(routes)
       .flatMap(([name, target]) => listCommands(target, `castle ${name}`))
@@ -77,6 +72,15 @@ export function renderCommandsPage(): string {
     return `### ${title}\n\n| Command | Description | Guide |\n|---|---|---|\n${rows.join("")}`;
   });
   return [HEAD, ...tables, ...sections].join("\n");
+}
+
+function formatHelp(name: string, root: Target): string {
+  const integrations = Object.fromEntries(
+    Object.entries(app.integrations).filter(([, { flag }]) => flag?.global),
+  );
+  const alone = { ...app, root, integrations, config: { ...app.config, name } };
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no command runs, so the context does not matter
+  return generateHelpTextForAllCommands(alone as unknown as Application<CommandContext>)[0]?.[1] ?? "";
 }
 
 function linkTo(command: string): string {

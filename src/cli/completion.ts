@@ -1,4 +1,5 @@
 import { type Application, proposeCompletions } from "@stricli/core";
+import { findCommand, listCommands, listFlags } from "./command-line.ts";
 import type { CommandLine } from "./context.ts";
 
 /** The scripts call `castle __complete WORD…`, so they stay valid when castle is updated. */
@@ -46,8 +47,19 @@ export async function completeWords(
   context: CommandLine,
 ): Promise<string> {
   const wantsFlag = words.at(-1)?.startsWith("-") === true;
-  return (await proposeCompletions(app, words, context))
+  const found = findCommand(app.root, words.slice(0, -1));
+  // stricli proposes hidden flags too.
+  const omitted = new Set(found && listFlags(found).flatMap(({ flag, hidden }) => (hidden ? flag : [])));
+  // In a group with a default command, stricli proposes only that command's arguments.
+  const typed = ["castle", ...words.slice(0, -1)].join(" ");
+  const commands = listCommands(app.root).flatMap(({ name, command: { brief } }) =>
+    found !== undefined && name.startsWith(`${typed} ${words.at(-1) ?? ""}`)
+      ? [{ kind: "routing-target:command", completion: name.slice(typed.length + 1), brief }]
+      : [],
+  );
+  return [...commands, ...(await proposeCompletions(app, words, context))]
     .filter(({ kind, completion }) => kind !== "argument:flag" || (wantsFlag && completion !== "--"))
+    .filter(({ completion }) => !omitted.has(completion))
     .map(({ completion, brief }) => `${completion}\t${brief}\n`)
     .join("");
 }

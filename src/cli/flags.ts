@@ -3,6 +3,16 @@ export function switchFlag(brief: string) {
   return { kind: "boolean", brief, default: false, withNegated: false } as const;
 }
 
+/** An earlier release's name of a flag. It keeps working, but help and completion omit it. */
+export function formerFlag<const Flag extends object>(flag: Flag, current: string) {
+  return { ...flag, brief: `Same as ${current}`, hidden: true } as const;
+}
+
+/** See `formerFlag`. */
+export function formerSwitch(current: string) {
+  return formerFlag(switchFlag(""), current);
+}
+
 export const optionalText = { kind: "parsed", parse: String, optional: true } as const;
 
 /** Flags with the same meaning in every command. */

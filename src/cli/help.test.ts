@@ -2,7 +2,7 @@ import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
 import { castle } from "../../test/fixtures/cli-context.ts";
 import { app } from "./app.ts";
-import { visibleEntries } from "./command-line.ts";
+import { findOwnCommand, visibleEntries } from "./command-line.ts";
 
 const entries = visibleEntries(app.root, "castle");
 const readHelp = async (name: string) =>
@@ -24,6 +24,7 @@ test("every command is listed in exactly one group", async () => {
 
 test.each(entries)("$name --help fits 80 columns and loses no text", async ({ name, target }) => {
   const help = await readHelp(name);
+  const { fullDescription, brief } = findOwnCommand(target) ?? target;
   expect(help.split("\n").filter((line) => line.length > 80)).toEqual([]);
-  expect(removeSpace(help)).toContain(removeSpace(target.fullDescription ?? target.brief));
+  expect(removeSpace(help)).toContain(removeSpace(fullDescription ?? brief));
 });

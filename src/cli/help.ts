@@ -1,5 +1,5 @@
 import { buildRouteMap, type RouteMap } from "@stricli/core";
-import { type Target, visibleEntries } from "./command-line.ts";
+import { findOwnCommand, type Target, visibleEntries } from "./command-line.ts";
 import type { CommandLine } from "./context.ts";
 import { textWidth } from "./progress/terminal.ts";
 
@@ -9,17 +9,36 @@ const COLUMNS = 80;
 export type CommandGroups = Readonly<Record<string, Readonly<Record<string, Target>>>>;
 
 /** Builds the root command. stricli can neither group commands nor wrap lines, so this replaces its formatters. */
-export function buildGroupedRoutes(brief: string, groups: CommandGroups): RouteMap<CommandLine> {
+export function buildGroupedRoutes(
+  brief: string,
+  groups: CommandGroups,
+  hidden: Readonly<Record<string, Target>>,
+): RouteMap<CommandLine> {
   const routes = Object.fromEntries(Object.values(groups).flatMap((group) => Object.entries(group)));
-  const root = buildRouteMap<string, CommandLine>({ docs: { brief }, routes });
+  const hideRoute = Object.fromEntries(Object.keys(hidden).map((name) => [name, true]));
+  const root = buildRouteMap<string, CommandLine>({
+    docs: { brief, hideRoute },
+    routes: { ...routes, ...hidden },
+  });
   for (const { target } of visibleEntries(root, "castle")) {
-    const format: Target["formatHelp"] =
-      target === root ? () => formatOverview(brief, groups) : target.formatHelp;
+    const own = findOwnCommand(target);
+    const format = target === root ? () => formatOverview(brief, groups) : chooseFormat(target);
     const formatHelp: Target["formatHelp"] = (options) =>
       format(options).split("\n").map(wrapLine).join("\n");
-    Object.assign(target, { formatHelp });
+    for (const one of [target, own ?? target]) Object.assign(one, { formatHelp });
   }
   return root;
+}
+
+/** A group that is also a command shows that command's help, and then its other commands. */
+function chooseFormat(target: Target): Target["formatHelp"] {
+  const own = findOwnCommand(target);
+  if (own === undefined || own === target) return target.formatHelp;
+  const [formatOwn, formatGroup] = [own.formatHelp, target.formatHelp];
+  return (options) => {
+    const commands = formatGroup(options).split("\n\n").at(-1);
+    return `${formatOwn({ ...options, aliases: [] })}\n${commands}`;
+  };
 }
 
 function formatOverview(brief: string, groups: CommandGroups): string {

@@ -123,7 +123,7 @@ export async function readBackup({ storage, name }: BackupLocation): Promise<Buf
   if (content !== undefined) return content;
   throw new CastleError("backup/not-found", {
     message: `There is no ${name} in ${storage.description}`,
-    hint: "castle backups lists the existing ones; use --from PLACE for another location",
+    hint: "castle backup list shows the existing ones; use --from PLACE for another location",
   });
 }
 

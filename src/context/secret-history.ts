@@ -67,7 +67,7 @@ export async function openBackupHistory(
     return interruptible(signal, done).catch((error: unknown) => {
       if (!signal.aborted || context.signal.aborted) throw error;
       const message = `${location} did not respond within ${timeout / 1000} s`;
-      const late = new CastleError("backup/place", { message, hint: "castle backups" });
+      const late = new CastleError("backup/place", { message, hint: "castle backup list" });
       if (place === undefined) unreachable.set(castle, late);
       throw late;
     });

@@ -13,6 +13,8 @@ it("the list of command words matches castle's commands", () => {
 
 it.each([
   ["castle up", ["castle up"]],
+  ["castle backup list shows the others", ["castle backup list"]],
+  ["castle backup saves it; castle backup verify old", ["castle backup", "castle backup verify old"]],
   [
     "castle status shows which machines are on; power them on, or: castle rebuild",
     ["castle status", "castle rebuild"],

@@ -15,7 +15,7 @@ export type SecretName =
   | `pull-${string}`
   /** The user's value for ${NAME} and ${secret:NAME} in castle.yaml. */
   | `value-${string}`
-  /** The cluster's identity before `rebuild --new-identity`, by the start of a hash. */
+  /** The cluster's identity before `rebuild --new-cluster-secrets`, by the start of a hash. */
   | `${typeof FORMER_PREFIX}${string}`
   /** The progress of `castle rotate`, by credential. Backups leave it out. */
   | `${typeof PROGRESS_PREFIX}${string}`;

@@ -26,7 +26,7 @@ export function parseHeldClaim({ claim }: Pick<HeldVolume, "claim">): Claim {
   if (parsed !== undefined) return parsed;
   throw new CastleError("backup/damaged", {
     message: `The backup lists ${JSON.stringify(claim)}, which is not the name of a claim`,
-    hint: "castle backups lists the others",
+    hint: "castle backup list shows the others",
   });
 }
 

@@ -23,7 +23,7 @@ export async function openRestoreSource(
   if (key === undefined) {
     throw new CastleError("backup/damaged", {
       message: `The backup taken at ${manifest.taken} lists volumes, but lacks their key`,
-      hint: "castle backups lists the others",
+      hint: "castle backup list shows the others",
     });
   }
   const place = { storage, castle: manifest.castle };

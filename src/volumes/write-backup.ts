@@ -239,7 +239,7 @@ async function applyRetention(
     report({
       type: "warning",
       message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or dated in the future`,
-      hint: "castle backups shows their origin",
+      hint: "castle backup list shows their origin",
     });
   }
   if (names.length === 0) return names;

@@ -73,7 +73,7 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
     const words = ["talosconfig", "--role", role, "--dry-run"];
     expect((await run(...words)).stderr).toMatch(/join token.*castle kubeconfig --role reader/s);
     expect(JSON.parse((await run(...words, "-o", "json")).stdout)).toMatchObject({
-      warnings: [{ message: expect.stringContaining("castle rebuild --new-identity") }],
+      warnings: [{ message: expect.stringContaining("castle rebuild --new-cluster-secrets") }],
     });
   });
 

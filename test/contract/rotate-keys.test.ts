@@ -283,6 +283,6 @@ it.each(["volume-backup-key", "sops-key", "git", "s3"])(
 it("a rebuild that cannot keep its new identity stops before it contacts a node", async () => {
   const { context, openRun } = await createCluster("", { CI: "true" });
   const run = openRun();
-  const store = createRotationStore(context, run, { acceptKeyLoss: false }, "rebuild --new-identity");
+  const store = createRotationStore(context, run, { acceptKeyLoss: false }, "rebuild --new-cluster-secrets");
   await expect(rebuild(run, store)).rejects.toMatchObject({ code: "secrets/not-durable" });
 });

@@ -95,7 +95,7 @@ async function openBackup(snapshot = SNAPSHOT) {
 describe.skipIf(!canRunLab)("verification without a lab", () => {
   it("reads all data, records its level, and names what the backup lacks", async () => {
     const { run, readProof } = await openBackup();
-    const { stdout, stderr, exit } = await run("backup --verify FILE");
+    const { stdout, stderr, exit } = await run("backup verify FILE");
     expect({ exit, stderr }).toMatchObject({ exit: 0 });
     expect(stdout.trim().split("\n").slice(1)).toEqual([
       "  + shop/files: backed up",
@@ -111,7 +111,7 @@ describe.skipIf(!canRunLab)("verification without a lab", () => {
       "No cluster was started from the backup. Only root can start a lab",
     ]);
     expect(await readProof()).toMatchObject({ level: "data", objects: 7 });
-    expect((await run("backups --from .")).stdout).toMatch(
+    expect((await run("backup list --from .")).stdout).toMatch(
       /\(data only\) +2 volumes .*, 1 not protected, 1 excluded\n[^]*shop\/media: not protected/,
     );
   });
@@ -124,12 +124,12 @@ describe.skipIf(!canRunLab)("verification without a lab", () => {
     });
     await markRestored();
     const earlier = await readProof();
-    expect((await run("backup --verify FILE --no-lab -o json", 0)).stdout).toMatch(
+    expect((await run("backup verify FILE --no-lab -o json", 0)).stdout).toMatch(
       /"proved": ?true,\s*"level": ?"data"/,
     );
     expect(await readProof()).toEqual(earlier);
     await sh(DAMAGE);
-    expect(await run("backup --verify FILE")).toMatchObject({
+    expect(await run("backup verify FILE")).toMatchObject({
       exit: 3,
       stdout: expect.stringMatching(/✗ volume shop\/db-1: .* is damaged/),
     });
@@ -146,7 +146,7 @@ describe.skipIf(!canRunLab)("verification without a lab", () => {
     await sh(
       `rm ${PACK}; cd $RESTIC_REPOSITORY; dd if=/dev/zero of=$(ls data/*/${pack}) bs=1 seek=${offset} count=8 conv=notrunc`,
     );
-    expect(await run("backup --verify FILE")).toMatchObject({
+    expect(await run("backup verify FILE")).toMatchObject({
       exit: 3,
       stdout: expect.stringMatching(
         /✗ volume shop\/files: .* readable files .*\n.*db-1: .* pack \w+ is missing/,
@@ -157,7 +157,7 @@ describe.skipIf(!canRunLab)("verification without a lab", () => {
   it("finds a damaged snapshot", async () => {
     const { run, readProof, markRestored } = await openBackup(Buffer.from(SNAPSHOT).fill(1, 200, 201));
     await markRestored();
-    expect((await run("backup --verify FILE")).stderr).toContain("its SHA-256 does not match");
+    expect((await run("backup verify FILE")).stderr).toContain("its SHA-256 does not match");
     expect(await readProof()).toBeUndefined();
   });
 });

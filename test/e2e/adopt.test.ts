@@ -167,7 +167,7 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
   });
 
   it("has a backup that is verified", async () => {
-    expect(await castle.run("backup", "--prove")).toMatch(/verified/i);
+    expect(await castle.run("backup", "verify", "--new")).toMatch(/verified/i);
     expect((await castle.ask(documents.CastleVolumes, "volumes")).volumes).toMatchObject([
       { claim: "photos/photos", protection: "backed-up", verified: { level: "cluster" } },
     ]);
@@ -175,7 +175,7 @@ describe.skipIf(!canRunLab)("a cluster that was made without castle", () => {
 
   it("gets an extension after a rehearsal, and keeps its data", async () => {
     await editSpec(["nodes", "overrides", ASH.name, "extensions"], ["siderolabs/qemu-guest-agent"]);
-    await castle.run("upgrade", "--rehearse", "--yes", "--no-prove", "--ignore-budgets=traefik/traefik");
+    await castle.run("upgrade", "--rehearse", "--yes", "--no-verify", "--ignore-budgets=traefik/traefik");
     expect(await cluster.talosctl("-n", ASH.address, "services")).toMatch(/ext-qemu-guest-agent\s+Running/);
     expect((await readPhotos()).startsWith(data)).toBe(true);
     await castle.run("plan");

@@ -35,7 +35,7 @@ describe.skipIf(!canRunLab)("applications in a lab", () => {
   let manifests: ManifestsClone;
   const readPage = async (name: string) => (await fetchPage(castle, INGRESS, `${name}.${NAME}.lan`)).body;
   const listApps = async () => {
-    const { apps } = appsShape.parse(JSON.parse((await castle.try("apps", "-o", "json")).stdout));
+    const { apps } = appsShape.parse(JSON.parse((await castle.try("app", "list", "-o", "json")).stdout));
     return Object.fromEntries(apps.filter(({ platform }) => !platform).map((app) => [app.name, app]));
   };
 

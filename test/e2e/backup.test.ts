@@ -62,10 +62,10 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
   stopAfterFailure();
 
   it("takes a backup, and verifies each of its objects beside the running cluster", async () => {
-    backup = await castle.ask(backupShape, "backup", "--prove");
+    backup = await castle.ask(backupShape, "backup", "verify", "--new");
     expect(backup.proof).toMatchObject({ proved: true, same: backup.objects });
     expect(backup.proof?.kinds).toBeGreaterThan(40);
-    const { backups } = await castle.ask(listShape, "backups");
+    const { backups } = await castle.ask(listShape, "backup", "list");
     expect(backups).toEqual([expect.objectContaining({ name: backup.name, proved: expect.any(String) })]);
     // The throwaway castle is gone, whole.
     const { states } = castle.labs;

@@ -87,7 +87,7 @@ describe.skipIf(!canRunLab)("a cluster with Cilium", () => {
   });
 
   it("verifies a backup", async () => {
-    expect(await castle.try("backup", "--prove")).toMatchObject({ exitCode: 0 });
+    expect(await castle.try("backup", "verify", "--new")).toMatchObject({ exitCode: 0 });
   });
 
   it("takes an upgrade of Talos, which restarts both nodes", async () => {

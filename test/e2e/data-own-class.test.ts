@@ -30,6 +30,6 @@ describe.skipIf(!canRunLab)("CloudNativePG on castle's own class", () => {
     await castle.run("down", "--yes");
     await castle.run("up");
     await apps.expectData(data);
-    expect((await castle.ask(documents.CastleBackups, "backups")).backups).toEqual([]);
+    expect((await castle.ask(documents.CastleBackups, "backup", "list")).backups).toEqual([]);
   });
 });

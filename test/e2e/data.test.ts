@@ -34,7 +34,7 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
   /** From just before the newest complete backup. */
   let saved: Data;
 
-  const listBackups = async () => (await castle.ask(documents.CastleBackups, "backups")).backups;
+  const listBackups = async () => (await castle.ask(documents.CastleBackups, "backup", "list")).backups;
   const readStates = async () => {
     const { volumes } = await castle.ask(documents.CastleVolumes, "volumes");
     return Object.fromEntries(volumes.map(({ claim, protection }) => [claim, protection]));
@@ -71,7 +71,7 @@ describe.skipIf(!canRunLab)("an adopted cluster with CloudNativePG, local volume
   it("backs up and verifies every claim with the selection that adopt wrote", async () => {
     for (const claim of CLAIMS) expect(adoption).toContain(claim);
     expect(Object.values(await readStates())).not.toContain("backed-up");
-    const { volumes, proof } = await backUp("--prove");
+    const { volumes, proof } = await backUp("verify", "--new");
     expect(volumes).toMatchObject({ missing: [], foreign: [] });
     const held = volumes?.held ?? [];
     expect(held.flatMap(({ claim, covers = [] }) => covers.concat(claim)).toSorted()).toEqual(CLAIMS);

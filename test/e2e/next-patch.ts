@@ -38,7 +38,7 @@ function bump(version: string): string {
  */
 export async function prepareNextPatch(castle: CastleCommand) {
   const loaded = await loadContext(castle);
-  const tools = createUpgradeTools(loaded, createBackupTools(loaded, { noProve: true, timeout: HOUR_MS }));
+  const tools = createUpgradeTools(loaded, createBackupTools(loaded, { noVerify: true, timeout: HOUR_MS }));
   const folder = join(castle.folder, "next-patch");
   const parts = openParts(loaded);
   const system = await renumberSystem(await parts.resolve("node-rootfs"), join(folder, "system"));

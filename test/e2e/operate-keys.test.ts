@@ -84,7 +84,7 @@ describe.skipIf(!canRunLab)("castle rotate, killed once for each key", () => {
         throw new Error(await kubectl("logs", `job/${job}`), { cause });
       },
     );
-    const name = (await from.ask(documents.CastleBackups, "backups")).backups[0]?.name ?? "";
+    const name = (await from.ask(documents.CastleBackups, "backup", "list")).backups[0]?.name ?? "";
     const { bytes } = await s3.client.call("GET", `keys/${name}`);
     return { name, open: (identity: Secret) => openBackup(bytes, identity, name) };
   }

@@ -118,7 +118,7 @@ describe.skipIf(!canRunLab)("a secret store that has missed a rotation", () => {
   it("is not created by a CI job that has nowhere to keep the new CA", async () => {
     await cp(join(castle.folder, SECRETS), join(other.folder, SECRETS));
     other.env["CI"] = "true";
-    for (const line of ["rotate talos-ca --yes", "rebuild --new-identity --yes"])
+    for (const line of ["rotate talos-ca --yes", "rebuild --new-cluster-secrets --yes"])
       expect(await readError(other, line)).toMatchObject({ code: "secrets/not-durable" });
     await expectUntouched();
   });

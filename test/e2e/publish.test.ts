@@ -31,7 +31,7 @@ describe.skipIf(!canRunLab)("a published blog", () => {
 
   it("uploads only the changed layers when one page changes", async () => {
     await blog.write("One line more");
-    expect((await castle.try("publish", "--plan")).exitCode).toBe(3);
+    expect((await castle.try("publish", "--dry-run")).exitCode).toBe(3);
     const result = await castle.try("publish", "-o", "json");
     second = await blog.publish();
     expect(JSON.parse(result.stdout)).toMatchObject({

@@ -36,7 +36,7 @@ describe.skipIf(!canRunLab)(
       await writeFile(file, spec.toString());
       photos = new NodeVolume(castle, "photos");
       data = await photos.deploy(ASH.name);
-      await castle.run("backup", "--prove");
+      await castle.run("backup", "verify", "--new");
       await castle.kubectl("create", "configmap", "after");
       for (const { options } of [OAK, ELM]) await castle.run("lab", "power", "cut", options.name);
     });

@@ -132,7 +132,7 @@ export function testShift(getCastle: () => CastleCommand): void {
 
     it("can be followed by a rebuild with a new identity, which saves the former secrets", async () => {
       const before = authorityOf(await castle.run("talosconfig"));
-      expect(await killedOnce("rebuild", "--new-identity", "--yes")).toBeDefined();
+      expect(await killedOnce("rebuild", "--new-cluster-secrets", "--yes")).toBeDefined();
       await healthy("healthy with new secrets");
       expect(authorityOf(await castle.run("talosconfig"))).not.toBe(before);
       expect(await castle.run("secrets")).toContain("former-talos-secrets-");

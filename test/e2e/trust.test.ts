@@ -101,8 +101,8 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
 
   it("verifies an existing backup without taking another", async () => {
     await castle.run("down", "--yes");
-    await castle.run("backup", "--verify", "newest");
-    expect((await castle.ask(documents.CastleBackups, "backups")).backups).toMatchObject([
+    await castle.run("backup", "verify");
+    expect((await castle.ask(documents.CastleBackups, "backup", "list")).backups).toMatchObject([
       { proved: expect.any(String) },
     ]);
   });

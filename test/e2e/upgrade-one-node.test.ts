@@ -59,7 +59,7 @@ async function removeAgentDevice(): Promise<void> {
 const readCordon = () => castle.kubectl("get", `node/${NODE}`, "-o=jsonpath={.spec.unschedulable}");
 const readSystem = async () => (await systemsOf(castle)).join();
 const readBoots = async () => bootsOf(castle, await nodesOf(castle));
-const readPlan = async () => (await castle.try("upgrade", "--dry-run", "--no-prove")).stdout;
+const readPlan = async () => (await castle.try("upgrade", "--dry-run", "--no-verify")).stdout;
 const askNode = async (...args: string[]) =>
   castle.talosctl("-n", (await nodesOf(castle))[0]?.address ?? "", ...args);
 
@@ -80,7 +80,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
     await deployGuarded("db-primary");
     await castle.spec(WITH_AGENT);
     const boots = await readBoots();
-    const { exitCode, stderr } = await castle.try("upgrade", "--no-prove", "--timeout=20");
+    const { exitCode, stderr } = await castle.try("upgrade", "--no-verify", "--timeout=20");
     expect(stderr).toContain("PodDisruptionBudget default/db-primary allows no eviction");
     expect(stderr).toContain("--ignore-budgets default/db-primary");
     expect([exitCode, await readCordon(), await readBoots()]).toEqual([4, "", boots]);
@@ -91,7 +91,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
     const output = await castle.run(
       "upgrade",
       "--pinned",
-      "--no-prove",
+      "--no-verify",
       "--ignore-budgets=default/db-primary",
     );
     expect(output).toContain("despite PodDisruptionBudget default/db-primary");
@@ -106,7 +106,7 @@ describe.skipIf(!canRunLab)("the upgrade of one node", () => {
       .poll(async () => (await castle.try("health")).stdout, EVENTUALLY)
       .toMatch(/booting and waiting for service ext-qemu-guest-agent .*virtio-ports/);
     await expect.poll(readPlan, EVENTUALLY).toContain(`The guest agent device is removed from ${NODE}`);
-    await castle.run("upgrade", "--no-prove");
+    await castle.run("upgrade", "--no-verify");
     expect(await askNode("services")).not.toContain("qemu-guest-agent");
     expect(await askNode("list", "/dev")).not.toContain("virtio-ports");
   });

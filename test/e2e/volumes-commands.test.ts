@@ -35,7 +35,7 @@ describe.skipIf(!canRunLab)("the volume of a database", () => {
   });
 
   it("is backed up and verified while the database writes", async () => {
-    const { name, proof } = await database.whileWriting(() => database.backUp("--prove"));
+    const { name, proof } = await database.whileWriting(() => database.backUp("verify", "--new"));
     expect(proof).toMatchObject({ proved: true, volumes: { same: [CLAIM], failed: [] } });
     expect(await listVolumes(castle)).toMatchObject([{ state: "in-use", backup: { name } }]);
     const dump = await castle.run(

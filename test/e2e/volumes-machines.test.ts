@@ -45,7 +45,7 @@ describe.skipIf(!canRunLab)("a database keeps every acknowledged row", () => {
     await castle.kubectl("wait", "pvc/photos", "--for=jsonpath={.spec.volumeName}=photos", "--timeout=120s");
   };
 
-  const listBackups = async () => (await castle.ask(documents.CastleBackups, "backups")).backups;
+  const listBackups = async () => (await castle.ask(documents.CastleBackups, "backup", "list")).backups;
   const waitForBackup = async () => {
     const now = new Date().toISOString();
     await expect.poll(async () => ((await listBackups())[0]?.taken ?? "") > now, EVENTUALLY).toBe(true);

@@ -13,7 +13,8 @@ describe.skipIf(!canRunLab)("a restore on a node that keeps its system disk", ()
   let castle: CastleCommand;
   let s3: S3Server;
 
-  const countBackups = async () => (await castle.ask(documents.CastleBackups, "backups")).backups.length;
+  const countBackups = async () =>
+    (await castle.ask(documents.CastleBackups, "backup", "list")).backups.length;
   const listPods = () => castle.kubectl("-n", STORAGE_NAMESPACE, "get", "pods");
 
   beforeAll(async () => {

@@ -31,7 +31,7 @@ const verbs: Readonly<Record<string, readonly Command[]>> = {
   ],
   shift: [{ args: ["shift", "--to", "192.168.1.221", "--yes"], voters: VOTERS }],
   rebuild: [{ args: ["rebuild", "--yes"], voters: VOTERS }],
-  "rebuild with a new identity": [{ args: ["rebuild", "--new-identity", "--yes"], voters: VOTERS }],
+  "rebuild with a new identity": [{ args: ["rebuild", "--new-cluster-secrets", "--yes"], voters: VOTERS }],
 };
 
 let castle: CastleCommand;
@@ -57,7 +57,7 @@ describe.skipIf(!canRunLab)("from older releases, a command survives kill -9 at 
 
   it("upgrade", async () => {
     await castle.run("backup", "--to", join(castle.folder, "before"));
-    const steps = await killAtSteps(castle, ["upgrade", "--no-prove"], async (description) => {
+    const steps = await killAtSteps(castle, ["upgrade", "--no-verify"], async (description) => {
       // status exits with code 3 while a node restarts.
       const { nodes } = statusShape.parse(JSON.parse((await castle.try("status", "-o", "json")).stdout));
       const away = nodes.filter(({ talos }) => talos !== "running").map(({ name }) => name);

@@ -186,7 +186,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a cluster with a blog", () => {
   });
 
   it("upgrades the cluster after its twin with --yes", { timeout: HOUR_MS }, async () => {
-    expect(await rehearse(castle, 0, "--surge", "--yes", "--no-prove")).toEqual({ ...CLEAN, done: true });
+    expect(await rehearse(castle, 0, "--surge", "--yes", "--no-verify")).toEqual({ ...CLEAN, done: true });
     expect(await systemsOf(castle)).toEqual(
       Array(2).fill(`Talos (${versions.talos}), ${versions.kubernetes}`),
     );

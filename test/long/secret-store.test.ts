@@ -117,9 +117,9 @@ describe.skipIf(!canRunLab)("a cluster with its secrets in Infisical", () => {
 
   it("keeps backups that its owner can open, and no others, after two runs on fresh CI machines", async () => {
     const backups = join(castle.folder, "backups");
-    const command = ["backup", "--to", backups, "--keep", "2"];
-    await castle.run(...command);
-    for (const flags of [[], ["--prove"]]) {
+    const flags = ["--to", backups, "--keep", "2"];
+    await castle.run("backup", ...flags);
+    for (const command of [["backup"], ["backup", "verify", "--new"]]) {
       const job = await castle.elsewhere();
       onTestFinished(() => rm(job.folder, { recursive: true }));
       Object.assign(job.env, infisical.credentials, { CI: "true" });

@@ -8,7 +8,7 @@ import { canRunLab } from "../fixtures/parts.ts";
 
 /** With etcd 3.6 and 3.7. */
 const [OLD, NEW] = ["v1.13.9", "v1.14.1"];
-const UPGRADE = ["upgrade", "--talos", NEW, "--yes", "--no-prove"];
+const UPGRADE = ["upgrade", "--talos", NEW, "--yes", "--no-verify"];
 const FOLDER = "/var/lib/t-undo";
 
 let castle: CastleCommand;

@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)("a cluster with the oldest Talos and Kubernetes", ()
     timeout: 3 * HOUR_MS,
   }, async () => {
     const leave = await blog.visitors(PACE);
-    await castle.run("upgrade", "--no-prove");
+    await castle.run("upgrade", "--no-verify");
     const { answers, failures, gap } = await leave();
     console.info(`${answers.length} requests, at most ${gap} ms between two pages; lost:`, failures);
     const failed = answers.filter(({ outcome }) => outcome !== "200");

@@ -79,7 +79,7 @@ function waitInUpgrade(api: ReturnType<typeof serve>) {
 }
 
 describe("a Deployment whose old pod serves while the new one cannot pull its image", () => {
-  it("is not ready in castle apps", async () => {
+  it("is not ready in castle app list", async () => {
     expect(await listApps(serve(STUCK), castle, signal)).toMatchObject([
       { name: "shop", state: "not ready", message: `Deployment web: ${REASON}` },
     ]);

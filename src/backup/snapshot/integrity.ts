@@ -24,6 +24,6 @@ export function extractDatabase(snapshot: Buffer, name: string): Buffer {
 function damagedError(name: string, why: string): CastleError {
   return new CastleError("backup/damaged", {
     message: `The etcd snapshot of ${name} is damaged: ${why}`,
-    hint: "castle backups lists the others",
+    hint: "castle backup list shows the others",
   });
 }

@@ -23,7 +23,7 @@ const KINDS = { kubeconfig: "Kubeconfig", talosconfig: "Talosconfig" } as const;
 /** Talos does not mark its manifest resources as sensitive, so all roles that read resources can read them. */
 const MANIFESTS_WARNING: Warning = {
   message:
-    "This talosconfig can read the cluster's join token, and every Secret in its inline and extra manifests. The token stays valid after the talosconfig expires or the CA is rotated; only castle rebuild --new-identity replaces it, and wipes all nodes",
+    "This talosconfig can read the cluster's join token, and every Secret in its inline and extra manifests. The token stays valid after the talosconfig expires or the CA is rotated; only castle rebuild --new-cluster-secrets replaces it, and wipes all nodes",
   hint: "for someone who must not read Secrets, use castle kubeconfig --role reader",
 };
 

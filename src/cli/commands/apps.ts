@@ -13,7 +13,7 @@ import {
   yesFlag,
 } from "../flags.ts";
 
-export const appsCommand = buildCommand({
+export const appListCommand = buildCommand({
   docs: {
     brief: "List applications with their version, state and address",
     fullDescription:
@@ -106,6 +106,6 @@ const removeCommand = buildCommand({
 });
 
 export const appRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "Deploy or remove an application (an image or a Helm chart)" },
-  routes: { add: addCommand, remove: removeCommand },
+  docs: { brief: "Deploy, list or remove applications (images or Helm charts)" },
+  routes: { add: addCommand, list: appListCommand, remove: removeCommand },
 });

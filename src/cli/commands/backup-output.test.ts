@@ -29,8 +29,8 @@ it("an upgrade names the level of its backup's verification, and each claim", ()
     "  ! shop/db: not protected",
     expect.stringContaining("backup.volumes.include"),
   ]);
-  expect(formatBackup({ proved: false, reason: "--no-prove", claims }, false).slice(0, 2)).toEqual([
-    "The pre-upgrade backup was not verified: --no-prove.",
+  expect(formatBackup({ proved: false, reason: "--no-verify", claims }, false).slice(0, 2)).toEqual([
+    "The pre-upgrade backup was not verified: --no-verify.",
     "  + shop/files: backed up",
   ]);
 });

@@ -32,8 +32,6 @@ import { type BackupOptions, planBackup, takeBackup } from "../../operations/bac
 import { previewClaims } from "../../operations/backup/preview-claims.ts";
 
 interface BackupFlags extends BackupOptions, FileFlags, OutputFlags {
-  readonly prove: boolean;
-  readonly verify?: string;
   readonly noLab: boolean;
   readonly dryRun: boolean;
   readonly installTools: boolean;
@@ -41,17 +39,48 @@ interface BackupFlags extends BackupOptions, FileFlags, OutputFlags {
   readonly timeout?: number;
 }
 
+interface CreateFlags extends BackupFlags {
+  readonly prove: boolean;
+  readonly verify?: string;
+}
+
+interface VerifyFlags extends BackupFlags {
+  readonly new: boolean;
+  readonly from?: string;
+}
+
 /** @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/… */
-export const backupCastle = createCommand(async (context, flags: BackupFlags) => {
+export const backupCastle = createCommand(async (context, flags: CreateFlags) => {
   const castleContext = await loadCastle(context, flags.file);
-  const { castle } = castleContext;
-  if (flags.verify !== undefined) return verifyExisting(castleContext, flags, flags.verify);
+  if (flags.verify !== undefined) return verifyExisting(castleContext, flags, flags.verify, flags.to);
   if (flags.noLab && !flags.prove) {
     throw new CastleError("command/usage", {
-      message: "--no-lab applies only to --prove and --verify",
-      hint: "castle backup --prove --no-lab",
+      message: "--no-lab applies only to castle backup verify",
+      hint: "castle backup verify --new --no-lab",
     });
   }
+  return createBackup(castleContext, flags, { verifies: flags.prove });
+});
+
+/** @throws CastleError command/usage, backup/…; with --new, the same as `backupCastle` */
+export const verifyCastleBackup = createCommand(async (context, flags: VerifyFlags, backup?: string) => {
+  if (flags.new && (backup ?? flags.from) !== undefined) {
+    throw new CastleError("command/usage", {
+      message: `--new creates a backup, but ${backup ?? "--from"} selects an existing one`,
+      hint: "use only one of them; --to sets the location of a new backup",
+    });
+  }
+  const castleContext = await loadCastle(context, flags.file);
+  if (flags.new) return createBackup(castleContext, flags, { verifies: true });
+  return verifyExisting(castleContext, flags, backup ?? "newest", flags.from ?? flags.to);
+});
+
+async function createBackup(
+  castleContext: CastleContext,
+  flags: BackupFlags,
+  { verifies }: { readonly verifies: boolean },
+): Promise<ResultOf<"CastleBackup">> {
+  const { castle } = castleContext;
   if (flags.dryRun) return previewBackup(castleContext, flags);
   const { storage, name, fileKey, taken, bytes, objects, removed, volumes } = await takeBackup(
     castleContext,
@@ -74,17 +103,17 @@ export const backupCastle = createCommand(async (context, flags: BackupFlags) =>
     ...(volumes === undefined ? {} : { volumes }),
   };
   if (volumes !== undefined && volumes.missing.length > 0) {
-    const next = `The backup is incomplete${flags.prove ? " and was not verified" : ""}. Fix the cause, then run the command again`;
+    const next = `The backup is incomplete${verifies ? " and was not verified" : ""}. Fix the cause, then run the command again`;
     return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: 3 };
   }
-  if (!flags.prove)
+  if (!verifies)
     return {
       kind: "CastleBackup",
       data,
-      text: `${summary}\nNext: castle backup --verify ${flags.to === undefined ? "newest" : `${storage.description}/${name}`}`,
+      text: `${summary}\nNext: castle backup verify${flags.to === undefined ? "" : ` ${storage.description}/${name}`}`,
     };
   return addVerification(castleContext, flags, { storage, name, fileKey }, { data, text: title });
-});
+}
 
 async function addVerification(
   context: CastleContext,
@@ -107,8 +136,9 @@ async function verifyExisting(
   context: Context & CastleContext,
   flags: BackupFlags,
   backup: string,
+  place: string | undefined,
 ): Promise<ResultOf<"CastleBackup">> {
-  const location = (await findBackupFile(context, backup)) ?? (await findBackup(context, backup, flags.to));
+  const location = (await findBackupFile(context, backup)) ?? (await findBackup(context, backup, place));
   const { name, storage } = location;
   const data = {
     castle: context.castle.name,

@@ -1,8 +1,13 @@
-import { buildCommand } from "@stricli/core";
+import { buildCommand, buildRouteMap } from "@stricli/core";
+import type { CommandLine } from "../context.ts";
 import {
   aliases,
+  dryRunFlag,
   fileFlag,
+  formerFlag,
+  formerSwitch,
   installToolsFlag,
+  optionalText,
   outputFlag,
   parseWholeNumber,
   switchFlag,
@@ -25,35 +30,64 @@ function parsePositive(text: string): number {
   throw new Error(`${text} would not keep any backups`);
 }
 
-export const backupCommand = buildCommand({
+const commonFlags = { ...fileFlag, ...outputFlag, ...installToolsFlag, ...machineTimeoutFlag } as const;
+
+const createCommand = buildCommand({
   docs: {
     brief: "Create an encrypted backup of etcd, volumes and secrets",
     fullDescription:
-      "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder or s3://BUCKET/PREFIX. It defaults to backup.to in castle.yaml, or else NAME.backups next to castle.yaml. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one. --prove restores the backup into a temporary cluster in a lab on this machine and compares every object. --verify does that with an existing backup, and takes no new one. Without root or Linux, or with --no-lab, both check only the archive, the snapshot and the volumes' data.\n\nExit code 3 if a volume could not be read or a restored object differs.",
+      "Takes a snapshot from the most up-to-date etcd member and checks its hash. Writes it to one file, together with the secrets, castle.yaml and all versions, encrypted for your age identity. Volumes are stored in a restic repository next to that file.\n\nPLACE is a folder or s3://BUCKET/PREFIX. It defaults to backup.to in castle.yaml, or else NAME.backups next to castle.yaml. --keep and --keep-days delete older backups, but only this cluster's own, and never the newest one or the newest verified one.\n\nExit code 3 if a volume could not be read.",
   },
   parameters: {
     flags: {
-      ...fileFlag,
-      ...outputFlag,
-      ...installToolsFlag,
-      ...machineTimeoutFlag,
+      ...commonFlags,
       to: placeFlag("Location of the backup: a folder or s3://BUCKET/PREFIX"),
       keep: countFlag("Number of recent backups to keep"),
       keepDays: countFlag("Number of days to keep backups"),
-      prove: switchFlag("Verify the backup, in a temporary cluster if possible"),
-      verify: {
-        ...placeFlag("Only verify this existing backup: a name, a file, or newest"),
-        placeholder: "BACKUP",
-      },
-      noLab: switchFlag("Verify only the data, without a temporary cluster or disk space"),
       dryRun: switchFlag("Only show what would be written and deleted"),
+      prove: formerSwitch("castle backup verify --new"),
+      verify: formerFlag(optionalText, "castle backup verify BACKUP"),
+      noLab: formerSwitch("castle backup verify --no-lab"),
     },
     aliases,
   },
   loader: async () => (await import("./backup.run.ts")).backupCastle,
 });
 
-export const backupsCommand = buildCommand({
+const verifyCommand = buildCommand({
+  docs: {
+    brief: "Verify that a backup can be restored",
+    fullDescription:
+      "Restores the backup into a temporary cluster in a lab on this machine, and compares every object and volume. Without root or Linux, or with --no-lab, checks only the archive, the snapshot and the volumes' data. Your cluster is not changed. --new first creates a backup, as castle backup does, and verifies that one.\n\nExit code 3 if a volume is missing or a restored object differs.",
+  },
+  parameters: {
+    positional: {
+      kind: "tuple",
+      parameters: [
+        {
+          brief: "A name from castle backup list, a file, s3://BUCKET/KEY, or newest (default)",
+          placeholder: "BACKUP",
+          parse: String,
+          optional: true,
+        },
+      ],
+    },
+    flags: {
+      ...commonFlags,
+      from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
+      noLab: switchFlag("Verify only the data, without a temporary cluster or disk space"),
+      new: switchFlag("Create a backup, and verify it"),
+      to: placeFlag("With --new: location of the backup"),
+      keep: countFlag("With --new: number of recent backups to keep"),
+      keepDays: countFlag("With --new: number of days to keep backups"),
+      ...dryRunFlag,
+    },
+    aliases,
+  },
+  loader: async () => (await import("./backup.run.ts")).verifyCastleBackup,
+});
+
+export const backupListCommand = buildCommand({
   docs: {
     brief: "List backups, newest first, and show which are verified",
     fullDescription:
@@ -68,4 +102,10 @@ export const backupsCommand = buildCommand({
     aliases,
   },
   loader: async () => (await import("./backup.run.ts")).listBackups,
+});
+
+export const backupRoutes = buildRouteMap<string, CommandLine>({
+  docs: { brief: "Create, list or verify encrypted backups", hideRoute: { create: true } },
+  routes: { create: createCommand, list: backupListCommand, verify: verifyCommand },
+  defaultCommand: "create",
 });

@@ -55,10 +55,12 @@ interface ScaleFlags extends NodeChangeFlags, ScaleRequestFlags, BudgetFlags {
 
 interface ShiftFlags extends NodeChangeFlags {
   readonly to: string;
+  readonly addressRange?: string;
   readonly pool?: string;
 }
 
 interface RebuildFlags extends NodeChangeFlags, KeyLossFlags {
+  readonly newClusterSecrets: boolean;
   readonly newIdentity: boolean;
 }
 
@@ -95,7 +97,7 @@ export const scale = createCommand((context, flags: ScaleFlags, count?: number) 
 });
 
 export const shift = createCommand((context, flags: ShiftFlags) => {
-  const { to, pool } = flags;
+  const { to, addressRange: pool = flags.pool } = flags;
   return changeNodes(context, flags, {
     verb: "shift",
     resolve: (run, source) => planShiftEdit(run, source, { to, pool }),
@@ -126,17 +128,18 @@ export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
 export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const { castle } = castleContext;
-  if (flags.newIdentity) await assertDurable(castleContext, flags);
+  const renews = flags.newClusterSecrets || flags.newIdentity;
+  if (renews) await assertDurable(castleContext, flags);
   const openStore = (run: CastleRun) =>
-    flags.newIdentity ? createRotationStore(castleContext, run, flags, "rebuild --new-identity") : undefined;
+    renews ? createRotationStore(castleContext, run, flags, "rebuild --new-cluster-secrets") : undefined;
   const { raised, ...reviewed } = await runUp(castleContext, flags, {
     verb: "rebuild",
     reports: isReported,
     plan: async (run) => {
-      const plan = planRebuild(castle, await planWipeIfCreated(run), flags.newIdentity);
+      const plan = planRebuild(castle, await planWipeIfCreated(run), renews);
       return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
     },
-    planWithoutLab: () => planRebuild(castle, planFullWipe(castle), flags.newIdentity),
+    planWithoutLab: () => planRebuild(castle, planFullWipe(castle), renews),
     apply: async (run) => rebuild(await addBackedUpVolumes(castleContext, run), openStore(run)),
   });
   return raised === undefined

@@ -4,8 +4,11 @@ import {
   aliasesWithYes,
   dryRunFlag,
   fileFlag,
+  formerFlag,
+  formerSwitch,
   keyLossFlag,
   nodeChangeFlags,
+  optionalText,
   outputFlag,
   parseWholeNumber,
   switchFlag,
@@ -83,7 +86,7 @@ export const shiftCommand = buildCommand({
   docs: {
     brief: "Move the cluster to different IP addresses",
     fullDescription:
-      "The first control plane gets the given address; the VIP, all other nodes and the load balancer's pool move by the same offset. Checks first that the new addresses are free, and lists the persistent volumes that will be lost. Then every node is wiped and recreated at its new address, with the same secrets and certificates. Everything in Git is restored.",
+      "The first control plane gets the given address; the VIP, all other nodes and the load balancer's addresses move by the same offset. Checks first that the new addresses are free, and lists the persistent volumes that will be lost. Then every node is wiped and recreated at its new address, with the same secrets and certificates. Everything in Git is restored.",
   },
   parameters: {
     flags: {
@@ -94,13 +97,12 @@ export const shiftCommand = buildCommand({
         brief: "The new address of the first control plane",
         placeholder: "ADDRESS",
       },
-      pool: {
-        kind: "parsed",
-        parse: String,
-        brief: "The new pool (default: the old one, moved by the same offset)",
+      addressRange: {
+        ...optionalText,
+        brief: "The load balancer's new addresses (default: the old ones, moved by the same offset)",
         placeholder: "FIRST-LAST",
-        optional: true,
       },
+      pool: formerFlag(optionalText, "--address-range"),
     },
     aliases: aliasesWithYes,
   },
@@ -141,14 +143,15 @@ export const rebuildCommand = buildCommand({
   docs: {
     brief: "Wipe all nodes and recreate the cluster (reset, then up)",
     fullDescription:
-      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-identity creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored. To replace a certificate authority without a wipe, use castle rotate.",
+      "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-cluster-secrets creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored. To replace a certificate authority without a wipe, use castle rotate.",
   },
   parameters: {
     flags: {
       ...nodeChangeFlags,
-      newIdentity: switchFlag(
+      newClusterSecrets: switchFlag(
         "Create new certificate authorities, tokens and keys; the store keeps the old ones",
       ),
+      newIdentity: formerSwitch("--new-cluster-secrets"),
       ...keyLossFlag,
     },
     aliases: aliasesWithYes,

@@ -65,7 +65,7 @@ async function locateApp(context: CastleContext, name: string | undefined) {
   if (app !== undefined && first === undefined) {
     throw new CastleError("command/usage", {
       message: `${app.name} has no Ingress or route with a host; it is ${app.state}`,
-      hint: "castle apps shows all addresses",
+      hint: "castle app list shows all addresses",
     });
   }
   const names = [

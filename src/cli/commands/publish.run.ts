@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import {
   createPublishHost,
   findSite,
@@ -25,6 +26,7 @@ interface TargetFlags extends FileFlags, OutputFlags {
 }
 
 interface PublishFlags extends TargetFlags {
+  readonly dryRun: boolean;
   readonly plan: boolean;
   readonly resume: boolean;
   readonly lock: boolean;
@@ -34,6 +36,13 @@ interface PublishFlags extends TargetFlags {
 }
 
 export const publish = createCommand(async (context, flags: PublishFlags, name?: string) => {
+  if (flags.dryRun && (flags.lock || flags.dockerfile)) {
+    throw new CastleError("command/usage", {
+      message: `${flags.lock ? "--lock" : "--dockerfile"} writes files and has no dry run; nothing was changed`,
+      hint: "to run it, omit --dry-run and unset CASTLE_DRY_RUN",
+    });
+  }
+  const isDryRun = flags.dryRun || flags.plan;
   const site = await findSite(context, flags.file, name);
   const options = { timeout: flags.timeout };
   const castle = "spec" in site.from ? site.from.spec.castle : undefined;
@@ -42,7 +51,7 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
   if (flags.dockerfile) {
     return withTarget(context, site, options, (target) => writeDockerFiles(host, target, site));
   }
-  if (flags.resume && !flags.plan) {
+  if (flags.resume && !isDryRun) {
     return withTarget(context, site, options, async (target) =>
       formatReceipt(await proveCurrentRelease(target), context.now(), target.url),
     );
@@ -52,7 +61,7 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
     const target = openTarget(recorded, site, { ...options, fetchTip: true });
     return { ...site, target, allowFewerPages };
   };
-  if (flags.plan) return formatPublishPlan(await planSite(host, open(context)));
+  if (isDryRun) return formatPublishPlan(await planSite(host, open(context)));
   return withJournal(context, site, "publish", async (recorded) => {
     const publication = open(recorded);
     const receipt = await publishSite(createPublishHost(recorded, castle), publication, flags);

@@ -2,6 +2,7 @@ import { buildCommand } from "@stricli/core";
 import {
   aliases,
   fileFlag,
+  formerSwitch,
   insecureRegistryFlag,
   outputFlag,
   sitePositional,
@@ -20,13 +21,14 @@ export const publishCommand = buildCommand({
   docs: {
     brief: "Publish a site from its commit and verify it in every pod",
     fullDescription:
-      "Builds the site's current commit, pushes the image with a unique tag, commits the tag to the GitOps repository, and waits until every pod and the site's URL serve the new content. After an interruption, run it again to continue.\n\nInstead of a castle.yaml, you can use a file with only gitops and sites. In that case KUBECONFIG selects the cluster; if it is not set, the release is not verified.\n\nExit codes show the phase that failed: 10 source or Flux, 20 build, 30 registry, 40 GitOps repository, 50 rollout, 60 verification. --plan exits with 3 if anything would change.",
+      "Builds the site's current commit, pushes the image with a unique tag, commits the tag to the GitOps repository, and waits until every pod and the site's URL serve the new content. After an interruption, run it again to continue.\n\nInstead of a castle.yaml, you can use a file with only gitops and sites. In that case KUBECONFIG selects the cluster; if it is not set, the release is not verified.\n\nExit codes show the phase that failed: 10 source or Flux, 20 build, 30 registry, 40 GitOps repository, 50 rollout, 60 verification. --dry-run exits with 3 if anything would change.",
   },
   parameters: {
     positional: { kind: "tuple", parameters: [sitePositional] },
     flags: {
       ...targetFlags,
-      plan: switchFlag("Only build the site and compare it with the live release"),
+      dryRun: switchFlag("Only build the site and compare it with the live release"),
+      plan: formerSwitch("--dry-run"),
       resume: switchFlag("Only verify the release in the GitOps repository"),
       lock: switchFlag("Only pin the base image and Hugo in the site's castle.lock"),
       dockerfile: switchFlag("Only write a Dockerfile and .dockerignore for the site"),

@@ -154,6 +154,10 @@ function platformTables({ components, sites, applications = [] }: PlatformStatus
     ...(siteRows.length === 0 ? [] : ["", formatTable([["SITE", "URL", "CERTIFICATE"], ...siteRows])]),
     ...(appRows.length === 0
       ? []
-      : ["", formatTable([["APPLICATION", "STATE", ""], ...appRows]), "Next: castle doctor, castle apps"]),
+      : [
+          "",
+          formatTable([["APPLICATION", "STATE", ""], ...appRows]),
+          "Next: castle doctor, castle app list",
+        ]),
   ].join("\n");
 }

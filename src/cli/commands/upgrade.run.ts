@@ -36,12 +36,14 @@ interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly rehearse: boolean;
   readonly volumes?: readonly string[];
   readonly yes: boolean;
+  readonly noVerify: boolean;
   readonly noProve: boolean;
   /** Milliseconds. */
   readonly timeout?: number;
 }
 
-export const upgradeCastle = createCommand(async (context, flags: UpgradeFlags) => {
+export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) => {
+  const flags = { ...given, noVerify: given.noVerify || given.noProve };
   const { file, dryRun, until, timeout, ignoreBudgets: ignoredBudgets } = flags;
   const { report, warnings } = collectWarnings(context.report);
   const castleContext = await loadCastle({ ...context, report }, file);

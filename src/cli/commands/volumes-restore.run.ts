@@ -222,6 +222,6 @@ function selectHeld<T extends HeldVolume>(
   const others = [...new Set(claims.map(formatClaim))].join(", ");
   throw new CastleError("volume/not-found", {
     message: `${place} contains no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
-    hint: "castle backups lists the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY",
+    hint: "castle backup list shows the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY",
   });
 }

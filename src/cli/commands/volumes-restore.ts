@@ -12,7 +12,8 @@ export const volumesRestoreCommand = buildCommand({
       from: {
         kind: "parsed",
         parse: String,
-        brief: "A name from castle backups, a file or s3://BUCKET/KEY (default: the newest with this volume)",
+        brief:
+          "A name from castle backup list, a file or s3://BUCKET/KEY (default: the newest with this volume)",
         placeholder: "BACKUP",
         optional: true,
       },

@@ -11,7 +11,7 @@ const change = z.object({
 });
 
 export const appDocuments = {
-  CastleApps: z.object({ castle: z.string(), apps: z.array(appShape) }).describe("castle apps"),
+  CastleApps: z.object({ castle: z.string(), apps: z.array(appShape) }).describe("castle app list"),
   AppAdded: change
     .extend({
       files: z.record(z.string(), z.string()).describe("The files that this run wrote, with secrets hidden"),

@@ -69,7 +69,9 @@ export const backupDocuments = {
         })
         .optional(),
     })
-    .meta({ description: "castle backup; exit code 3 if a volume is missing or --prove found a difference" }),
+    .meta({
+      description: "castle backup and backup verify; exit code 3 if a volume is missing or an object differs",
+    }),
   CastleBackups: z
     .object({
       castle: z.string(),
@@ -91,7 +93,7 @@ export const backupDocuments = {
         )
         .meta({ description: "Newest first" }),
     })
-    .meta({ description: "castle backups" }),
+    .meta({ description: "castle backup list" }),
   CastleRestored: z
     .object({
       castle: z.string(),

@@ -78,7 +78,7 @@ export const publishDocuments = {
       push: pushedBlobs,
       warnings: z.array(z.string()),
     })
-    .meta({ description: "castle publish --plan" }),
+    .meta({ description: "castle publish --dry-run" }),
   SiteLocked: z
     .object({ site: z.string(), file: path, base: z.string(), changed: z.boolean() })
     .meta({ description: "castle publish --lock" }),

@@ -3,7 +3,7 @@ import type { Examination } from "../examination.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
 const MAX_PROOF_DAYS = 90;
-const VERIFY = "castle backup --verify newest";
+const VERIFY = "castle backup verify";
 
 export const backupAge: Check = {
   id: "backup-age",
@@ -27,7 +27,7 @@ export const backupAge: Check = {
     if ("silent" in backups) return { unknown: backups.silent };
     const { place, newest, lacks = [], proved } = backups;
     const { maxAgeHours } = castle.backup;
-    const fix = "castle backup --prove";
+    const fix = "castle backup verify --new";
     if (newest === undefined) {
       return [{ severity: "critical", object: place, message: "has no backup of this cluster", fix }];
     }

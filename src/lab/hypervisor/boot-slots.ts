@@ -69,7 +69,7 @@ export class BootSlots {
     if (other === undefined) {
       throw new CastleError("lifecycle/upgrade-order", {
         message: `${vmName(vm)} has only Talos ${talos}, and no previous version to roll back to`,
-        hint: "castle backups shows what can be restored",
+        hint: "castle backup list shows what can be restored",
       });
     }
     const isInstalled = other.role === "next";

@@ -31,7 +31,7 @@ export async function removeApp(run: AppRun): Promise<Removal & { readonly commi
   if (files.length + deployers.length + namespaces.length === 0) {
     throw new CastleError("app/not-found", {
       message: `The GitOps repository has no folder ${folder}`,
-      hint: "castle apps lists the applications; remove those from other folders in Git",
+      hint: "castle app list shows the applications; remove those from other folders in Git",
     });
   }
   const lost = removal.volumes

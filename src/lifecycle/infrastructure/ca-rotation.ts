@@ -45,7 +45,7 @@ const rotationShape = z.object({
 export async function readCaRotation({ store }: Pick<CastleRun, "store">): Promise<CaRotation | undefined> {
   const { data } = rotationShape.safeParse(parseJson((await store.get("ca-rotation"))?.reveal() ?? ""));
   const bundle = data && (await store.get("talos-secrets"));
-  // `rebuild --new-identity` abandons a rotation.
+  // `rebuild --new-cluster-secrets` abandons a rotation.
   return bundle !== undefined && clusterIdentity(bundle).id === data?.cluster ? data : undefined;
 }
 

@@ -45,7 +45,7 @@ export function waitForExternalAddress(
     onTimeout: () =>
       new CastleError("platform/stalled", {
         message: `After ${timeout / 1000} s your load balancer has given the ingress ${address === undefined ? "no address" : `${address} instead of ${wanted}`}`,
-        hint: "castle apps shows whether it is running; compare its pool with ingress.address and ingress.service, then run castle up",
+        hint: "castle app list shows whether it is running; compare its pool with ingress.address and ingress.service, then run castle up",
       }),
   });
 }

@@ -23,7 +23,7 @@ export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
   await requireAgreement(
     run,
     `replace the lost etcd of cluster ${run.castle.name} with an empty one, without the Kubernetes objects that are not in Git: no control plane has etcd data, although ${evidence}`,
-    "castle backups lists the backups, and castle restore newest --dry-run shows what one would bring back",
+    "castle backup list shows the backups, and castle restore newest --dry-run shows what one would bring back",
   );
 }
 

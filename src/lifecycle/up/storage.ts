@@ -150,7 +150,7 @@ async function reserveBackedUpVolumes(
     const what = `start applications without knowing whether their data is only in a backup: ${error.message}`;
     report({ type: "warning", message: `The backups cannot be listed: ${error.message}` });
     if ((await Promise.all(disks.map(isNew))).includes(true))
-      await requireAgreement(run, what, error.hint ?? "castle backups");
+      await requireAgreement(run, what, error.hint ?? "castle backup list");
     return [];
   });
   await withApiRetry(run, async () => {

@@ -79,7 +79,7 @@ async function assertNoneExpected({ store }: CastleRun, storage: BackupStorage):
   });
 }
 
-/** The IDs that the cluster had before `rebuild --new-identity`. */
+/** The IDs that the cluster had before `rebuild --new-cluster-secrets`. */
 async function listFormerClusters(store: SecretStore): Promise<readonly string[]> {
   return [...(await readSecrets(store))].flatMap(([name, bundle]) =>
     name === formerName(bundle) ? clusterIdentity(bundle).id : [],

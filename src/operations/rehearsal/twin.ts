@@ -142,7 +142,7 @@ export async function planTwin(context: CastleContext, request: TwinRequest): Pr
 /** @throws the error, unless the data is optional */
 function omitData({ report, signal }: CastleContext, plan: TwinPlan, error: unknown): TwinPlan {
   if (plan.isDataOptional !== true || !isFailure(error) || signal.aborted) throw error;
-  const { code, message, hint = "castle backup --verify newest" } = error;
+  const { code, message, hint = "castle backup verify" } = error;
   report({ type: "warning", message: `Continuing without volume data. ${message}`, hint });
   const reason = code.endsWith("/disk-full")
     ? "this machine has too little disk space"

@@ -36,7 +36,7 @@ export async function checkBackup(
     if (bundle === undefined) {
       throw new CastleError("backup/damaged", {
         message: `${location.name} contains no Talos secrets, so a cluster cannot be restored from it`,
-        hint: "castle backups lists the others",
+        hint: "castle backup list shows the others",
       });
     }
     const isRotated = (await findRotated(store, contents.secrets)) !== undefined;

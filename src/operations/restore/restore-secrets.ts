@@ -68,6 +68,6 @@ export async function openNodeClients(
   if (talosconfig !== undefined) return new NodeClients(run, readCredentials(talosconfig));
   throw new CastleError("lifecycle/not-raised", {
     message: `Neither the backup nor ${run.store.description} has credentials for the nodes`,
-    hint: "castle backups lists the other backups",
+    hint: "castle backup list shows the other backups",
   });
 }

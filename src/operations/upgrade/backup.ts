@@ -25,16 +25,16 @@ export interface BackupSummary {
 /** Creates and verifies the pre-upgrade backup. `summarize` describes it, or in a dry run predicts it. */
 export function createBackupTools(
   context: CastleContext,
-  { noProve, timeout }: { readonly noProve: boolean; readonly timeout?: number | undefined },
+  { noVerify, timeout }: { readonly noVerify: boolean; readonly timeout?: number | undefined },
 ): BackupTools & { summarize(castle: Castle, dryRun: boolean): Promise<BackupSummary | undefined> } {
   let taken: Awaited<ReturnType<typeof takeCompleteBackup>> | undefined;
   let summary: BackupSummary | undefined;
-  const skipped = noProve ? "--no-prove" : undefined;
+  const skipped = noVerify ? "--no-verify" : undefined;
   return {
     take: async (run) => {
       taken = await takeCompleteBackup(context, run);
       const claims = listClaims(taken.volumes);
-      const needsRestic = !noProve && claims.some(({ state }) => state === "backed-up");
+      const needsRestic = !noVerify && claims.some(({ state }) => state === "backed-up");
       const [problem] = await collectProblems(() => needsRestic && findRestic(context));
       summary = { proved: false, reason: skipped ?? problem?.message, claims };
       return { detail: `${taken.name} in ${taken.storage.description}` };
@@ -55,7 +55,7 @@ export function createBackupTools(
     summarize: async (castle, dryRun) => {
       if (!dryRun) return summary;
       const claims = await previewClaims(context);
-      if (noProve) return { proved: false, reason: skipped, claims };
+      if (noVerify) return { proved: false, reason: skipped, claims };
       const reason = await explainNoReadyLab({ ...context, castle });
       return { proved: true, level: reason === undefined ? "cluster" : "data", reason, claims };
     },
@@ -84,6 +84,6 @@ function assertVerified({ name }: BackupLocation, verification: Verification): v
   }
   throw new CastleError("lifecycle/upgrade-blocked", {
     message: `Nothing was changed, because the backup ${name} failed verification: ${problems.join("; ")}`,
-    hint: "castle backup --prove takes a new backup and lists the objects; --no-prove upgrades without verification",
+    hint: "castle backup verify --new takes a new backup and lists the objects; --no-verify upgrades without verification",
   });
 }

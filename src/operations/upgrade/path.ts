@@ -159,7 +159,7 @@ function assertForward(nodes: readonly RunningNode[], targets: Versions): void {
     if (newest === undefined) continue;
     throw new CastleError("lifecycle/upgrade-order", {
       message: `${formatProduct(product)} ${newest} is running, and ${targets[product]} is older: a cluster cannot be downgraded to an older minor version`,
-      hint: `castle upgrade --${product} ${newest}; to return to the state before an upgrade, restore a backup: castle backups`,
+      hint: `castle upgrade --${product} ${newest}; to return to the state before an upgrade, restore a backup: castle backup list`,
     });
   }
 }

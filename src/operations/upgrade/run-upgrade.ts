@@ -15,7 +15,7 @@ import { withVersions } from "./versions-edit.ts";
 import { assertVersionsAllowed } from "../change/version-guard.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
-  readonly noProve: boolean;
+  readonly noVerify: boolean;
 }
 
 export interface UpgradeOutcome {

@@ -90,7 +90,7 @@ export function createNodeInstaller(
         if (!(error instanceof CastleError) || error.code !== "talos/call-failed") throw error;
         throw new CastleError("lifecycle/upgrade-order", {
           message: `${node.name} has no previous Talos version to roll back to: ${error.message}`,
-          hint: "castle backups shows what can be restored",
+          hint: "castle backup list shows what can be restored",
           cause: error,
         });
       }

@@ -74,7 +74,7 @@ async function listUndoneNodes(
   if (nodes.length === 0) {
     throw new CastleError("lifecycle/upgrade-order", {
       message: `No node of cluster ${castle.name} has a previous Talos version to roll back to: none runs the version that castle upgrade last installed, or all were already rolled back`,
-      hint: "castle backups shows what can be restored",
+      hint: "castle backup list shows what can be restored",
     });
   }
   const kubernetes = kubernetesVersions(running);
@@ -82,7 +82,7 @@ async function listUndoneNodes(
   if (older === undefined) return nodes;
   throw new CastleError("lifecycle/upgrade-order", {
     message: `Talos ${older.to} does not support Kubernetes ${kubernetes.find((version) => !runsKubernetes(older.to, version))}, and --undo rolls back only Talos`,
-    hint: "castle backups shows what can be restored, including the earlier Kubernetes version",
+    hint: "castle backup list shows what can be restored, including the earlier Kubernetes version",
   });
 }
 

@@ -29,7 +29,7 @@ test("a host that cannot start a cluster from the backup reports what is missing
   };
   expect(await explain(1000)).toContain("Only root can start");
   expect(await explain(0, bootable.talos.replace(/\d+$/, "99"))).toBe(await explain(0));
-  expect(await explain(0)).toContain("castle backup --prove builds them");
+  expect(await explain(0)).toContain("castle backup verify builds them");
 });
 
 test("a backup is verified with the nearest versions that a lab has", () => {

@@ -117,7 +117,7 @@ async function restoreCluster(
   const options = {
     castle,
     folder: "proof",
-    command: "backup --prove",
+    command: "backup verify",
     verb: "prove",
     installTools,
     timeout,
@@ -197,5 +197,5 @@ export async function explainNoReadyLab(context: CastleContext): Promise<string 
   const store = openCastleParts(context, castle);
   const parts = listRequiredParts(context, castle, []).filter((name) => !isOptional(store.part(name)));
   if ((await store.missing(parts)).length === 0) return undefined;
-  return "The lab's parts are not built; castle backup --prove builds them";
+  return "The lab's parts are not built; castle backup verify builds them";
 }

@@ -107,7 +107,7 @@ async function restoreFiles(run: VerificationRun, volume: HeldVolume) {
     if (!isFailure(error) || error.code !== "command/disk-full") throw error;
     throw new CastleError(error.code, {
       message: `The backup is stored but not verified: ${run.folder} does not have enough space for ${volume.claim} (${formatBytes(volume.bytes)})`,
-      hint: "free some space there, then run the command again; castle backup --verify newest --no-lab needs none, and castle upgrade also accepts --no-prove",
+      hint: "free some space there, then run the command again; castle backup verify --no-lab needs none, and castle upgrade also accepts --no-verify",
     });
   } finally {
     await scratch.remove();

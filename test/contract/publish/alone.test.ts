@@ -129,7 +129,7 @@ sites:
     const plan = await castleWith(
       { CASTLE_PARTS: root, CASTLE_MIRROR: `${registry.endpoint}/empty` },
       "publish",
-      "--plan",
+      "--dry-run",
       "-o",
       "json",
     );

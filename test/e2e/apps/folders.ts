@@ -51,11 +51,11 @@ export function testFolders(getCastle: () => CastleCommand): void {
     });
     await expectFoldersApplied(castle);
     await expect
-      .poll(async () => (await castle.try("apps")).stdout, EVENTUALLY)
+      .poll(async () => (await castle.try("app", "list")).stdout, EVENTUALLY)
       .toMatch(/same-name: .*rename your object[\s\S]*same-namespace: .*remove the Namespace object/);
     await manifests.pushFiles({ [`${apps}/same-name`]: undefined, [`${apps}/same-namespace`]: undefined });
     await castle.run("reconcile");
-    expect((await castle.try("apps")).stdout).not.toContain("same-name");
+    expect((await castle.try("app", "list")).stdout).not.toContain("same-name");
     expect(await castle.kubectl("get", "namespace/traefik")).toContain("Active");
   });
 

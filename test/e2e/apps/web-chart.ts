@@ -20,7 +20,7 @@ export function testChartFromGit(getCastle: () => CastleCommand, ingress: string
     const values = await castle.file("values.yaml", { image: "castle.local/placeholder:v1" });
     await castle.run("app", "add", "wiki", "--chart", `./${chart}`, "--values", values);
     expect((await fetchPage(castle, ingress, `wiki.${castle.name}.lan`)).body).toContain("Hello from 1.0.0");
-    expect(await castle.run("apps")).toMatch(/^wiki .* web@1\.0\.0.* https:\/\/wiki\./m);
+    expect(await castle.run("app", "list")).toMatch(/^wiki .* web@1\.0\.0.* https:\/\/wiki\./m);
     expect((await castle.try("app", "remove", "wiki")).exitCode).toBe(2);
     await castle.run("app", "remove", "wiki", "--yes");
     expect(await castle.kubectl("get", "namespace/wiki", "--ignore-not-found")).toBe("");

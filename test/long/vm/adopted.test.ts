@@ -72,7 +72,7 @@ describe.skipIf(!canRunLab)("a metal VM that was made without castle", { timeout
 
   it("is the same after an upgrade", async () => {
     const partition = await readSystemPartition();
-    await castle.run("upgrade", "--pinned", "--yes", "--no-prove");
+    await castle.run("upgrade", "--pinned", "--yes", "--no-verify");
     await expectSameNode();
     expect(await readSystemPartition()).toBe(partition);
   });
@@ -83,7 +83,7 @@ describe.skipIf(!canRunLab)("a metal VM that was made without castle", { timeout
     await expectSameNode();
     expect(await readSystemPartition()).not.toBe(partition);
     const boot = await readBoot();
-    await castle.run("upgrade", "--pinned", "--yes", "--no-prove");
+    await castle.run("upgrade", "--pinned", "--yes", "--no-verify");
     expect(await readBoot()).toBe(boot);
   });
 });

@@ -34,6 +34,6 @@ export async function warnOfUnreadyApps(
   run.report({
     type: "warning",
     message: `Applications that are not ready yet: ${unready.join(", ")}`,
-    hint: "castle apps shows their state; if this persists, run castle doctor",
+    hint: "castle app list shows their state; if this persists, run castle doctor",
   });
 }

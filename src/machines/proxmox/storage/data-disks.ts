@@ -48,6 +48,6 @@ export async function assertDisksOutliveMachines(query: ProxmoxQuery): Promise<v
   if (copy === undefined) return;
   throw new CastleError("infra/extra-disks", {
     message: `Nothing was deleted: the volumes of ${copy.machine.name} are on ${copy.volume}, which Proxmox would destroy with the machine`,
-    hint: "move the disk back in Proxmox; or run castle backup --prove, then castle down --delete-volumes, which deletes all data disks, and castle restore",
+    hint: "move the disk back in Proxmox; or run castle backup verify --new, then castle down --delete-volumes, which deletes all data disks, and castle restore",
   });
 }

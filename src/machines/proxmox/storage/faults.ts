@@ -15,7 +15,7 @@ interface DiskCheck extends DiskInventory {
 }
 
 const RECREATE =
-  "castle backup --prove, castle down --delete-volumes (which deletes all data disks), edit castle.yaml, then castle restore";
+  "castle backup verify --new, castle down --delete-volumes (which deletes all data disks), edit castle.yaml, then castle restore";
 
 /**
  * Finds whatever would leave a node without the data that it has.
