@@ -33,3 +33,13 @@ jobs:
         run: |
           sha256sum ephemeral-castle-*.tgz > SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes ephemeral-castle-*.tgz SHA256SUMS
+      - name: Update the branch that npm installs from
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh auth setup-git
+          git config user.name "$GITHUB_ACTOR"
+          git config user.email "$GITHUB_ACTOR@users.noreply.github.com"
+          if git ls-remote --exit-code --heads origin release; then git fetch origin release:release; fi
+          node scripts/release-branch.js ephemeral-castle-*.tgz
+          git push origin release
