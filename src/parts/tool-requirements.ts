@@ -76,7 +76,6 @@ export const labTools: readonly ToolRequirement[] = [
   tool("setpriv", "util-linux"),
   tool("mount"),
   tool("umount", "mount"),
-  tool("openssl"),
   tool("sh", "dash"),
   tool("cp", "coreutils"),
   tool("mv", "coreutils"),

@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Secret } from "../support/secret.ts";
 import { readAuthority } from "./authorities.ts";
-import { parsePrivateKey } from "./der.ts";
+import { parsePrivateKey } from "../support/der.ts";
 import { type Talosctl, runTalosctl, withScratchFolder } from "./talosctl.ts";
 import type { Credentials } from "./talosconfig.ts";
 

@@ -1,6 +1,6 @@
 import { createPublicKey, randomBytes, sign, X509Certificate } from "node:crypto";
 import type { Secret } from "../support/secret.ts";
-import { TAGS, contentOf, elementAt, encode, locateFields, parsePrivateKey } from "./der.ts";
+import { TAGS, contentOf, elementAt, encode, locateFields, parsePrivateKey } from "../support/der.ts";
 
 /** The hash for each signature algorithm, by OID. Ed25519 needs no separate hash. */
 const HASHES: Readonly<Record<string, string | null>> = {

@@ -52,7 +52,7 @@ export interface Hypervisor {
 /**
  * Starts a server that implements the Proxmox VE API. Incomplete work of a killed predecessor is cleaned up before the
  * first request is served.
- * @throws CastleError hypervisor/port-taken, hypervisor/state-damaged, command/missing (openssl)
+ * @throws CastleError hypervisor/port-taken, hypervisor/state-damaged
  */
 export async function startHypervisor(options: HypervisorOptions): Promise<Hypervisor> {
   const { settings, stateFolder, driver, log = () => undefined } = options;

@@ -1,17 +1,20 @@
 import { type KeyObject, createPrivateKey } from "node:crypto";
-import type { Secret } from "../support/secret.ts";
+import type { Secret } from "./secret.ts";
 
 /* Node.js reads X.509 certificates, but does not write them. See RFC 5280, section 4.1. */
 
 export const TAGS = {
   integer: 0x02,
   bitString: 0x03,
+  octetString: 0x04,
   oid: 0x06,
   utf8String: 0x0c,
   utcTime: 0x17,
   generalizedTime: 0x18,
   sequence: 0x30,
   set: 0x31,
+  dnsName: 0x82,
+  ipAddress: 0x87,
   version: 0xa0,
   extensions: 0xa3,
 } as const;
