@@ -10,6 +10,13 @@ const steps = [
   ["lab", "source", "blog", ...spec, "--from", "examples/blog"],
   ["publish", "blog", ...spec],
 ];
+const WITHOUT_LAB = `
+These commands work without a lab or root (README.md has a tour of them):
+  npx castle validate -f examples/tour/castle.yaml
+  npx castle plan -f examples/tour/castle.yaml
+  npx castle doctor examples/tour
+  npx castle diff     # in any Flux or Argo CD repository
+  npm test`;
 
 // The running command gets the signal too, so wait for it to shut down.
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => {});
@@ -18,6 +25,7 @@ for (const args of steps) {
   const code = await castle(args);
   if (code === 0) continue;
   process.exitCode = code;
+  if (args[0] === "up" && code < 128) console.error(WITHOUT_LAB);
   break;
 }
 

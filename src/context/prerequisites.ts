@@ -10,6 +10,7 @@ import {
 } from "./parts.ts";
 import { findTerraform, hasHelm, hasTalosctl, needsTerraform } from "./programs.ts";
 import { CastleError } from "../errors/castle-error.ts";
+import { estimateBuild } from "../parts/build-progress.ts";
 import { assertSpace } from "../parts/build-space.ts";
 import { startPlan } from "../parts/builder.ts";
 import { isNeededFirst } from "../parts/part-sets.ts";
@@ -104,6 +105,8 @@ async function prepareMachine(
   { store, names, problems, runsTerraform, installTools, ...rest }: Prerequisites,
 ): Promise<{ readonly platform: Promise<void> }> {
   const { report, signal, env } = context;
+  // No installation or download helps with these, so no server is asked.
+  if (context.uid === 0 && problems.some(({ code }) => code === "lab/not-root")) assertNoProblems(problems);
   const [plan, terraform] = await Promise.all([
     omitUnbuildable(store, names).then((possible) => planRequiredParts(context, store, possible)),
     collectProblems(() => runsTerraform && findTerraform(context)),
@@ -149,7 +152,7 @@ async function omitUnbuildable(store: PartsStore, names: readonly string[]): Pro
   return names.filter((name) => !isOptional(store.part(name)));
 }
 
-function warnOfUnavailable({ report }: HostContext, { unavailable }: PartsPlan): void {
+function warnOfUnavailable({ report }: HostContext, { unavailable, builds }: PartsPlan): void {
   const [first] = unavailable.values();
   if (first === undefined) return;
   const isRefused =
@@ -158,7 +161,7 @@ function warnOfUnavailable({ report }: HostContext, { unavailable }: PartsPlan):
   const parts = unavailable.size > 3 ? `${unavailable.size} parts` : [...unavailable.keys()].join(", ");
   report({
     type: "warning",
-    message: `castle has to compile ${parts}: ${first.message}`,
+    message: `castle has to compile ${parts}, which takes ${estimateBuild(builds)}: ${first.message}`,
     hint: `to download instead, ${isRefused ? "renew or remove the registry's login: docker login, or docker logout" : "check the network, or set HTTPS_PROXY or CASTLE_MIRROR"}`,
   });
 }

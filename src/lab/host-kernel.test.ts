@@ -10,7 +10,7 @@ import {
   type HostKernel,
   selectLabVersions,
 } from "./host-kernel.ts";
-import { kernelFeatures } from "./lan/kernel.ts";
+import { ensureKernelFeatures, kernelFeatures } from "./lan/kernel.ts";
 
 let kernel: HostKernel;
 const write = (path: string, text: string) => writeFileAtomic(join(kernel.root, path), text);
@@ -80,4 +80,42 @@ test("Cilium needs BPF, and cgroup v2 alone or beside v1", async () => {
   await expect(assertRunsCilium(kernel)).rejects.toThrow("needs: cgroup v2 at");
   await write("sys/fs/cgroup/unified/cgroup.controllers", "");
   await assertRunsCilium(kernel);
+});
+
+const ROOT_STATUS = "Uid:\t0\t0\t0\t0\nCapEff:\t000001ffffffffff\n";
+const DOCKER_STATUS = "Uid:\t0\t0\t0\t0\nCapEff:\t00000000a80425fb\n";
+const READ_ONLY = "proc /proc/sys proc ro,nosuid 0 0\ncgroup /sys/fs/cgroup cgroup2 ro,nosuid 0 0\n";
+const VERSION_1 = (mode: string) =>
+  `tmpfs /sys/fs/cgroup tmpfs ro,mode=755 0 0\ncgroup /sys/fs/cgroup/memory cgroup ${mode},memory 0 0\n`;
+
+test.each([
+  [
+    "Docker's defaults",
+    { status: DOCKER_STATUS, mounts: READ_ONLY },
+    "it lacks CAP_NET_ADMIN, CAP_SYS_ADMIN; /proc/sys is read-only; /sys/fs/cgroup is read-only",
+  ],
+  ["read-only cgroup v1", { mounts: VERSION_1("ro") }, "/sys/fs/cgroup is read-only"],
+  [
+    "an unprivileged LXC container",
+    { uid_map: "  0  100000  65536\n" },
+    "it is root only in a user namespace",
+  ],
+  ["a host with systemd and cgroup v1", { mounts: VERSION_1("rw") }, undefined],
+  [
+    "a later mount that is writable",
+    { mounts: `${READ_ONLY}${READ_ONLY.replaceAll("ro,", "rw,")}` },
+    undefined,
+  ],
+  ["another user", { status: "Uid:\t1000\t1000\t1000\t1000\nCapEff:\t0000000000000000\n" }, undefined],
+])("root's privileges with %s", async (_, files, reason) => {
+  const usual = { status: ROOT_STATUS, uid_map: "  0  0  4294967295\n", mounts: "" };
+  for (const [name, text] of Object.entries({ ...usual, ...files })) await write(`proc/self/${name}`, text);
+  const reasons = (await listMessages("v1.13.9")).map((message) => message.split(": ")[1]);
+  expect(reasons).toEqual(reason === undefined ? [] : [reason]);
+});
+
+test("a probe that fails without privileges does not advise modprobe", async () => {
+  await write("proc/self/status", DOCKER_STATUS);
+  const feature = { module: "castle_no_such", purpose: "the LAN", isPresent: async () => false };
+  await expect(ensureKernelFeatures([feature], kernel.root)).rejects.toMatchObject({ code: "lab/not-root" });
 });

@@ -7,6 +7,7 @@ import { defaultKubernetes, minorOf, type Versions } from "../spec/versions.ts";
 import { versions } from "../versions.ts";
 import { kernelFeatures } from "./lan/kernel.ts";
 import { CGROUP_ROOT } from "./machine/cgroup.ts";
+import { findPrivilegeProblem } from "./privileges.ts";
 import { talosReleases } from "../parts/releases.ts";
 import { isOlder } from "../support/version.ts";
 
@@ -21,7 +22,7 @@ export interface HostKernel {
 }
 
 interface KernelProblem {
-  readonly code: "lab/kernel-too-old" | "lan/kernel-feature-missing";
+  readonly code: "lab/kernel-too-old" | "lab/not-root" | "lan/kernel-feature-missing";
   readonly message: string;
   readonly hint: string;
 }
@@ -91,6 +92,7 @@ export async function findKernelProblems(
     ];
   }
   return [
+    await findPrivilegeProblem(kernel.root),
     findVersionProblem(talosVersion, suggestVersions, kernel),
     await findControllerProblem(kernel),
     await findModuleProblem(kernel),

@@ -25,8 +25,7 @@ export class BuildProgress {
     this.#parts = parts;
     this.#processors = processors;
     this.#total = parts.reduce((sum, part) => sum + part.seconds, 0);
-    const machine = processors === 1 ? "one processor" : `${processors} processors`;
-    const title = `Build ${parts.length} parts (${duration(this.#total / processors)} on ${machine})`;
+    const title = `Build ${parts.length} parts (${estimateBuild(parts, processors)})`;
     report({ type: "started", id: "parts", title });
   }
 
@@ -92,6 +91,12 @@ export class BuildProgress {
     const pace = done < OWN_PACE_SECONDS ? 1 / this.#processors : elapsed / done;
     return duration((this.#total - done) * pace);
   }
+}
+
+/** `about 33 min on 2 processors` */
+export function estimateBuild(parts: readonly Part[], processors: number = availableParallelism()): string {
+  const seconds = parts.reduce((sum, part) => sum + part.seconds, 0);
+  return `${duration(seconds / processors)} on ${processors === 1 ? "one processor" : `${processors} processors`}`;
 }
 
 function duration(seconds: number): string {

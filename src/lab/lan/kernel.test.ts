@@ -18,7 +18,7 @@ describe("ensureKernelFeatures", () => {
       feature("overlay", true),
       feature("castle_no_such_b", false),
     ];
-    await expect(ensureKernelFeatures(features)).rejects.toMatchObject({
+    await expect(ensureKernelFeatures(features, "/nonexistent")).rejects.toMatchObject({
       code: "lan/kernel-feature-missing",
       message: expect.stringContaining(
         "castle_no_such_a (the purpose of castle_no_such_a), castle_no_such_b",

@@ -2,6 +2,7 @@ import { exists } from "../../support/exists.ts";
 import { readFile } from "node:fs/promises";
 import { CastleError } from "../../errors/castle-error.ts";
 import { run } from "../../support/run.ts";
+import { assertPrivileged } from "../privileges.ts";
 
 /** A kernel feature that machines need, usually named after its module. */
 export interface KernelFeature {
@@ -57,15 +58,18 @@ export const kernelFeatures: readonly (KernelFeature & { readonly option: string
 
 /**
  * Tests each feature directly, because module lists omit built-in ones. Loads missing modules.
- * @throws CastleError lan/kernel-feature-missing, naming all that are missing
+ * @throws CastleError lan/kernel-feature-missing, naming all that are missing; lab/not-root
  */
 export async function ensureKernelFeatures(
   features: readonly KernelFeature[] = kernelFeatures,
+  root = "/",
 ): Promise<void> {
   const missing = (await Promise.all(features.map((feature) => isMissing(feature)))).filter(
     (feature) => feature !== undefined,
   );
   if (missing.length === 0) return;
+  // Without privileges, the probes fail although the kernel has the features.
+  await assertPrivileged(root);
   const list = missing.map(({ module, purpose }) => `${module} (${purpose})`).join(", ");
   throw new CastleError("lan/kernel-feature-missing", {
     message: `the kernel lacks ${list}, and modprobe could not load ${missing.length === 1 ? "it" : "them"}`,

@@ -14,6 +14,7 @@ import { openRegistry } from "../../image/open-registry.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { assertBootable, assertRunsCilium } from "../../lab/host-kernel.ts";
+import { assertPrivileged } from "../../lab/privileges.ts";
 import { sharedFolder } from "../../lab/machine/names.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -99,6 +100,7 @@ const BIND_INTERVAL_MS = 2_000;
 /** Also removes the twin of a killed run, whose memory and disk space would count as used. @throws CastleError lab/… */
 export async function prepareHost(context: CastleContext, spec: Castle): Promise<void> {
   assertRoot(context);
+  await assertPrivileged();
   assertBootable(spec.talos.version, () => "run the command without --rehearse");
   if (context.castle.network.cni === "cilium") await assertRunsCilium();
   await removeAbandonedCastle(context, { castle: spec, folder: FOLDER, command: "rehearsal" });
