@@ -12,7 +12,7 @@ import { castle } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
-const RACKS = readdirSync(EXAMPLES).filter((name) => !["lab", "blog", "blog-src"].includes(name));
+const RACKS = readdirSync(EXAMPLES).filter((name) => !["lab", "tour", "blog", "blog-src"].includes(name));
 const BY_DESIGN = new Set(["single-control-plane", "quorum-on-one-host"]);
 const validation = z.object({
   nodes: z.array(z.object({ name: z.string(), pool: z.string(), macs: z.array(z.string()) })).min(1),

@@ -1,7 +1,10 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { execa } from "execa";
+import { expect, onTestFinished, test } from "vitest";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const pages = readdirSync(join(root, "docs"), { encoding: "utf8", recursive: true })
@@ -55,4 +58,33 @@ test.each(pages)("the source files that %s names exist", (page) => {
   // `npm start` makes this one.
   const missing = named.filter((path) => path !== "examples/blog-src" && !existsSync(join(root, path)));
   expect(missing).toEqual([]);
+});
+
+test("the README's tour works with only Node.js and Git, and creates nothing", async () => {
+  const tour =
+    read("README.md")
+      .split(/^## /m)
+      .find((section) => section.startsWith("Take the five-minute tour")) ?? "";
+  const listLines = (language: string) =>
+    [...tour.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\`$`, "gm"))].flatMap(([, text = ""]) =>
+      text.split("\n"),
+    );
+  const home = await mkdtemp(join(tmpdir(), "castle-tour-"));
+  onTestFinished(() => rm(home, { recursive: true }));
+  const script = listLines("sh").map((line) => `${line}\necho "exit $?"\n`);
+  // The mirror refuses every download, as a machine without a network does.
+  const env = { HOME: home, TMPDIR: home, PATH: process.env["PATH"], CASTLE_MIRROR: "http://127.0.0.1:1" };
+  const { stdout } = await execa("bash", ["-O", "expand_aliases"], {
+    cwd: root,
+    input: `${script.join("")}git status --short --ignored`,
+    env,
+    extendEnv: false,
+  });
+
+  expect(stdout.match(/(?<=^exit )\d+$/gm)?.join(" "), stdout).toBe("0 0 0 0 3 3 0 3");
+  expect(stdout).toContain("castle.yaml is valid");
+  expect(stdout).toContain("machine home-cp-1 would be created");
+  expect(stdout).toMatch(/its selector matches no pod[^]*^1 finding/m);
+  expect(stdout).toContain(listLines("text").join("\n"));
+  expect(stdout).toMatch(/exit 3\n D clusters\/home\/photos.yaml$/);
 });
