@@ -1,6 +1,7 @@
-// `npm test`, `test:suite`, `test:changed` and `test:all`: selects suites of test/suites.ts and runs them.
+// `npm test`, `test:cluster`, `test:suite`, `test:changed` and `test:all`: selects suites of test/suites.ts and runs them.
 import { parseArgs } from "node:util";
 import { execa } from "execa";
+import { isFailure } from "../src/errors/failure.ts";
 import { canRunLab } from "../test/fixtures/parts.ts";
 import { isFullRun } from "../test/fixtures/sampling.ts";
 import { TEST_SEED } from "../test/fixtures/test-seed.ts";
@@ -8,13 +9,16 @@ import { longSuites } from "../test/long-suites.ts";
 import { runSuites, runVitest } from "../test/run-suites.ts";
 import { listTests, ROOT, selectSuites } from "../test/select-suites.ts";
 import { buildOlderReleases } from "../test/setup/build-older-releases.ts";
+import { downloadParts, listParts, openHost, provideTools } from "../test/setup/provide-tools.ts";
 import type { Suite } from "../test/suite.ts";
-import { suites } from "../test/suites.ts";
+import { suites, unitSuite } from "../test/suites.ts";
 
 const USAGE = `npm run test:suite -- NAME… [--dry-run]
 npm run test:changed -- [--since REF] [--long] [--dry-run]
 npm run test:all -- [--since REF] [--dry-run]
 Suites: ${joinNames(suites)}`;
+const CLUSTER_HINT =
+  "These tests create no cluster. To test with real Talos nodes, run as root on Linux: npm run test:cluster";
 
 const { selected, isDryRun, isFull } = await parseCommandLine().catch((error: Error) => {
   console.error(`${error.message}\n\n${USAGE}`);
@@ -27,6 +31,11 @@ if (isDryRun) {
   console.log(
     `Suites: ${joinNames(selected)} (CASTLE_TEST_SEED=${TEST_SEED} CASTLE_TEST_FULL=${Number(isFull)})`,
   );
+  await prepare(selected).catch((error: unknown) => {
+    if (!isFailure(error)) throw error;
+    console.error(`✗ ${error.message}\n  → ${error.hint ?? ""}\nnpm test needs only Node.js and Git.`);
+    process.exit(1);
+  });
   await execa("npm", ["run", "--silent", "build"], { cwd: ROOT, stdio: "inherit" });
   // A failure here does not stop the other suites. This one builds again when it needs the parts, and fails then.
   if (canRunLab) for (const suite of selected) await buildOlderReleases(suite).catch(console.error);
@@ -34,8 +43,16 @@ if (isDryRun) {
     runStage: runVitest,
     print: console.log,
     maySkip: !canRunLab,
+    ...(selected.every((suite) => suite === unitSuite) && { next: CLUSTER_HINT }),
   });
   process.exitCode = hasPassed ? 0 : 1;
+}
+
+async function prepare(chosen: readonly Suite[]): Promise<void> {
+  const host = openHost();
+  await provideTools(chosen, host);
+  const [withParts, ...others] = chosen.filter((suite) => listParts(suite).length > 0);
+  if (withParts?.acceptsDownloads === true && others.length === 0) await downloadParts(withParts, host);
 }
 
 async function parseCommandLine() {

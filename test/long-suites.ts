@@ -23,7 +23,7 @@ export const longSuites: readonly Suite[] = [
     name: "hosts",
     tests: ["test/long/hosts-*"],
     covers: [
-      "src/lab/host-kernel.ts",
+      "src/lab/{host-kernel,privileges}.ts",
       "src/{lab/machine,parts}/**",
       "src/cli/{preflight,prerequisites,completion*}.ts",
       "src/context/{parts,programs}.ts",

@@ -24,12 +24,14 @@ interface RunOptions {
   readonly print: (line: string) => void;
   /** Where a lab can run, a skipped test is a failure. */
   readonly maySkip: boolean;
+  /** Printed before the last line. */
+  readonly next?: string;
 }
 
 /** Runs each suite up to its first stage that fails, and prints a summary. @returns whether all passed */
 export async function runSuites(
   suites: readonly Suite[],
-  { runStage, print, maySkip }: RunOptions,
+  { runStage, print, maySkip, next }: RunOptions,
 ): Promise<boolean> {
   const start = performance.now();
   const results: StageResult[] = [];
@@ -65,6 +67,7 @@ export async function runSuites(
         ? "The skipped tests need root on Linux, and the parts"
         : "As root on Linux no test may be skipped",
     );
+  if (next !== undefined) print(next);
   print(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
   return passed > 0 && !results.some(isFailure);
 }

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import picomatch from "picomatch";
 import type { Suite } from "./suite.ts";
-import { coreSuite, suites } from "./suites.ts";
+import { suites, unitSuite } from "./suites.ts";
 
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -22,12 +22,12 @@ export function listTests({ tests }: Suite): readonly string[] {
 
 /** The suites that cover one of these files, or use it as a test or fixture. */
 export function selectSuites(changed: readonly string[]): readonly Suite[] {
-  const coreTests = new Set(listTests(coreSuite));
+  const unitTests = new Set(listTests(unitSuite));
   return suites.filter((suite) => {
     const isCovered = picomatch([...suite.covers], { dot: true });
     const used = addFixtures(listTests(suite));
     // A unit test is stored beside the code that a suite covers, but does not change it.
-    return changed.some((file) => used.has(file) || (isCovered(file) && !coreTests.has(file)));
+    return changed.some((file) => used.has(file) || (isCovered(file) && !unitTests.has(file)));
   });
 }
 

@@ -15,6 +15,8 @@ export interface Suite {
   readonly parts?: readonly string[];
   /** The programs that its tests need besides those of a lab. */
   readonly tools?: readonly ToolRequirement[];
+  /** Its tests also pass with official images. The other suites replace downloaded parts with compiled ones. */
+  readonly acceptsDownloads?: boolean;
   /** The older versions of Talos and Kubernetes that its labs run. They are compiled before the first suite. */
   readonly versions?: readonly LabReleases[];
   /** The releases of castle that it installs. Their parts are compiled before the first suite. */

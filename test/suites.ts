@@ -4,12 +4,18 @@ import { monitoringSuites } from "./monitoring-suites.ts";
 import { previewSuites } from "./preview-suites.ts";
 import { API_SERVER, BARE, CHROMIUM, FLUX, PLATFORM, STORAGE, type Suite } from "./suite.ts";
 
-/** What `npm test` runs. */
+/** What `npm test` runs. It needs only Node.js and Git. */
+export const unitSuite: Suite = {
+  name: "unit",
+  tests: ["{src,bench}/**/*", "test/unit/!(package)"],
+  covers: ["**"],
+};
+
+/** What `npm run test:cluster` runs. */
 export const coreSuite: Suite = {
   name: "core",
   tests: [
-    "{src,bench}/**/*",
-    "test/unit/!(package)",
+    "test/contract/host/*",
     "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,maintenance,operators-lock}",
     "test/contract/hypervisor-{adopted,api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
@@ -19,6 +25,7 @@ export const coreSuite: Suite = {
   covers: ["**"],
   sets: PLATFORM,
   parts: [...API_SERVER, "talosctl"],
+  acceptsDownloads: true,
 };
 
 const regularSuites: readonly Suite[] = [
@@ -49,8 +56,14 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "parts",
-    tests: ["test/unit/package", "test/contract/{go-sources,probe}"],
-    covers: ["parts/**", "src/talos/proto/**", "scripts/{bundle,check-protos}.js", "package.json"],
+    tests: ["test/contract/{go-sources,probe}"],
+    covers: ["parts/**", "src/talos/proto/**", "scripts/check-protos.js"],
+  },
+  {
+    name: "install",
+    tests: ["test/unit/package", "test/contract/install", "test/e2e/installed"],
+    covers: ["scripts/{bundle,prepare,release-branch}.js", "package.json", "{parts,examples}/**"],
+    sets: BARE,
   },
   {
     name: "publish",
@@ -267,6 +280,7 @@ const regularSuites: readonly Suite[] = [
 
 /** Every test file belongs to exactly one of them. */
 export const suites: readonly Suite[] = [
+  unitSuite,
   coreSuite,
   ...configSuites,
   ...regularSuites,

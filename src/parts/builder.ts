@@ -21,7 +21,7 @@ import { GoToolchain } from "./go-toolchain.ts";
 import { type BuildContext, makePart } from "./make-part.ts";
 import { isNeededFirst } from "./part-sets.ts";
 import { isBuildable, type Part } from "./part.ts";
-import { type PartsPlan, planParts } from "./plan.ts";
+import { type PartsPlan, type PlanOptions, planParts } from "./plan.ts";
 import { withStoreLock } from "./store-lock.ts";
 import type { PartsStore } from "./store.ts";
 import { buildTools, ensureTools } from "./tool-requirements.ts";
@@ -45,13 +45,17 @@ interface Work extends BuildOptions {
 
 const PARALLEL_DOWNLOADS = 4;
 
-/** Builds those of these parts that are missing, broken or downloaded. @throws CastleError parts/… */
+/** Builds those of these parts that are missing, broken or, by default, downloaded. @throws CastleError parts/… */
 export async function ensureParts(
   store: PartsStore,
   names: readonly string[],
-  { installTools = false, ...options }: BuildOptions & { readonly installTools?: boolean },
+  {
+    installTools = false,
+    forceBuild = true,
+    ...options
+  }: BuildOptions & PlanOptions & { readonly installTools?: boolean },
 ): Promise<void> {
-  const plan = await planParts(store, names, { forceBuild: true });
+  const plan = await planParts(store, names, { forceBuild });
   await ensureTools(await buildTools(plan.builds, store.modules), installTools);
   await applyPlan(store, plan, options);
 }

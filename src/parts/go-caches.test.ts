@@ -22,7 +22,10 @@ beforeEach(async () => {
   for (const module of MODULES) await unpack(module);
   await write(join(caches.build, "00/compiled-d"), ["x"]);
 });
-afterEach(() => rm(home, { recursive: true, force: true }));
+afterEach(async () => {
+  await caches.drop();
+  await rm(home, { recursive: true, force: true });
+});
 
 const MODULES = [
   "github.com/!azure/sdk@v1.2.0+incompatible",

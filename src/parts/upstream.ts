@@ -78,6 +78,11 @@ function findProgram({ name, version }: Part, { os, architecture }: HostPlatform
       return { ...describeImage("ghcr.io/letsencrypt/pebble", number), program: "app" };
     case "coredns":
       return { ...describeImage("registry.k8s.io/coredns/coredns", version), program: name };
+    case "kube-apiserver":
+      return { ...describeImage(`registry.k8s.io/${name}`, version), program: `usr/local/bin/${name}` };
+    case "etcd":
+    case "etcdctl":
+      return { ...describeImage("registry.k8s.io/etcd", number), program: `usr/local/bin/${name}` };
     default:
       return undefined;
   }

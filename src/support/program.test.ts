@@ -1,5 +1,9 @@
-import { kill } from "node:process";
-import { expect, it } from "vitest";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { execPath, kill } from "node:process";
+import { expect, it, onTestFinished } from "vitest";
+import { identify } from "./process-identity.ts";
 import { runProgram } from "./program.ts";
 
 const shell = (script: string, call: Partial<Parameters<typeof runProgram>[2]> = {}) =>
@@ -23,15 +27,22 @@ it("tolerates a program that does not read its input", async () => {
 it("at the timeout, also terminates child processes that hold the program's pipes", async () => {
   const end = await shell("sleep 600 & echo $!; wait", { timeout: 200 });
   expect(end).toMatchObject({ stopped: "late", exitCode: undefined, endedBy: "SIGTERM" });
-  expect(await stateOf(end?.stdout.toString())).toMatch(/^(?:Z|$)/);
+  expect(await identify(Number(end?.stdout.toString()))).toBeUndefined();
 });
 
 it("kills a program that ignores SIGTERM, and does not wait for its detached children", async () => {
-  const end = await shell("trap '' TERM; setsid sleep 20 & echo $!; while :; do sleep 1; done", {
-    timeout: 200,
-  });
-  expect(end).toMatchObject({ stopped: "late", endedBy: "SIGKILL" });
-  kill(Number(end?.stdout.toString()), "SIGKILL");
+  const { signal, abort } = interruption();
+  const folder = await mkdtemp(join(tmpdir(), "castle-program-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const script = `process.on("SIGTERM", () => {});
+    const { pid } = child_process.spawn("sleep", ["600"], { detached: true, stdio: "inherit" });
+    fs.writeFileSync("child", String(pid));`;
+  const running = runProgram(execPath, ["-e", script], { cwd: folder, timeout: 60_000, signal });
+  const readChild = async () => Number(await readFile(join(folder, "child"), "utf8"));
+  await expect.poll(readChild).toBeGreaterThan(0);
+  abort();
+  expect(await running).toMatchObject({ stopped: "interrupted", endedBy: "SIGKILL" });
+  kill(await readChild(), "SIGKILL");
 });
 
 it("stops a program when it is interrupted, even before it has started", async () => {
@@ -41,12 +52,6 @@ it("stops a program when it is interrupted, even before it has started", async (
   expect((await running)?.stopped).toBe("interrupted");
   expect((await shell("sleep 600", { signal }))?.stopped).toBe("interrupted");
 });
-
-/** The state as ps prints it; Z: the process has ended, and its parent has not reaped it. */
-async function stateOf(pid = "0"): Promise<string> {
-  const end = await runProgram("ps", ["-o", "stat=", "-p", pid.trim()], { timeout: 60_000 });
-  return end?.stdout.toString() ?? "no ps";
-}
 
 function interruption() {
   const controller = new AbortController();

@@ -32,7 +32,7 @@ const platformShape = raisedShape.extend({
 });
 const openedShape = z.object({ kind: z.literal("SiteOpened"), host: z.literal(HOST), url: z.url() });
 
-/** The one cluster of `npm test`: five real nodes with the platform, from `castle up` to `castle down`. */
+/** The one cluster of `npm run test:cluster`: five real nodes with the platform, from `castle up` to `castle down`. */
 describe.skipIf(!canRunLab)("a cluster in the lab", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];

@@ -24,7 +24,7 @@ it("every test file belongs to exactly one suite of test/suites.ts", () => {
   expect(tests.filter((file) => assigned.filter((one) => one === file).length !== 1)).toEqual([]);
 });
 
-it("npm test has one file that creates a cluster", () => {
+it("npm run test:cluster has one file that creates a cluster", () => {
   expect(listTests(coreSuite).filter((file) => /^test\/(e2e|long)\//.test(file))).toEqual([
     "test/e2e/castle.test.ts",
   ]);
@@ -46,15 +46,15 @@ it.each(suites)(
 
 it.each([
   [[], ""],
-  [["README.md", ".ci/run"], "core"],
-  [["src/backup/retention.ts"], "core backup volumes"],
-  [["src/backup/retention.test.ts"], "core"],
-  [["src/machines/deleted.ts", "dashboard/app.tsx"], "core infra doctor"],
-  [["src/cli/commands/ghosts.run.ts"], "core nodes"],
-  [["parts/exporter/flux.go"], "core lab parts"],
-  [["test/e2e/upgrade.test.ts"], "core upgrade"],
-  [["test/fixtures/chaos-walk.ts"], "core nodes"],
-  [["test/contract/machine/starter.ts"], "core lab"],
+  [["README.md", ".ci/run"], "unit core"],
+  [["src/backup/retention.ts"], "unit core backup volumes"],
+  [["src/backup/retention.test.ts"], "unit"],
+  [["src/machines/deleted.ts", "dashboard/app.tsx"], "unit core infra doctor"],
+  [["src/cli/commands/ghosts.run.ts"], "unit core nodes"],
+  [["parts/exporter/flux.go"], "unit core lab parts install"],
+  [["test/e2e/upgrade.test.ts"], "unit core upgrade"],
+  [["test/fixtures/chaos-walk.ts"], "unit core nodes"],
+  [["test/contract/machine/starter.ts"], "unit core lab"],
 ])("changes to %j select the suites '%s'", (changed, names) => {
   const selected = selectSuites(changed).filter((suite) => !longSuites.includes(suite));
   expect(selected.map(({ name }) => name).join(" ")).toBe(names);
@@ -72,12 +72,12 @@ it.each(Object.keys(releases))("long-released has a test file for the release %s
   expect(files).toContain(`test/long/released-${release}.test.ts`);
 });
 
-/** Runs the suites core and small, with this result of the contract stage. */
+/** Runs the suites unit, core and small, with this result of the contract stage. */
 async function runWith(contract: Partial<StageResult>, maySkip = false) {
   const stages: string[] = [];
   const lines: string[] = [];
   const hasPassed = await runSuites(
-    suites.filter(({ name }) => name === "core" || name === "small"),
+    suites.filter(({ name }) => ["unit", "core", "small"].includes(name)),
     {
       runStage: async (project) => {
         stages.push(project);
@@ -117,7 +117,7 @@ describe("a run of suites", () => {
   it("prints the duration of each suite and of its stages", async () => {
     const { lines } = await runWith({ failed: 1 });
     expect(lines.slice(-4, -1).map((line) => line.replaceAll(/\d+ /g, "N "))).toEqual([
-      "core: FAILED in N s (unit N s, contract failed after N s, e2e not run)",
+      "core: FAILED in N s (contract failed after N s, e2e not run)",
       "small: ok in N s (e2e N s)",
       "All suites: N min",
     ]);

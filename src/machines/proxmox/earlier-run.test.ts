@@ -54,9 +54,10 @@ describe("clearEarlierRun", () => {
   });
 
   it("stops an orphaned Terraform process, even if it ignores SIGINT", async () => {
-    const terraform = await program("terraform", "sleep 30 & wait");
-    // In the background of a shell a program ignores interrupts, and loses its parent when the shell ends.
-    const { stdout } = await execa("sh", ["-c", `setsid ${terraform} >/dev/null 2>&1 & echo $!; sleep 0.2`]);
+    const terraform = await program("terraform", "trap '' INT; echo; sleep 30 & wait");
+    const parent = `const child = child_process.spawn(process.argv[1], { detached: true });
+      child.stdout.on("data", () => process.stdout.write(String(child.pid), () => process.exit()));`;
+    const { stdout } = await execa(process.execPath, ["-e", parent, terraform]);
     const orphan = Number(stdout);
     expect(isAlive(orphan)).toBe(true);
     await recordRun(directory, orphan);

@@ -4,18 +4,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, describe, it } from "vitest";
 import { stringify } from "yaml";
-import { memoryStore } from "../../../test/fixtures/memory-store.ts";
-import { buildKubeconfig } from "../../kubernetes/kubeconfig.ts";
-import { serverCertificate } from "../../lab/hypervisor/certificate.ts";
-import type { SecretStore } from "../../secrets/store.ts";
-import { run } from "../../support/run.ts";
-import { Secret } from "../../support/secret.ts";
+import { memoryStore } from "../../fixtures/memory-store.ts";
+import { buildKubeconfig } from "../../../src/kubernetes/kubeconfig.ts";
+import { serverCertificate } from "../../../src/lab/hypervisor/certificate.ts";
+import type { SecretStore } from "../../../src/secrets/store.ts";
+import { run } from "../../../src/support/run.ts";
+import { Secret } from "../../../src/support/secret.ts";
 import {
   isStillValid,
   parseClientCertificate,
   type CredentialName,
   withRenewedCredentials,
-} from "./saved-credentials.ts";
+} from "../../../src/lifecycle/infrastructure/saved-credentials.ts";
 
 let certificateFolder = "";
 let certificate = "";

@@ -2,10 +2,10 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { canRunLab } from "../../../test/fixtures/parts.ts";
-import { ContainerMachines } from "./container-machines.ts";
-import type { MachineConfig } from "./machine.ts";
-import { machineNames } from "./names.ts";
+import { canRunLab } from "../../fixtures/parts.ts";
+import { ContainerMachines } from "../../../src/lab/machine/container-machines.ts";
+import type { MachineConfig } from "../../../src/lab/machine/machine.ts";
+import { machineNames } from "../../../src/lab/machine/names.ts";
 
 const VERSIONS = ["v1.11.5", "v1.12.6"];
 let location: { readonly lab: string; readonly state: string };

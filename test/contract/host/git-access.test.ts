@@ -2,11 +2,15 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { memoryStore } from "../../../../test/fixtures/memory-store.ts";
-import type { SecretStore } from "../../../secrets/store.ts";
-import { parseSpec } from "../../../spec/parse.ts";
-import { Secret } from "../../../support/secret.ts";
-import { parseHostKeys, ensureGitAccess, readGitAccess } from "./git-access.ts";
+import { memoryStore } from "../../fixtures/memory-store.ts";
+import type { SecretStore } from "../../../src/secrets/store.ts";
+import { parseSpec } from "../../../src/spec/parse.ts";
+import { Secret } from "../../../src/support/secret.ts";
+import {
+  parseHostKeys,
+  ensureGitAccess,
+  readGitAccess,
+} from "../../../src/lifecycle/platform/gitops/git-access.ts";
 
 function runOn(store: SecretStore) {
   const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");

@@ -6,15 +6,15 @@ import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
-import { SiteSource } from "../../test/fixtures/site-source.ts";
-import type { UpgradeStep } from "../operations/upgrade/path.ts";
-import { parsePublication } from "../spec/publication.ts";
-import { app } from "./app.ts";
-import { listCommands, listFlags } from "./command-line.ts";
-import { formatMarkdown } from "./commands/diff-markdown.ts";
-import { formatPlan } from "./commands/upgrade-output.ts";
+import { SiteSource } from "../../fixtures/site-source.ts";
+import type { UpgradeStep } from "../../../src/operations/upgrade/path.ts";
+import { parsePublication } from "../../../src/spec/publication.ts";
+import { app } from "../../../src/cli/app.ts";
+import { listCommands, listFlags } from "../../../src/cli/command-line.ts";
+import { formatMarkdown } from "../../../src/cli/commands/diff-markdown.ts";
+import { formatPlan } from "../../../src/cli/commands/upgrade-output.ts";
 
-const page = readFileSync(new URL("../../docs/ci.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/ci.md", import.meta.url), "utf8");
 const blocks = [...page.matchAll(/```yaml\n([\s\S]*?)```/g)].map(([, text = ""]) => text);
 
 const step = z.object({

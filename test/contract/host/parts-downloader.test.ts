@@ -1,22 +1,21 @@
-import { existsSync } from "node:fs";
 import { randomBytes } from "node:crypto";
 import { mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { zipSync } from "fflate";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { partsStore } from "../../test/fixtures/parts.ts";
-import { packProgram, UpstreamMirror } from "../../test/fixtures/upstream-mirror.ts";
-import type { HostPlatform } from "../support/architecture.ts";
-import { metallb } from "../platform/metallb.ts";
-import { versions } from "../versions.ts";
-import { sha256 } from "../support/sha256.ts";
-import { writeFileAtomic } from "../support/write-file.ts";
-import { applyPlan } from "./builder.ts";
-import { partsCatalogue } from "./catalogue.ts";
-import { Downloader } from "./downloader.ts";
-import { planParts } from "./plan.ts";
-import { PartsStore } from "./store.ts";
+import { partsStore } from "../../fixtures/parts.ts";
+import { packProgram, UpstreamMirror } from "../../fixtures/upstream-mirror.ts";
+import type { HostPlatform } from "../../../src/support/architecture.ts";
+import { metallb } from "../../../src/platform/metallb.ts";
+import { versions } from "../../../src/versions.ts";
+import { sha256 } from "../../../src/support/sha256.ts";
+import { writeFileAtomic } from "../../../src/support/write-file.ts";
+import { applyPlan } from "../../../src/parts/builder.ts";
+import { partsCatalogue } from "../../../src/parts/catalogue.ts";
+import { Downloader } from "../../../src/parts/downloader.ts";
+import { planParts } from "../../../src/parts/plan.ts";
+import { PartsStore } from "../../../src/parts/store.ts";
 
 const LINUX = { os: "linux", architecture: "amd64" } as const;
 const MAC = { os: "darwin", architecture: "arm64" } as const;
@@ -68,6 +67,9 @@ test.each([
   "pebble",
   "coredns",
   "restic",
+  "kube-apiserver",
+  "etcd",
+  "etcdctl",
 ])("%s is downloaded once, as an executable file", async (name) => {
   const { store, download, publish } = open();
   await publish(name);
@@ -94,7 +96,7 @@ test("Flux' release manifests are downloaded even in a forced build, and verifie
   expect(await readFile(await store.resolve(name), "utf8")).toBe("kind: List");
 });
 
-test.skipIf(!existsSync("/usr/bin/bzip2"))("a Mac gets restic from its compressed release", async () => {
+test("a Mac gets restic from its compressed release", async () => {
   const { store, download, publish } = open(MAC);
   await publish("restic");
   await download("restic");

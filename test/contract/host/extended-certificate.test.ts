@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { run } from "../support/run.ts";
-import { Secret } from "../support/secret.ts";
-import { extendCertificate } from "./extended-certificate.ts";
+import { run } from "../../../src/support/run.ts";
+import { Secret } from "../../../src/support/secret.ts";
+import { extendCertificate } from "../../../src/talos/extended-certificate.ts";
 
 let folder: string;
 beforeAll(async () => {

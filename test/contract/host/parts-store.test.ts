@@ -5,16 +5,16 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { StepEvent } from "../journal/step.ts";
-import { exportParts, importParts } from "./archive.ts";
-import { ensureParts, startPlan } from "./builder.ts";
-import { planParts } from "./plan.ts";
-import { partsCatalogue } from "./catalogue.ts";
-import type { Part } from "./part.ts";
-import { allPartSets } from "./part-sets.ts";
-import { PartsStore } from "./store.ts";
-import { identify } from "../support/process-identity.ts";
-import { withStoreLock } from "./store-lock.ts";
+import type { StepEvent } from "../../../src/journal/step.ts";
+import { exportParts, importParts } from "../../../src/parts/archive.ts";
+import { ensureParts, startPlan } from "../../../src/parts/builder.ts";
+import { planParts } from "../../../src/parts/plan.ts";
+import { partsCatalogue } from "../../../src/parts/catalogue.ts";
+import type { Part } from "../../../src/parts/part.ts";
+import { allPartSets } from "../../../src/parts/part-sets.ts";
+import { PartsStore } from "../../../src/parts/store.ts";
+import { identify } from "../../../src/support/process-identity.ts";
+import { withStoreLock } from "../../../src/parts/store-lock.ts";
 
 const execute = promisify(execFile);
 let home: string;
@@ -266,7 +266,7 @@ describe("the catalogue", () => {
       for (const need of needs) expect(seen).toContain(need);
       seen.add(name);
     }
-    const modules = new URL("../../parts", import.meta.url).pathname;
+    const modules = new URL("../../../parts", import.meta.url).pathname;
     const store = new PartsStore({
       catalogue: partsCatalogue,
       architecture: "amd64",
@@ -295,7 +295,7 @@ describe("the catalogue", () => {
       catalogue: partsCatalogue,
       architecture: "amd64",
       root: join(home, "cache"),
-      modules: new URL("../../parts", import.meta.url).pathname,
+      modules: new URL("../../../parts", import.meta.url).pathname,
     });
     const sets = (await store.missing(store.defaultParts())).map(({ set }) => set);
     expect(new Set(sets)).toEqual(new Set(["machines"]));
