@@ -67,7 +67,7 @@ async function upgradeOnce(place: CastlePlace): Promise<Steps> {
   await castle(place, ["parts", "build"], BUILD_TIMEOUT_MS);
   await castle(place, ["up"]);
   const upgrade = (...args: readonly string[]) =>
-    measure(() => castle(place, ["upgrade", "--no-prove", ...args], STEP_TIMEOUT_MS));
+    measure(() => castle(place, ["upgrade", "--no-verify", ...args], STEP_TIMEOUT_MS));
   const steps = {
     talos: await upgrade("--until", `talos-1.${minorOf(versions.talos)}`),
     kubernetes: await upgrade(),

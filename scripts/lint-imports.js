@@ -1,4 +1,4 @@
-// A plugin for oxlint that enforces the order of the tables in docs/architecture.md.
+// A plugin for oxlint that enforces the tables in docs/architecture.md: the order of imports, and who reads the environment.
 import { readFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -56,4 +56,56 @@ function create(context) {
   };
 }
 
-export default { meta: { name: "castle" }, rules: { "import-order": { create } } };
+const PROCESS_MODULE = /^(node:)?process$/;
+const PROCESS_INPUTS = new Set(["default", "env", "loadEnvFile", "argv", "stdin", "stdout", "stderr"]);
+const GLOBAL_OBJECT = /^(globalThis|global)$/;
+const ENVIRONMENT_READERS = [
+  ...page
+    .split("| Reads the environment itself |")[1]
+    .split("\n\n")[0]
+    .matchAll(/`(src\/[^`]+)`/g),
+].map(([, path]) => path);
+
+const nameOf = (node) => node?.name ?? node?.value;
+
+/** Any use of the whole `process` counts, because an alias or a computed key could hide what is read from it. */
+function createProcessRule(context) {
+  const file = toPath(context.filename);
+  const isListed = ENVIRONMENT_READERS.some((path) => `${file}/`.startsWith(`${path}/`));
+  if (file.startsWith("src/cli/") || (isListed && !ENVIRONMENT_READERS.includes(file))) return {};
+  const message = "Only src/cli reads the environment, arguments, and streams; pass the value from there";
+  const report = (node) => context.report({ node, message });
+  const isForbidden = (specifier) => {
+    const name = nameOf(specifier.type === "ExportSpecifier" ? specifier.local : specifier.imported);
+    return name === undefined || (PROCESS_INPUTS.has(name) && !(isListed && name === "env"));
+  };
+  const checkModule = (node) => {
+    if (PROCESS_MODULE.test(node.source?.value) && (node.specifiers?.some(isForbidden) ?? true)) report(node);
+  };
+  return {
+    ImportDeclaration: checkModule,
+    ImportExpression: checkModule,
+    ExportNamedDeclaration: checkModule,
+    ExportAllDeclaration: checkModule,
+    MemberExpression: (node) => {
+      if (GLOBAL_OBJECT.test(node.object.name) && nameOf(node.property) === "process") report(node);
+    },
+    VariableDeclarator: (node) => {
+      if (
+        GLOBAL_OBJECT.test(node.init?.name) &&
+        node.id.properties?.some(({ key }) => nameOf(key) === "process")
+      )
+        report(node);
+    },
+    Program: () => {
+      const { through, set } = context.sourceCode.scopeManager.scopes[0];
+      for (const { identifier } of [...through, ...(set.get("process")?.references ?? [])])
+        if (identifier.name === "process") report(identifier);
+    },
+  };
+}
+
+export default {
+  meta: { name: "castle" },
+  rules: { "import-order": { create }, "no-process": { create: createProcessRule } },
+};

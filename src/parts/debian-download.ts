@@ -1,5 +1,4 @@
 import { basename, join } from "node:path";
-import { env as processEnvironment } from "node:process";
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
 import { machineArchitecture } from "../support/architecture.ts";
@@ -16,8 +15,8 @@ export interface DebianDownloadOptions {
   readonly downloads: string;
   /** By default this machine's. */
   readonly architecture?: "amd64" | "arm64" | undefined;
-  /** Has the mirror and proxy settings; by default this process's. */
-  readonly env?: Environment | undefined;
+  /** Has the mirror and proxy settings. */
+  readonly env: Environment;
   readonly signal?: AbortSignal | undefined;
   /** Called for each package that comes without its security update. */
   readonly onWarning?: ((message: string) => void) | undefined;
@@ -61,7 +60,7 @@ export async function downloadDebianPackages(
   pins: Readonly<Record<string, PackagePins>> = pinned[options.architecture ?? machineArchitecture()],
 ): Promise<readonly string[]> {
   if (names.length === 0) return [];
-  const mirrors = await findDebianMirrors(options.env ?? processEnvironment, pinned.snapshot);
+  const mirrors = await findDebianMirrors(options.env, pinned.snapshot);
   const run = { ...options, mirrors, unreachable: new Set<string>() };
   const started: Promise<string>[] = [];
   try {

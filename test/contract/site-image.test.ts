@@ -32,6 +32,7 @@ describe.runIf(canRunLab)("a site's image", () => {
       folder: base,
       configuration: new URL("../../parts/nginx", import.meta.url).pathname,
       downloads: join(home, "downloads"),
+      env: process.env,
       architecture: "amd64",
     });
     const layout = join(home, "site");

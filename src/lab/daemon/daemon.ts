@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { mkdir } from "node:fs/promises";
 import type { Server } from "node:http";
-import { env, pid } from "node:process";
+import { pid } from "node:process";
 import type { Report } from "../../journal/step.ts";
 import { Secret } from "../../support/secret.ts";
 import { type LockHolder, withProcessLock } from "../../support/process-lock.ts";
@@ -27,6 +27,7 @@ import { type MachineControls, createMachineControls } from "./machine-controls.
 import { mapPodEndpoint } from "./pod-endpoint.ts";
 import { SettingsFile } from "./settings-file.ts";
 import type { LabSettings } from "./settings.ts";
+import type { Environment } from "../../support/http.ts";
 import { createSystemHandlers } from "./system-handlers.ts";
 import { dropUnusedSystems, findSystem, listSystems } from "./systems.ts";
 
@@ -35,6 +36,8 @@ export interface DaemonOptions {
   readonly settings: LabSettings;
   /** As `identifyProgram` returns it. */
   readonly program: string;
+  /** Has the proxy and mirror settings of the uplink. */
+  readonly env: Environment;
   /** Stops the daemon, leaving the LAN and machines running for the next one. */
   readonly signal: AbortSignal;
   /** A line for the daemon's log. No secrets. */
@@ -79,7 +82,7 @@ function alreadyRunningError(lab: string, holder: LockHolder | undefined): Castl
 }
 
 async function serve(
-  { folders, settings, program, signal, log }: DaemonOptions,
+  { folders, settings, program, env, signal, log }: DaemonOptions,
   onClose: (closer: Closer) => void,
 ): Promise<void> {
   let control: Server | undefined;

@@ -37,7 +37,10 @@ export async function buildNextImager(castle: CastleCommand, version = nextPatch
     files: await renumber(pieces.files, ["etc/os-release"]),
   };
   const imager = at("imager");
-  await assembleImager({ ...pieces, ...renumbered }, { downloads: store.downloads, folder: imager });
+  await assembleImager(
+    { ...pieces, ...renumbered },
+    { downloads: store.downloads, folder: imager, env: process.env },
+  );
   return imager;
 }
 

@@ -12,7 +12,8 @@ export async function serveLab(this: CommandLine, _flags: object, lab: string): 
   const settings = await readSettings(folders);
   if (settings === undefined) throw new Error(`lab ${lab} has no settings in ${folders.settings}`);
   const log = (line: string) => this.process.stdout.write(`${this.now().toISOString()} ${line}\n`);
-  await runDaemon({ folders, settings, program: await identifyProgram(this), signal: this.signal, log });
+  const { env, signal } = this;
+  await runDaemon({ folders, settings, program: await identifyProgram(this), env, signal, log });
 }
 
 /** The process in the lab's network, which the daemon starts. */
