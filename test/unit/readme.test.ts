@@ -88,3 +88,15 @@ test("the README's tour works with only Node.js and Git, and creates nothing", a
   expect(stdout).toContain(listLines("text").join("\n"));
   expect(stdout).toMatch(/exit 3\n D clusters\/home\/photos.yaml$/);
 });
+
+test("docs/troubleshooting.md links to every section of another page that fixes a problem", () => {
+  const linked = new Set(
+    linksOf("docs/troubleshooting.md").map(({ target, anchor }) => `${target}#${anchor}`),
+  );
+  const sections = pages
+    .filter((page) => /^docs\/(?!troubleshooting|commands)[^/]+$/.test(page))
+    .flatMap((page) => anchors(page).map((anchor) => `${page}#${anchor}`))
+    .filter((section) => /#(troubleshoot|fix-|repair-|recover-|resolve-|resume-)/.test(section));
+  expect(sections.length).toBeGreaterThan(10);
+  expect(sections.filter((section) => !linked.has(section))).toEqual([]);
+});

@@ -151,7 +151,7 @@ function suggestFix({ after: { kind }, owner }: ObjectPair, fields: readonly str
       return `keep the old value; add a ${kind} with another name, copy the data, and switch the application in a later commit`;
     case "StatefulSet":
       return fields.includes("spec.volumeClaimTemplates")
-        ? "keep the old volumeClaimTemplates; to get more space, raise the size of the existing claims with kubectl edit pvc"
+        ? "keep the old volumeClaimTemplates; to get more space, increase the size of the existing claims with kubectl edit pvc"
         : "keep the old value, or merge and then delete only the StatefulSet with kubectl delete --cascade=orphan, which keeps its pods and claims";
     case "CustomResourceDefinition":
       return fields.includes("spec.versions")
