@@ -22,7 +22,10 @@ const TARGET_VARIABLES = [
 const MAIN_BRANCHES = ["main", "master"];
 
 /** @throws CastleError diff/no-base, diff/incomplete-clone */
-export async function findBase(checkout: Checkout, given: string | undefined): Promise<Base> {
+export async function findBase(
+  checkout: Checkout,
+  given: string | undefined,
+): Promise<Base & { readonly laterCommits: number }> {
   const [head, merging] = await Promise.all([verify(checkout, "HEAD"), verify(checkout, "MERGE_HEAD")]);
   if (head === "") {
     throw new CastleError("diff/no-base", {
@@ -38,7 +41,8 @@ export async function findBase(checkout: Checkout, given: string | undefined): P
   const parents = merging === "" ? [head] : [head, merging];
   const commit = await readGit(checkout, ["merge-base", tip, ...parents], { accept: [1] });
   if (commit === "") throw await explain(checkout, `${quoteMessage(name)} and HEAD have no common commit`);
-  return { name, commit };
+  const later = await readGit(checkout, ["rev-list", "--count", `${commit}..${tip}`, "--"]);
+  return { name, commit, laterCommits: Number(later) };
 }
 
 async function chooseDefault(checkout: Checkout): Promise<string> {

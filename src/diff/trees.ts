@@ -17,6 +17,8 @@ export interface Trees {
   /** The relative paths that differ. */
   readonly changed: readonly string[];
   readonly base: Base;
+  /** How many commits the base has after the merge base. They are not compared. */
+  readonly laterCommits: number;
   /** The real working tree. */
   readonly root: string;
   /** The messages of the commits since the merge base. */
@@ -40,7 +42,7 @@ export async function withTrees<T>(
   work: (trees: Trees) => Promise<T>,
 ): Promise<T> {
   const checkout = await openCheckout(context);
-  const base = await findBase(checkout, baseName);
+  const { laterCommits, ...base } = await findBase(checkout, baseName);
   const [listing, messages] = await Promise.all([
     runGit(checkout, ["ls-tree", "-r", "-z", base.commit]),
     readGit(checkout, ["rev-list", "--format=%B", "--encoding=UTF-8", `${base.commit}..HEAD`, "--"]),
@@ -68,7 +70,17 @@ export async function withTrees<T>(
     ];
     const root = checkout.cwd;
     const findTrusted = (path: string) => findTrustedFile(path, { root, before, versions: [old, index] });
-    return await work({ before, after, changed, base, root, messages, unrendered, findTrusted });
+    return await work({
+      before,
+      after,
+      changed,
+      base,
+      laterCommits,
+      root,
+      messages,
+      unrendered,
+      findTrusted,
+    });
   } finally {
     await scratch.remove();
   }

@@ -9,6 +9,7 @@ import type { DiffReport } from "../../diff/report.ts";
 import { type Trees, withTrees } from "../../diff/trees.ts";
 import { runStep } from "../../journal/step.ts";
 import { getAt } from "../../spec/config-tree.ts";
+import { formatCount } from "../../support/format.ts";
 import { addLiveData, type ClusterAccess } from "./live-claims.ts";
 import { findNodeRestarts } from "./node-restarts.ts";
 
@@ -30,7 +31,8 @@ export async function diffRepository(context: HostContext, base: string | undefi
       trees.changed.length === 0
         ? { reports: [], rehearsal: rehearsed && { skipped: "No file changed." } }
         : await examineChange(context, trees, options, rehearsed);
-    const merged = mergeReports([...reports, { unrendered: trees.unrendered }]);
+    const unrendered = [...trees.unrendered, ...describeLaterCommits(trees, mergeReports(reports))];
+    const merged = mergeReports([...reports, { unrendered }]);
     const data = await addLiveData(context, trees, options, merged);
     const report = acknowledge({ ...merged, data }, [
       ...(options.accept ?? []),
@@ -38,6 +40,23 @@ export async function diffRepository(context: HostContext, base: string | undefi
     ]);
     return { base: trees.base, changedFiles: trees.changed.length, ...report, ...found };
   });
+}
+
+/** The later commits may have added a claim to a namespace that this change deletes. */
+function describeLaterCommits(
+  { base, laterCommits }: Trees,
+  { objects }: DiffReport,
+): DiffReport["unrendered"] {
+  if (laterCommits === 0) return [];
+  return [
+    {
+      object: `Branch ${base.name}`,
+      reason: `it has ${formatCount(laterCommits, "later commit")} that castle did not compare; run git merge ${base.name}, and then castle diff again`,
+      isAffected: objects.some(
+        ({ object, change }) => change === "removed" && object.startsWith("Namespace "),
+      ),
+    },
+  ];
 }
 
 async function loadRehearsed(context: HostContext, file: string): Promise<CastleContext> {
