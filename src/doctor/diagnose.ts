@@ -6,6 +6,7 @@ import { certificateName } from "./diseases/certificate-name.ts";
 import { certificateStuck } from "./diseases/certificate-stuck.ts";
 import { clusterDns } from "./diseases/cluster-dns.ts";
 import { crashLoop } from "./diseases/crash-loop.ts";
+import { databaseVolume } from "./diseases/database-volume.ts";
 import { entryPointPort } from "./diseases/entry-point-port.ts";
 import { etcdAlarm } from "./diseases/etcd-alarm.ts";
 import { etcdSlowDisk } from "./diseases/etcd-slow-disk.ts";
@@ -31,6 +32,7 @@ import { poolClash } from "./diseases/pool-clash.ts";
 import { poolReference } from "./diseases/pool-reference.ts";
 import { privilegedPort } from "./diseases/privileged-port.ts";
 import { refusedObject } from "./diseases/refused-object.ts";
+import { rollingVolume } from "./diseases/rolling-volume.ts";
 import { rootImage } from "./diseases/root-image.ts";
 import { routeParent } from "./diseases/route-parent.ts";
 import { secretsOutOfStep } from "./diseases/secrets-out-of-step.ts";
@@ -80,6 +82,8 @@ export const diseases: readonly Disease[] = [
   missingNamespace,
   missingExtension,
   ...applicationDiseases,
+  databaseVolume,
+  rollingVolume,
   poolClash,
   poolReference,
   loadBalancerAddress,

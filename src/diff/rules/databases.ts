@@ -9,9 +9,15 @@ import type { Manifest } from "../../doctor/manifests/manifest.ts";
 import { type Fields, textOf } from "../../doctor/repository/objects.ts";
 import { type ClusterChange, formatObject, identify, type Owner, pairObjects } from "../owner.ts";
 import type { Problem } from "../report.ts";
-import { classifyStep, type EngineVersion, formatEngineVersion, readEngineVersion } from "./engines.ts";
+import {
+  classifyStep,
+  type EngineVersion,
+  formatEngineVersion,
+  readEngineVersion,
+  splitImage,
+} from "../../doctor/manifests/database-engines.ts";
 import { qualifyKind, readPath } from "./fields.ts";
-import { type ImageUse, listInlineImages, pairUnrendered, readPodSpec, splitImage } from "./images.ts";
+import { type ImageUse, listInlineImages, pairUnrendered, readPodSpec } from "./images.ts";
 import { isSkipped } from "../data/policies.ts";
 
 interface Database extends EngineVersion {

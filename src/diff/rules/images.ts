@@ -14,14 +14,6 @@ export interface ImageUse {
   readonly parents: readonly Fields[];
 }
 
-export function splitImage(image: string): { repository: string; tag: string } {
-  const [named = ""] = image.split("@");
-  const colon = named.lastIndexOf(":");
-  return colon > named.lastIndexOf("/")
-    ? { repository: named.slice(0, colon), tag: named.slice(colon + 1) }
-    : { repository: named, tag: "" };
-}
-
 /** Undefined unless the object is a pod or a built-in workload. */
 export function readPodSpec(object: Manifest): unknown {
   const kind = qualifyKind(object);

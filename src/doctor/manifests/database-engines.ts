@@ -1,4 +1,13 @@
-import { splitImage } from "./images.ts";
+import { posix } from "node:path";
+import { selectString, selectStrings, selectValues } from "./fields.ts";
+
+export function splitImage(image: string): { repository: string; tag: string } {
+  const [named = ""] = image.split("@");
+  const colon = named.lastIndexOf(":");
+  return colon > named.lastIndexOf("/")
+    ? { repository: named.slice(0, colon), tag: named.slice(colon + 1) }
+    : { repository: named, tag: "" };
+}
 
 export interface Engine {
   readonly name: string;
@@ -99,4 +108,44 @@ export function formatEngineVersion({ engine, major, minor }: EngineVersion): st
   if (major === Infinity) return `the newest ${engine.name}`;
   const showsMinor = minor >= 0 && (engine.hasOneWayMinors ?? major < (engine.twoPartsBelow ?? 0));
   return `${engine.name} ${major}${showsMinor ? `.${minor}` : ""}`;
+}
+
+/** In the official image, and in Bitnami's. */
+const DEFAULTS = new Map(
+  Object.entries({
+    PostgreSQL: ["/var/lib/postgresql/data", "/bitnami/postgresql/data"],
+    MySQL: ["/var/lib/mysql", "/bitnami/mysql/data"],
+    MariaDB: ["/var/lib/mysql", "/bitnami/mariadb/data"],
+    MongoDB: ["/data/db", "/bitnami/mongodb/data/db"],
+    Elasticsearch: ["/usr/share/elasticsearch/data", "/bitnami/elasticsearch/data"],
+    OpenSearch: ["/usr/share/opensearch/data", "/bitnami/opensearch/data"],
+    Redis: ["/data"],
+    Valkey: ["/data"],
+  }),
+);
+
+/** In the folder of a PostgreSQL whose tag follows the newest release. */
+export const UNKNOWN_MAJOR = "MAJOR";
+
+/** Where a container's database keeps its files. Undefined if it has none, or the folder is unknown. */
+export function findDatabaseFolder(
+  container: unknown,
+): (EngineVersion & { readonly path: string }) | undefined {
+  const image = selectString(container, "image") ?? "";
+  const version = readEngineVersion(image);
+  if (version === undefined) return undefined;
+  const { engine, major } = version;
+  const isBitnami = image.includes("bitnami");
+  const usual =
+    engine.name === "PostgreSQL" && major >= 18 && !isBitnami
+      ? `/var/lib/postgresql/${major === Infinity ? UNKNOWN_MAJOR : major}/docker`
+      : DEFAULTS.get(engine.name)?.[isBitnami ? 1 : 0];
+  const command = ["command", "args"].flatMap((key) => selectStrings(container, key)).join(" ");
+  const variable = selectValues(container, "env").find((one) => selectString(one, "name") === "PGDATA");
+  const path =
+    /--(?:datadir|dbpath|dir)[= ](\S+)/.exec(command)?.[1] ??
+    (variable ? selectString(variable, "value") : usual);
+  return path === undefined || path.includes("$")
+    ? undefined
+    : { ...version, path: posix.resolve("/", path) };
 }
