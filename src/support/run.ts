@@ -20,6 +20,8 @@ export interface RunOptions {
   readonly timeout?: number;
   /** Exit codes that are an answer rather than a failure; 0 always is. */
   readonly accept?: readonly number[];
+  /** Picks the cause of a failure from the program's output. Defaults to its last lines. */
+  readonly explain?: (output: string) => string;
 }
 
 export interface RunResult {
@@ -62,7 +64,7 @@ export async function run(
   }
   throw commandError(end, {
     command,
-    output: redact(lastLines(stderr === "" ? stdout : stderr)),
+    output: redact((options.explain ?? lastLines)(stderr === "" ? stdout : stderr)),
     diskFull: DISK_FULL.test(stderr),
     timeout,
   });

@@ -3,14 +3,22 @@ import { getAt } from "../spec/config-tree.ts";
 /** Keys that say which kind of document a patch is. */
 export const DOCUMENT_KEYS: readonly string[] = ["apiVersion", "kind"];
 
+const CRASH = "talosctl crashes when it reads this";
+
 /** Splits talosctl's error output into reasons, without places in temporary files. They may quote values of patches. */
 export function parseRejections(stderr: string): readonly string[] {
-  // A copy of the unknown part of the patch follows, or a stack trace.
-  const [errors = ""] = stderr.split(/(?<=unknown keys found during decoding):|^\[signal |^goroutine /m);
+  if (/^(?:panic|fatal error): [^]*^goroutine \d/m.test(stderr)) return [CRASH];
+  // A copy of the unknown part of the patch follows. So does the usage, if the error contains "flag" or "command".
+  const [errors = ""] = stderr.split(/(?<=unknown keys found during decoding):|^Usage:$/m);
   const reasons = errors
     .split("\n")
     .filter((line) => !/^WARNING|errors?(?: occurred)?:$/.test(line))
-    .map((line) => line.replace(/^\s*\* |^.*\bline \d+\)?: /, "").trim())
+    .map((line) =>
+      line
+        .replace(/^\s*\* |^.*\bline \d+\)?: /, "")
+        .replace(/ \(line \d+\)$/, "")
+        .trim(),
+    )
     .filter((line) => line !== "");
   return reasons.length === 0 ? ["talosctl gives no reason"] : [...new Set(reasons)];
 }
@@ -23,6 +31,10 @@ export interface Rejection {
 }
 
 const HINTS: readonly (readonly [RegExp, string])[] = [
+  [
+    new RegExp(CRASH),
+    "a key without a value or an empty list item can cause this: complete it, or remove it",
+  ],
   [/unknown keys/, "check the spelling and the indentation of this key"],
   [/only .* on control plane|non-controlplane/, "move it to nodes.controlPlanes.patches"],
   [
@@ -38,7 +50,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
 
 export function explainRejection(reason: string, patches: readonly object[]): Rejection {
   const [, hint] = HINTS.find(([words]) => words.test(reason)) ?? [];
-  return { by: "Talos", reason: hidePatchValues(reason, patches), hint };
+  return { by: "Talos", reason: reason === CRASH ? reason : hidePatchValues(reason, patches), hint };
 }
 
 const HIDDEN = "***";

@@ -19,7 +19,7 @@ const TIMEOUT_MS = 300_000;
 export async function runTalosctl(tool: Talosctl, args: readonly string[]): Promise<string> {
   try {
     const options = { timeout: TIMEOUT_MS, ...(tool.signal === undefined ? {} : { signal: tool.signal }) };
-    return (await run(await locate(tool.path), args, options)).stdout;
+    return (await run(await locate(tool.path), args, { ...options, explain: explainFailure })).stdout;
   } catch (error) {
     if (!(error instanceof CastleError) || error.code !== "command/failed") throw error;
     throw new CastleError("talos/render-failed", {
@@ -29,6 +29,10 @@ export async function runTalosctl(tool: Talosctl, args: readonly string[]): Prom
       details: error.details,
     });
   }
+}
+
+function explainFailure(output: string): string {
+  return parseRejections(output).join("; ");
 }
 
 function locate(path: Talosctl["path"]): Promise<string> | string {
@@ -46,7 +50,7 @@ export async function tryTalosctl(
   { path, signal }: Talosctl,
   args: readonly string[],
 ): Promise<TalosctlAnswer> {
-  // Exit code 2 is a panic, which an empty list item can cause.
+  // Exit code 2 is a panic, which a key without a value can cause.
   const options = { timeout: TIMEOUT_MS, accept: [1, 2], ...(signal === undefined ? {} : { signal }) };
   const { exitCode, stdout, stderr } = await run(await locate(path), args, options);
   // `run` drops the last line break, which may belong to a file or manifest.

@@ -89,7 +89,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     [
       "nodes.controlPlanes.patches",
       withPatches(
-        '\n- machine: { sysctls: { a: "1" } }\n- cluster:\n    etcd: # here\n      extraArgs: { a: b }',
+        '\n- machine: { sysctls: { a: "1" } }\n- cluster:\n    etcd: # here\n      extraArgs: { log-level: warn }',
       ),
     ],
     [
@@ -97,6 +97,13 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
       withPatches("\n- { apiVersion: v1alpha1, kind: HostnameConfig, hostname: x } # here"),
     ],
     ['"Nope"', withPatches("\n- apiVersion: v1alpha1 # here\n  kind: Nope\n  name: x")],
+    [
+      "talosctl crashes",
+      withPatches(
+        "\n- apiVersion: v1alpha1\n  kind: KubeAdmissionControlConfig\n  name: PodSecurity\n  configuration:\n    exemptions: # here",
+      ),
+    ],
+    ["nonexistent", withPatches("\n- [{ op: remove, path: /machine/kubelet/command }] # here")],
     ["interfaces[0]", withPatches("\n- machine:\n    network: { interfaces: [null] } # here")],
     [
       "nodes.patches.home-worker-30[0].machine.netwrok for home-worker-30",
@@ -111,6 +118,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
     expect(stderr).toContain(words);
     expect(stderr.match(/castle\.yaml:\d+/g)).toEqual([`castle.yaml:${line}`]);
     expect(exit).toBe(2);
+    expect(stderr).not.toMatch(/Usage|--help|panic|nil pointer/);
     expect(stdout + stderr + (await readCalls())).not.toContain(PASSWORD.slice(0, 6));
     expect(await readdir(join(cwd, "tmp"))).toEqual([]);
   });
