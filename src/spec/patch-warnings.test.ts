@@ -46,6 +46,17 @@ it("does not warn of a volume on a node with a second disk", () => {
 });
 
 it.each([
+  volume("!system_disk"),
+  volume("disk.transport == 'nvme'"),
+  "{ kind: UserVolumeConfig, volumeType: disk }",
+  "machine: { disks: [{ device: /dev/sdb }] }",
+  "{ kind: SwapVolumeConfig, provisioning: { minSize: 1GiB, diskSelector: { match: system_disk } } }",
+])("assumes nothing about the disks of a physical machine for %s", (patch) => {
+  expect(warn(patch, { driver: "qemu" })).toHaveLength(1);
+  expect(warn(patch, { metal: {} })).toEqual([]);
+});
+
+it.each([
   ["install-disk-ignored", "machine: { install: { disk: /dev/sda } }"],
   ["install-disk-ignored", "machine: { install: { diskSelector: { size: '>= 1GB' } } }"],
   ["volume-not-encrypted", volume("!system_disk")],

@@ -71,7 +71,9 @@ const RULES: readonly Rule[] = [
   {
     id: "volume-without-disk",
     hint: "add disks: [{ size: 100GiB }] to the node's pool or to nodes.overrides",
-    check: (patch, { name, disks, pci, usb }) =>
+    check: (patch, { name, metal, disks, pci, usb }) =>
+      // castle.yaml does not list the disks of a physical machine.
+      metal === undefined &&
       disks.length + pci.length + usb.length === 0 &&
       (getList(patch, "machine.disks").length > 0 ||
         getAt(patch, "volumeType") === "disk" ||
@@ -98,6 +100,8 @@ const RULES: readonly Rule[] = [
     hint: "before the volume is created, set minSize and maxSize to 2GiB or more, or select another disk; if it exists, see Small partitions in docs/proxmox.md",
     check: (patch, node, castle) =>
       !isContainer(castle, node) &&
+      // The installer partitions a physical machine's disk, and leaves no gap.
+      node.metal === undefined &&
       node.firmware !== "uefi" &&
       minorOf(castle.talos.version) >= DUAL_BOOT_MINOR &&
       fitsBeforeBoot(patch) &&

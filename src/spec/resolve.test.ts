@@ -118,6 +118,10 @@ describe("resolve", () => {
     expect(wardenOf(`${SHORTEST}network: { vipWarden: "${own}" }\n`)).toBe(own);
   });
 
+  test("an empty list of extensions is valid", () => {
+    expect(castleOf(`${SHORTEST}talos: { extensions: [] }\n`).talos.extensions).toEqual([]);
+  });
+
   test("a rack's patches, IDs and extensions are applied", () => {
     const castle = example("rack");
     expect(castle.nodes.map(({ host }) => host)).toEqual(["pve1", "pve2", "pve3", "pve3", "pve2"]);

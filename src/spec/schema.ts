@@ -110,7 +110,7 @@ const talosSection = section({
   discovery: z
     .union([z.literal("off"), webAddress(discoveryExpected)], { error: discoveryExpected })
     .describe("A discovery service, or off. Default: the lab's own, or the public Talos service on Proxmox."),
-  extensions: list(extensionName, "a list of the names of official system extensions").describe(
+  extensions: listUpTo(100, extensionName, "names of official system extensions").describe(
     "Official system extensions, such as siderolabs/qemu-guest-agent; a lab's containers simulate only that one, and only if it is listed alone. Default: none.",
   ),
   kernelArgs: listUpTo(
