@@ -1,10 +1,13 @@
+import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { z } from "zod";
 import { downloadModule } from "./go-module.ts";
 
-// Generates src/spec/mistakes/kubernetes-settings.json: the feature gates and the kubelet's configuration fields of
-// each minor version, read from the Go source. The file lists its releases. Add one, or replace that of its minor:
-//   npx tsx scripts/kubernetes-settings.ts v1.37.3
+// Generates src/spec/mistakes/kubernetes-settings.json: the feature gates, the kubelet's configuration fields, and the
+// flags of each minor version of Kubernetes and etcd, read from the Go source. The file lists its releases. Add one, or
+// replace that of its minor:
+//   npx tsx scripts/kubernetes-settings.ts v1.37.3 v3.7.1
 
 const TARGET = new URL("../src/spec/mistakes/kubernetes-settings.json", import.meta.url);
 
@@ -36,20 +39,39 @@ const SCALARS: Readonly<Record<string, string>> = {
   TimeOrMetaDuration: "any",
 };
 
+const COMMANDS = {
+  "kube-apiserver": "NewAPIServerCommand",
+  "kube-controller-manager": "NewControllerManagerCommand",
+  "kube-proxy": "NewProxyCommand",
+  "kube-scheduler": "NewSchedulerCommand",
+  kubelet: "NewKubeletCommand",
+};
+const FLAG_MODULES = ["kubernetes", "apiserver", "cloud-provider", "component-base", "controller-manager"];
+/** Added to every command when it runs. */
+const COMMON_FLAGS = ["help", "log-flush-frequency", "v", "version", "vmodule"];
+
 const minorOf = (version: string) => Number(version.split(".")[1]);
-const previous = readFileSync(TARGET, "utf8").match(/v1\.\d+\.\d+/g) ?? [];
-const releases = [...new Map([...previous, ...process.argv.slice(2)].map((one) => [minorOf(one), one]))].sort(
-  ([one], [other]) => one - other,
-);
+const wanted = [...(readFileSync(TARGET, "utf8").match(/v[13]\.\d+\.\d+/g) ?? []), ...process.argv.slice(2)];
+const listReleases = (major: string) =>
+  [...new Map(wanted.filter((one) => one.startsWith(major)).map((one) => [minorOf(one), one]))].sort(
+    ([one], [other]) => one - other,
+  );
+const [kubernetes, etcd] = [listReleases("v1."), listReleases("v3.")];
 writeFileSync(
   TARGET,
-  `{"releases":${JSON.stringify(Object.fromEntries(releases))},
+  `{"releases":${JSON.stringify(Object.fromEntries(kubernetes))},
+"etcdReleases":${JSON.stringify(Object.fromEntries(etcd))},
 "gates":${formatHistories(readGates)},
-"kubelet":${formatHistories(readKubeletFields)}}\n`,
+"kubelet":${formatHistories(readKubeletFields)},
+"flags":${formatHistories(readKubernetesFlags)},
+"etcdFlags":${formatHistories(readEtcdFlags, etcd)}}\n`,
 );
 
 /** One line for each name, with its value in the minor versions that change it; null: removed. */
-function formatHistories(read: (release: string) => ReadonlyMap<string, unknown>): string {
+function formatHistories(
+  read: (release: string) => ReadonlyMap<string, unknown>,
+  releases = kubernetes,
+): string {
   const tables = releases.map(([minor, release]) => [minor, read(release)] as const);
   const names = [...new Set(tables.flatMap(([, table]) => [...table.keys()]))].sort();
   const lines = names.map((name) => {
@@ -60,13 +82,18 @@ function formatHistories(read: (release: string) => ReadonlyMap<string, unknown>
   return `{\n${lines.join(",\n")}\n}`;
 }
 
+function downloadKubernetes(module: string, release: string): string {
+  return downloadModule(
+    `k8s.io/${module}@${module === "kubernetes" ? release : release.replace("v1.", "v0.")}`,
+  );
+}
+
 /** Without comments. */
 function readSources(release: string, files: readonly string[]): string {
   return files
     .map((file) => {
       const [module = "", ...path] = file.split("/");
-      const version = module === "kubernetes" ? release : release.replace("v1.", "v0.");
-      const absolute = join(downloadModule(`k8s.io/${module}@${version}`), ...path);
+      const absolute = join(downloadKubernetes(module, release), ...path);
       return existsSync(absolute) ? readFileSync(absolute, "utf8") : "";
     })
     .join("\n")
@@ -133,4 +160,47 @@ function readKubeletFields(release: string): ReadonlyMap<string, string> {
   };
   addStruct("", findStruct("KubeletConfiguration") ?? "");
   return fields;
+}
+
+/** By PROGRAM FLAG. */
+function readKubernetesFlags(release: string): ReadonlyMap<string, true> {
+  const modules = FLAG_MODULES.map((module) => `k8s.io/${module}=${downloadKubernetes(module, release)}`);
+  const required = readSources(release, ["kubernetes/go.mod"]).matchAll(
+    /^\t(github\.com\/(?:spf13\/pflag|google\/cadvisor\/lib)) (v\S+)/gm,
+  );
+  for (const [, module, version] of required)
+    modules.push(`${module}=${downloadModule(`${module}@${version}`)}`);
+  const roots = Object.entries(COMMANDS).map(
+    ([name, command]) => `k8s.io/kubernetes/cmd/${name}/app.${command}`,
+  );
+  const found = findFlags(modules, roots);
+  const flags = Object.keys(COMMANDS).flatMap((name, index) =>
+    [...COMMON_FLAGS, ...(found[index] ?? [])].map((flag) => `${name} ${flag.replaceAll("_", "-")}`),
+  );
+  // kube-proxy takes the global flags of the packages that it imports, which were those of cAdvisor.
+  if (minorOf(release) <= 36) flags.push("kube-proxy boot-id-file", "kube-proxy machine-id-file");
+  return new Map(flags.map((flag) => [flag, true]));
+}
+
+function readEtcdFlags(release: string): ReadonlyMap<string, true> {
+  const modules = ["server", "pkg"]
+    .map((name) => `go.etcd.io/etcd/${name}/v3`)
+    .map((module) => `${module}=${downloadModule(`${module}@${release}`)}`);
+  const roots = ["newConfig", "ignored"].map((name) => `go.etcd.io/etcd/server/v3/etcdmain.${name}`);
+  return new Map(
+    findFlags(modules, roots)
+      .flat()
+      .map((flag) => [`etcd ${flag}`, true]),
+  );
+}
+
+/** The flags of each root. */
+function findFlags(modules: readonly string[], roots: readonly string[]): readonly (readonly string[])[] {
+  const program = join(import.meta.dirname, "component-flags.go");
+  const output = execFileSync("go", ["run", program, ...modules, "--", ...roots], {
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const found = z.record(z.string(), z.array(z.string())).parse(JSON.parse(output));
+  return roots.map((root) => found[root] ?? []);
 }

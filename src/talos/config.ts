@@ -17,6 +17,7 @@ import { encryptSeparateVolume } from "./disk-encryption.ts";
 import { getInstallDisk, pinInstallDisk, selectImageArgs } from "./install-config.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
+import { omitRepeatedExemptions } from "./pod-security.ts";
 import { hidePatchValues } from "./rejections.ts";
 import { runTalosctl, type Talosctl, withScratchFolder } from "./talosctl.ts";
 
@@ -126,8 +127,9 @@ async function renderNode(
   node: CastleNode,
 ): Promise<Secret> {
   const patches = buildPatches(castle, node, environment, diskKey);
-  const { stdout, rejections } = await patchRole(tool, folder, node, patches);
+  const { stdout: patched, rejections } = await patchRole(tool, folder, node, patches);
   if (rejections.length === 0) {
+    const stdout = omitRepeatedExemptions(patched);
     if (isContainer(castle, node) && node.adopted === undefined) return new Secret(stdout);
     // After the user's patches, because it depends on their result.
     const { version, kernelArgs } = castle.talos;

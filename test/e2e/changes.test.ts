@@ -166,11 +166,11 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
 
   it("gives a harmful setting to one node only, and repairs it when the spec is reverted", async () => {
     const sizes = { workers: { disk: "12GiB" } };
-    await edit([login, file, { cluster: { apiServer: { extraArgs: { "no-such-flag": "1" } } } }], sizes);
+    await edit([login, file, { cluster: { apiServer: { extraArgs: { "event-ttl": "soon" } } } }], sizes);
     const failed = await castle.try("up", "--timeout", "30");
     expect(failed.stderr).toMatch(/within \d+ s/);
     await edit([login, file], sizes);
-    expect((await castle.try("plan")).stdout.match(/no-such-flag/g)).toHaveLength(1);
+    expect((await castle.try("plan")).stdout.match(/event-ttl/g)).toHaveLength(1);
     await castle.run("up");
     await castle.run("plan");
   });

@@ -19,6 +19,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { scanForGhosts } from "../../lifecycle/ghosts/scan.ts";
 import { mapLimit } from "../../support/map-limit.ts";
+import { decodeText } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
 import type { Context } from "../context.ts";
 import { type Findings, formatFindings } from "../diagnosis-text.ts";
@@ -135,7 +136,7 @@ async function diagnosePaths(
 }
 
 async function readText(context: Context, file: string): Promise<string> {
-  return readFile(resolve(context.cwd, file), "utf8").catch((cause: unknown) => {
+  return readFile(resolve(context.cwd, file)).then(decodeText, (cause: unknown) => {
     throw new CastleError("command/usage", { message: `${file} cannot be read`, cause });
   });
 }

@@ -28,6 +28,9 @@ test.each([
   ["utf-16le", Buffer.from("\uFEFFhunter2é\r\n", "utf16le"), "hunter2é"],
   ["utf-16be", Buffer.from("\uFEFFhunter2\r\n", "utf16le").swap16(), "hunter2"],
   ["utf-16-without-bom", Buffer.from("hunter2", "utf16le"), "hunter2"],
+  ["old-line-end", "hunter2\r", "hunter2"],
+  ["zero-byte", "h\0unter2", "h\0unter2"],
+  ["binary", "\x01hunter2\n", "\x01hunter2\n"],
   ["carriage-return", "hunter2\rb", "hunter2\rb"],
 ])("a stored value is read back into a private file: %s", async (name, input, expected) => {
   const output = await set(name, input);
@@ -42,6 +45,7 @@ test.each([
   ["KEY=hunter2", "a", "consists of letters"],
   ["KEY", "\n", "is empty"],
   ["KEY", Buffer.of(0xff), "not UTF-8"],
+  ["KEY", Buffer.of(0x9c, 0, 0xe1, 0x57), "not UTF-8"],
   ["KEY", "\uFEFF\r\n", "is empty"],
   ["KEY", Buffer.of(0xff, 0xfe, 0x61), "not UTF-8"],
   ["KEY", Buffer.of(0xff, 0xfe, 0, 0, 0x61, 0, 0, 0), "not UTF-8"],
@@ -49,6 +53,34 @@ test.each([
   const output = await set(name, input);
   expect(output).toContain(message);
   expect(output).not.toContain("hunter2");
+});
+
+test.each([
+  ["hunter2 \n", "begins or ends with white space"],
+  ["hunter2\n\n", "begins or ends with white space"],
+  ["\uFEFF\uFEFFhunter2", "byte order mark"],
+  ["hun\u200Bter2", "U+200B"],
+  ["-----BEGIN KEY-----\r\nhunter2\r\n", "carriage return"],
+])("secrets set warns of the hidden characters in %j", async (input, message) => {
+  const output = await set("HIDDEN", input);
+  expect(output).toContain(message);
+  expect(output).not.toContain("ter2");
+});
+
+test.each(["two words\r\n", "  a: b\n  c: d\n\n"])("secrets set does not warn of %j", async (input) => {
+  expect(await set("PLAIN", input)).not.toContain("the value");
+});
+
+test("validate names a byte order mark in a variable", async () => {
+  const folder = await mkdtemp(join(cwd, "variable-"));
+  await writeFile(
+    join(folder, "castle.yaml"),
+    `${RACK_SPEC}talos: { patches: [{ machine: { env: { A: "\${KEY}" } } }] }\n`,
+  );
+  const env = { ...fakeTerminal({ cwd: folder }).context.env, KEY: "\uFEFFhunter2" };
+  const { stdout } = await castle({ cwd: folder, env }, "validate");
+  expect(stdout).toContain("! the value KEY has a byte order mark");
+  expect(stdout).not.toContain("hunter2");
 });
 
 test("a stored patch that is not valid can be replaced", async () => {

@@ -6,6 +6,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
 import { putWithCopy } from "../../secrets/values.ts";
+import { explainHiddenCharacters } from "../../spec/mistakes/values.ts";
 import { isValueName } from "../../spec/values.ts";
 import { detectEncoding } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
@@ -27,6 +28,8 @@ export const setValue = createCommand(async (context, { file }: FileFlags & Outp
   const former = await withLocalLock(lock, "secrets set", () =>
     putWithCopy({ store, now: context.now }, `value-${name}`, value),
   );
+  const hidden = explainHiddenCharacters(name, value);
+  if (hidden !== undefined) context.report({ type: "warning", ...hidden });
   const copy = former === undefined ? "" : `. To read the former value: castle secrets get ${former} FILE`;
   if (castle.files?.has(`\${${name}}`) === true && (context.env[name] ?? "") !== "") {
     const message = `${name} is also set in the environment, so castle up would ask to replace the stored value`;
@@ -97,19 +100,27 @@ async function readInput(stdin: CastleProcess["stdin"], name: string): Promise<S
       "The value is not UTF-8 or UTF-16 text",
       "save it as UTF-8, or encode binary data with base64",
     );
-  const text = input.replace(/^([^\r\n]*)\r?\n$/, "$1");
+  const text = BINARY.test(input) ? input : input.replace(/^([^\r\n]*)(?:\r*\n|\r)$/, "$1");
   if (text === "") throw invalid("The value is empty", hint);
   return new Secret(text);
 }
 
+/** Control characters other than tabs and line ends. */
+const BINARY = /[^\P{Cc}\t\r\n]/u;
+
 /** Drops a byte order mark. Unlike `decodeText`, it repairs nothing, because a key must stay exact. */
 function decodeValue(bytes: Uint8Array): string | undefined {
+  const decode = (encoding: string) => {
+    try {
+      return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    } catch {
+      return undefined;
+    }
+  };
   const encoding = detectEncoding(bytes);
-  try {
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    // UTF-32 begins like UTF-16.
-    return encoding !== "utf-8" && text.includes("\0") ? undefined : text;
-  } catch {
-    return undefined;
-  }
+  const wide = encoding === "utf-8" ? undefined : decode(encoding);
+  // Most binary data is valid UTF-16. Without a mark, only the zero bytes of Latin text show that encoding.
+  const hasMark = bytes[0] !== 0 && bytes[1] !== 0;
+  const isText = wide !== undefined && !BINARY.test(wide) && (hasMark || !/[\u0100-\uFFFF]/.test(wide));
+  return isText ? wide : decode("utf-8");
 }

@@ -96,7 +96,7 @@ function findAbsentHypervisor(node: CastleNode, name: string): readonly [string,
     : undefined;
 }
 
-const CRI_CUSTOMIZATION = "/etc/cri/conf.d/20-customization.part";
+export const CRI_CUSTOMIZATION = "/etc/cri/conf.d/20-customization.part";
 const STATIC_PODS = "/etc/kubernetes/manifests";
 
 /** Talos writes machine.files while it boots, and its validator does not check them. */

@@ -60,6 +60,49 @@ describe("feature gates and flags", () => {
       { patches: "{ machine: { kubelet: { extraArgs: { maxPods: '200' } } } }" },
       /^error: .*such as max-pods$/,
     ],
+    [
+      flags("apiServer", "oidc-issuer-uri: a"),
+      /^error: .*no flag --oidc-issuer-uri \| did you mean oidc-issuer-url\?/,
+    ],
+    [
+      flags("scheduler", "terminated-pod-gc-threshold: '9'"),
+      /^error: .*a flag of kube-controller-manager \(/,
+    ],
+    [flags("proxy", "metrics-address: a"), /^error: .*kube-proxy .*did you mean metrics-bind-address\?/],
+    [flags("apiServer", "'event-ttl 2h': ''"), /^error: .*event-ttl with a space is not the name/],
+    [
+      {
+        patches:
+          "{ apiVersion: v1alpha1, kind: KubeletConfig, extraArgs: { rotate-server-certificate: 'true' } }",
+      },
+      /^error: kubelet .*did you mean rotate-server-certificates\?/,
+    ],
+    [
+      { ...flags("apiServer", "emulated-version: '1.30'"), kubernetes: "v1.30.3", talos: "version: v1.12.6" },
+      /^error: .*--emulated-version needs Kubernetes 1\.31/,
+    ],
+    [{ ...flags("apiServer", "backported: a"), kubernetes: "v1.36.99" }, /^warning: .*may not start/],
+    [
+      { patches: "{ cluster: { scheduler: { image: 'registry.lan/own:3', extraArgs: { own-flag: a } } } }" },
+      /^warning: .*may not start/,
+    ],
+    [
+      flags("etcd", "quota-backend-byte: '1'"),
+      /^error: .*etcd v3\.7 does not start.*did you mean quota-backend-bytes\?/,
+    ],
+    [flags("etcd", "election_timeout: '5000'"), /^error: .*such as election-timeout$/],
+    [
+      flags("etcd", "experimental-compaction-batch-limit: '9'"),
+      /^error: .*etcd 3\.7 removed .*rename it to compaction-batch-limit$/,
+    ],
+    [
+      { ...flags("etcd", "backported: a"), talos: "version: v1.14.9" },
+      /^warning: .*etcd v3\.7 may not start/,
+    ],
+    [
+      { ...flags("etcd", "feature-gates: A=true"), talos: "version: v1.10.5", kubernetes: "v1.33.4" },
+      /^error: .*needs etcd 3\.6/,
+    ],
   ])("reports %j", (additions, expected) => {
     expect(listMistakes(additions)).toEqual([expect.stringMatching(expected)]);
   });
@@ -82,6 +125,19 @@ describe("feature gates and flags", () => {
         "{ cluster: { scheduler: { image: 'kube-scheduler:v1.32.13', extraArgs: { feature-gates: AppArmor=true } } } }",
     },
     flags("etcd", "feature-gates: InitialCorruptCheck=true"),
+    // Hidden or deprecated.
+    flags(
+      "apiServer",
+      "apiserver-count: '3', default-watch-cache-size: '9', audit-log-batch-max-size: '9', v: '2'",
+    ),
+    flags("controllerManager", "node-sync-period: 1s, concurrent_rc_syncs: '2', bind_address: 0.0.0.0"),
+    flags("apiServer", "'runtime-config=api/all': 'true'"),
+    { ...flags("etcd", "experimental-compaction-batch-limit: '9'"), talos: "version: v1.13.9" },
+    { patches: "{ cluster: { etcd: { image: 'etcd:v3.5.21', extraArgs: { enable-v2: 'false' } } } }" },
+    // No data for these versions.
+    { patches: "{ cluster: { etcd: { image: 'registry.lan/etcd:own', extraArgs: { own-flag: a } } } }" },
+    { ...flags("etcd", "future-flag: a"), talos: "version: v1.15.0" },
+    { ...flags("apiServer", "future-flag: a"), talos: "version: v1.15.0", kubernetes: "v1.38.0" },
   ])("accepts %j", (additions) => {
     expect(listMistakes(additions)).toEqual([]);
   });

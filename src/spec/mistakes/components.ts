@@ -1,41 +1,18 @@
-import { parseVersion } from "../../support/version.ts";
+import { isOlder, parseVersion } from "../../support/version.ts";
+import { talosComponents } from "../../versions.ts";
 import { getAt, getMapping } from "../config-tree.ts";
 import { nearest } from "../nearest.ts";
 import { minorOf } from "../versions.ts";
+import { checkFlags, PROGRAMS } from "./flags.ts";
 import { findLifetime, findSourceRelease, type Gate, listGates } from "./kubernetes-settings.ts";
-import type { Mistake, Subject } from "./mistake.ts";
+import type { Component, Mistake, Subject } from "./mistake.ts";
 import { listDocuments, readFlags } from "./node-config.ts";
-
-const SECTIONS = {
-  kubelet: "machine.kubelet",
-  "kube-apiserver": "cluster.apiServer",
-  "kube-controller-manager": "cluster.controllerManager",
-  "kube-scheduler": "cluster.scheduler",
-  "kube-proxy": "cluster.proxy",
-};
-
-/** With the minor version that removed them. Source: the commands' options in k8s.io/kubernetes. */
-const REMOVED_FLAGS: readonly (readonly [string, RegExp, number])[] = [
-  ["kube-apiserver", /^cloud-(?:config|provider)$/, 33],
-  ["kubelet", /^cloud-config$/, 34],
-  ["kubelet", /^pod-infra-container-image$/, 35],
-  ["kubelet", /^(?:application-metrics-count-limit|(?:boot|machine)-id-file|container-hints)$/, 37],
-  ["kubelet", /^(?:containerd(?:-namespace)?|enable-load-reader|event-storage-(?:age|event)-limit)$/, 37],
-  ["kubelet", /^(?:global-housekeeping-interval|log-cadvisor-usage|storage-driver-.+)$/, 37],
-];
 
 /** The gates that switch all others of a stage. */
 const GROUP_GATES = ["AllAlpha", "AllBeta"];
 
-export interface Component extends Subject {
-  readonly name: string;
-  readonly section: string;
-  readonly version: string;
-  readonly flags: ReadonlyMap<string, string>;
-}
-
 /**
- * The Kubernetes components that this node's configuration starts.
+ * The Kubernetes components and the etcd that this node's configuration starts.
  * @param upgraded the version to which an upgrade sets their images
  */
 export function listComponents(subject: Subject, upgraded?: string): readonly Component[] {
@@ -46,44 +23,49 @@ export function listComponents(subject: Subject, upgraded?: string): readonly Co
       (name === "kube-proxy"
         ? castle.network.kubeProxy
         : getAt(config.v1alpha1, `machine.controlPlane.${key}.disabled`) !== true));
-  return Object.entries(SECTIONS)
-    .filter(([name, section]) => isStarted(name, section.split(".")[1]))
+  const components = Object.entries(PROGRAMS)
+    .filter(([name, section]) => name !== "etcd" && isStarted(name, section.split(".")[1]))
     .map(([name, section]) => {
       // castle sets the tags of an adopted node's images.
       const image = node.adopted === undefined ? getAt(config.v1alpha1, `${section}.image`) : undefined;
-      const version = upgraded ?? /:(v1\.\d+\.\d+)/.exec(String(image))?.[1] ?? castle.kubernetes.version;
-      return { ...subject, name, section, version, flags: readFlags(config, section) };
+      const tag = upgraded ?? /:(v1\.\d+\.\d+)/.exec(String(image))?.[1];
+      const version = tag ?? castle.kubernetes.version;
+      const isVersionAssumed = Boolean(image) && tag === undefined;
+      return { ...subject, name, section, version, isVersionAssumed, flags: readFlags(config, section) };
     });
+  return node.role === "controlplane" ? [...components, ...findEtcd(subject)] : components;
+}
+
+/** Nothing if its version is unknown. */
+function findEtcd(subject: Subject): readonly Component[] {
+  const { castle, config } = subject;
+  const talos = castle.talos.version;
+  const [release = "", bundled] =
+    Object.entries(talosComponents).find(([known]) => minorOf(known) === minorOf(talos)) ?? [];
+  const isOld = isOlder(talos, "v1.11");
+  const image = getAt(config.v1alpha1, "cluster.etcd.image");
+  const tag = image ? /:v?(3\.\d+\.\d+)/.exec(JSON.stringify(image))?.[1] : undefined;
+  const usual = isOld ? "v3.5" : bundled?.etcd.version.replace(/\.\d+$/, "");
+  const version = image ? tag && `v${tag}` : usual;
+  if (version === undefined) return [];
+  const isVersionAssumed = !image && !isOld && isOlder(release, talos);
+  const section = PROGRAMS.etcd;
+  return [
+    { ...subject, name: "etcd", section, version, isVersionAssumed, flags: readFlags(config, section) },
+  ];
 }
 
 /** A component exits at once if it does not know a flag or a feature gate. */
 export function checkArguments(component: Component): readonly Mistake[] {
   const owner = component.section.replace(/.*\./, "");
-  return [...checkFlags(component), ...checkGates(component)].map((mistake) => ({
-    isCertain: true,
+  // etcd has other feature gates.
+  const gates = component.name === "etcd" ? [] : checkGates(component);
+  return [...checkFlags(component), ...gates].map(({ isCertain = true, ...mistake }) => ({
     ...mistake,
-    message: `${component.name} ${component.version} does not start: ${mistake.message}`,
+    isCertain,
+    message: `${component.name} ${component.version} ${isCertain ? "does" : "may"} not start: ${mistake.message}`,
     words: [owner, ...(mistake.words ?? [])],
   }));
-}
-
-function checkFlags({ name, version, flags }: Component): readonly Mistake[] {
-  return [...flags.keys()].flatMap((flag) => {
-    const found = { id: "component-flag", words: ["extraArgs", flag] };
-    const [, , removed = Infinity] =
-      REMOVED_FLAGS.find(([of, names]) => of === name && names.test(flag)) ?? [];
-    if (removed <= minorOf(version))
-      return {
-        ...found,
-        message: `Kubernetes 1.${removed} removed the flag --${flag}`,
-        hint: "remove it",
-        removed: `--${flag}`,
-      };
-    if (!/^-|[A-Z]/.test(flag)) return [];
-    const meant = flag.replaceAll(/(?<=[a-z])(?=[A-Z])/g, "-").replace(/^-+/, "");
-    const hint = `extraArgs takes flags in lower case and without leading dashes, such as ${meant.toLowerCase()}`;
-    return { ...found, message: `${flag} is not the name of a flag`, hint };
-  });
 }
 
 /** An undefined value is not a boolean. Flags take precedence over the configuration file. */

@@ -8,24 +8,30 @@ import { formatOrigin, isJsonPatch } from "../user-patches.ts";
 import { checkCpu, checkExtensions, checkFiles } from "./boot.ts";
 import { checkCilium } from "./cilium.ts";
 import { checkArguments, listComponents } from "./components.ts";
+import { checkContainerd } from "./containerd.ts";
 import { checkFirewall } from "./firewall.ts";
 import { checkInterfaces } from "./interfaces.ts";
 import { checkKubeletConfig } from "./kubelet.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { mergePatches } from "./node-config.ts";
+import { checkPodSecurity } from "./pod-security.ts";
 import { checkSubnets } from "./subnets.ts";
+import { checkValues } from "./values.ts";
 import { checkVolumes } from "./volumes.ts";
 
 const CHECKS: readonly ((subject: Subject) => readonly Mistake[])[] = [
   checkCpu,
   checkExtensions,
   checkFiles,
+  checkContainerd,
   checkVolumes,
   checkComponents,
+  checkPodSecurity,
   checkFirewall,
   checkSubnets,
   checkInterfaces,
   checkCilium,
+  checkValues,
 ];
 
 export interface FoundMistake extends Mistake {

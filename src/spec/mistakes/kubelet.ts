@@ -3,9 +3,8 @@ import { getAt, getMapping, isMapping } from "../config-tree.ts";
 import { isContainer } from "../driver.ts";
 import { nearest } from "../nearest.ts";
 import { kubernetesOfTalos, minorOf } from "../versions.ts";
-import type { Component } from "./components.ts";
 import { findLifetime, findSourceRelease, listKubeletFields } from "./kubernetes-settings.ts";
-import type { Mistake } from "./mistake.ts";
+import type { Component, Mistake } from "./mistake.ts";
 
 const DURATION = /^[-+]?(?:0|(?:(?:\d+\.?\d*|\.\d+)(?:[nuµμm]?s|m|h))+)$/;
 const QUANTITY = /^\+?(?:\d+\.?\d*|\.\d+)(?:[KMGTPE]i|[numkMGTPE]|[eE][-+]?\d+)?$/;

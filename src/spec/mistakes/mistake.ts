@@ -25,3 +25,13 @@ export interface Subject {
   /** A value for a message; *** if it may be a secret. */
   readonly quote: (value: unknown) => string;
 }
+
+/** A program on the node. */
+export interface Component extends Subject {
+  readonly name: string;
+  readonly section: string;
+  readonly version: string;
+  readonly flags: ReadonlyMap<string, string>;
+  /** The program may differ from the release that `version` names: it has its own image, or a newer Talos selects it. */
+  readonly isVersionAssumed: boolean;
+}

@@ -46,10 +46,11 @@ export function listInterfaces({ v1alpha1 }: NodeConfig): readonly unknown[] {
   return getList(v1alpha1, "machine.network.interfaces").flatMap((link) => [link, ...getList(link, "vlans")]);
 }
 
-/** The command line flags that a section adds, by name. Kubernetes reads an underscore as a dash. */
+/** The command line flags that a section adds, by name. Kubernetes reads an underscore as a dash; etcd does not. */
 export function readFlags({ v1alpha1 }: NodeConfig, section: string): ReadonlyMap<string, string> {
   const flags = Object.entries(getMapping(v1alpha1, `${section}.extraArgs`));
-  return new Map(flags.map(([name, value]) => [name.replaceAll("_", "-"), [value].flat().join(",")]));
+  const normalize = (name: string) => (section === "cluster.etcd" ? name : name.replaceAll("_", "-"));
+  return new Map(flags.map(([name, value]) => [normalize(name), [value].flat().join(",")]));
 }
 
 function merge(before: unknown, patch: unknown, key = ""): unknown {
