@@ -4,13 +4,14 @@ import type { Suite } from "./suite.ts";
 export const configSuites: readonly Suite[] = [
   {
     name: "config",
-    tests: ["test/contract/{patches,spec-files}"],
+    tests: ["test/contract/{patches,spec-files,pod-security,validate-cilium}"],
     covers: [
       "src/spec/{patch-*,user-patches.ts,references.ts,locked-files.ts}",
-      "src/talos/{apply-patches,config*,conflicts,move-sections,patch*,validate}.ts",
-      "src/context/{referenced-files,spec-file,validate-configs}.ts",
+      "src/spec/mistakes/{flags.ts,kubernetes-settings.*}",
+      "src/talos/{apply-patches,config*,conflicts,move-sections,patch*,pod-security,rejections,validate}.ts",
+      "src/context/{referenced-files,spec-file,validate-*}.ts",
       "src/operations/restore/open-backup.ts",
     ],
-    parts: ["talosctl"],
+    parts: ["talosctl", "helm", "cilium-chart"],
   },
 ];

@@ -21,13 +21,15 @@ import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
 import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
 import { valueAt } from "../spec/config-tree.ts";
+import { findCilium } from "../spec/mistakes/cilium.ts";
 import { describeMistake, findMistakes } from "../spec/mistakes/find-mistakes.ts";
 import { explainUnusable, getVersions, isUntested } from "../spec/untested.ts";
 
 type SpecSource = Pick<CastleContext, "castle" | "text" | "path" | "folder" | "cwd">;
 
 /**
- * Validates the machine configurations with talosctl, unless it has accepted the same ones before.
+ * Validates the machine configurations with talosctl, and Cilium's values with its chart, unless both have accepted the
+ * same ones before.
  * @throws CastleError spec/invalid, parts/missing
  */
 export async function assertConfigsValid(context: CastleContext): Promise<void> {
@@ -36,10 +38,14 @@ export async function assertConfigsValid(context: CastleContext): Promise<void> 
   assertNoMistakes(context);
   const record = join(homeOf(folder, castle.name).folder, "validated");
   const configs = listDistinctConfigs(castle, predictEnvironment(castle));
-  const digest = sha256(JSON.stringify([castle.talos.version, castle.kubernetes.version, configs]));
+  const values = findCilium(castle)?.values ?? [];
+  const digest = sha256(
+    JSON.stringify([castle.talos.version, castle.kubernetes.version, configs, ...[values].flat()]),
+  );
   if ((await readFile(record, "utf8").catch(() => undefined)) === digest) return;
   await runValidator(context, await findTalosctl(context, castle));
-  await writeFileAtomic(record, digest);
+  const warnings = await validateCilium(context);
+  if (warnings.every(({ id }) => id !== "cilium-not-validated")) await writeFileAtomic(record, digest);
 }
 
 /** Always runs talosctl, and saves nothing. @throws CastleError spec/invalid, parts/missing */
@@ -58,11 +64,27 @@ export function assertVersionsUsable(context: SpecSource): void {
 
 /**
  * Validation for commands that work without talosctl. Downloads and saves nothing.
- * @returns a warning if only the keys and types of the patches could be checked
+ * @returns warnings about what could not be checked
  * @throws CastleError spec/invalid
  */
 export async function validateConfigsIfPossible(context: CastleContext): Promise<readonly SpecWarning[]> {
   assertNoMistakes(context);
+  const unchecked = await validateMachinesIfPossible(context);
+  return listLocked(context.castle).length > 0
+    ? unchecked
+    : [...unchecked, ...(await validateCilium(context))];
+}
+
+async function validateCilium(context: CastleContext): Promise<readonly SpecWarning[]> {
+  if (findCilium(context.castle) === undefined) return [];
+  const finding = await (await import("./validate-cilium.ts")).checkCiliumChart(context);
+  if (finding === undefined) return [];
+  const { faultPath, id, ...text } = finding;
+  if (faultPath !== undefined) throwFaults([{ ...locateSetting(context, undefined, faultPath), ...text }]);
+  return [{ id, ...text }];
+}
+
+async function validateMachinesIfPossible(context: CastleContext): Promise<readonly SpecWarning[]> {
   const locked = listLocked(context.castle).map(({ message, hint }) => ({
     id: "configs-not-validated",
     message: `the machine configurations and their patches were not checked: ${message}`,

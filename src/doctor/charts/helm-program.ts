@@ -35,6 +35,11 @@ export interface HelmSettings {
   readonly timeout?: number;
 }
 
+type TemplateInputs = Pick<
+  ReleaseInputs,
+  "name" | "namespace" | "apiVersions" | "kubernetesVersion" | "skipsCrds" | "skipsHooks"
+>;
+
 /** `error` is Helm's own text and may contain secrets. */
 type HelmOutcome = { readonly output: string } | { readonly error: string };
 
@@ -52,7 +57,7 @@ export class HelmProgram {
   }
 
   /** @throws ChartError if Helm gives no result */
-  async template(archive: string, inputs: ReleaseInputs, values: Fields): Promise<HelmOutcome> {
+  async template(archive: string, inputs: TemplateInputs, values: Fields): Promise<HelmOutcome> {
     const { name, namespace, apiVersions = [] } = inputs;
     const version = inputs.kubernetesVersion || (this.#settings.kubernetesVersion ?? versions.kubernetes);
     if (![name, namespace, version, ...apiVersions].every((word) => /^\w[\w./+-]{0,252}$/.test(word)))
