@@ -4,7 +4,7 @@ import type { Suite } from "./suite.ts";
 export const configSuites: readonly Suite[] = [
   {
     name: "config",
-    tests: ["test/contract/{patches,spec-files,pod-security,validate-cilium}"],
+    tests: ["test/contract/{patches,spec-files,component-flags,pod-security,validate-cilium}"],
     covers: [
       "src/spec/{patch-*,user-patches.ts,references.ts,locked-files.ts}",
       "src/spec/mistakes/{flags.ts,kubernetes-settings.*}",
@@ -12,6 +12,13 @@ export const configSuites: readonly Suite[] = [
       "src/context/{referenced-files,spec-file,validate-*}.ts",
       "src/operations/restore/open-backup.ts",
     ],
-    parts: ["talosctl", "helm", "cilium-chart"],
+    parts: [
+      "talosctl",
+      "helm",
+      "cilium-chart",
+      "etcd",
+      "kubelet",
+      ...["apiserver", "controller-manager", "scheduler", "proxy"].map((name) => `kube-${name}`),
+    ],
   },
 ];
