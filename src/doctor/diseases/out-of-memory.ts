@@ -25,7 +25,7 @@ export const outOfMemory: Disease = {
           fix:
             memoryLimit === undefined
               ? "set resources.requests.memory to what it needs, or give the node more memory"
-              : "raise resources.limits.memory, or configure the program to use less",
+              : "increase resources.limits.memory, or configure the program to use less",
           command: editCommand(input, pod.workload),
         },
       ];
