@@ -30,7 +30,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["src/**/*.test.ts", "bench/**/*.test.ts", "test/unit/**/*.test.ts"],
-          setupFiles: ["test/setup/seed-properties.ts"],
+          setupFiles: ["test/setup/unit.ts"],
           expect,
           // Many tests run Git and other programs, which is slow on a busy machine.
           testTimeout: 120_000,

@@ -13,6 +13,7 @@ export const TAGS = {
   generalizedTime: 0x18,
   sequence: 0x30,
   set: 0x31,
+  keyIdentifier: 0x80,
   dnsName: 0x82,
   ipAddress: 0x87,
   version: 0xa0,

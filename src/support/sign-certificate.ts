@@ -16,7 +16,7 @@ const fromHex = (hex: string) => Buffer.from(hex, "hex");
 const ATTRIBUTES = { organization: "55040a", commonName: "550403" };
 const VERSION_3 = encode(TAGS.version, encode(TAGS.integer, Buffer.from([2])));
 const IS_AUTHORITY = fromHex("300f0603551d130101ff040530030101ff");
-const ALTERNATIVE_NAMES = encode(TAGS.oid, fromHex("551d11"));
+const EXTENSIONS = { subjectKey: "551d0e", alternativeNames: "551d11", authorityKey: "551d23" };
 const ALGORITHMS = {
   ed25519: { hash: null, identifier: fromHex("300506032b6570") },
   ec: { hash: "sha256", identifier: fromHex("300a06082a8648ce3d040302") },
@@ -62,9 +62,13 @@ export function createSelfSigned(
         ? encode(TAGS.ipAddress, Buffer.from(name.slice("IP:".length).split(".").map(Number)))
         : encode(TAGS.dnsName, Buffer.from(name.slice("DNS:".length))),
     );
+  // Without an identifier of the key, a client confuses authorities that have the same name.
+  const keyId = randomBytes(20);
   const extensions = [
     IS_AUTHORITY,
-    encode(TAGS.sequence, ALTERNATIVE_NAMES, encode(TAGS.octetString, encode(TAGS.sequence, ...list))),
+    encodeExtension("subjectKey", encode(TAGS.octetString, keyId)),
+    encodeExtension("authorityKey", encode(TAGS.sequence, encode(TAGS.keyIdentifier, keyId))),
+    encodeExtension("alternativeNames", encode(TAGS.sequence, ...list)),
   ];
   const from = new Date();
   const expires = new Date(from.getTime() + days * 86_400_000);
@@ -80,6 +84,10 @@ export function encodeName(...attributes: readonly (readonly [keyof typeof ATTRI
     return encode(TAGS.set, encode(TAGS.sequence, ...parts));
   });
   return encode(TAGS.sequence, ...sets);
+}
+
+function encodeExtension(name: keyof typeof EXTENSIONS, value: Uint8Array): Buffer {
+  return encode(TAGS.sequence, encode(TAGS.oid, fromHex(EXTENSIONS[name])), encode(TAGS.octetString, value));
 }
 
 function encodeTime(date: Date): Buffer {

@@ -4,11 +4,11 @@ import { mkdir, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, expect, it } from "vitest";
-import { openLocalMover } from "../../test/fixtures/local-mover.ts";
-import { Secret } from "../support/secret.ts";
-import { readInventory } from "./inventory.ts";
-import { openInMover, runInMover } from "./mover.ts";
-import { deleteData, dropReplaced, reinstateReplaced, swapIncoming } from "./swap.ts";
+import { openLocalMover } from "../../fixtures/local-mover.ts";
+import { Secret } from "../../../src/support/secret.ts";
+import { readInventory } from "../../../src/volumes/inventory.ts";
+import { openInMover, runInMover } from "../../../src/volumes/mover.ts";
+import { deleteData, dropReplaced, reinstateReplaced, swapIncoming } from "../../../src/volumes/swap.ts";
 
 const { signal } = new AbortController();
 const oak = { node: "oak", signal };
