@@ -21,7 +21,7 @@ import { queryRunningCluster, withApiRetry } from "../../lifecycle/infrastructur
 import { readProgress, runPhase, withApi } from "./progress.ts";
 import { deriveRecipient } from "../../secrets/age.ts";
 import type { SecretName, SecretStore } from "../../secrets/store.ts";
-import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { backsUpVolumes } from "../../volumes/claims/copies.ts";
 import { poll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { isInitialized } from "../../volumes/repository.ts";
@@ -116,7 +116,7 @@ export async function updateSchedule(
     withApi(run, async (api) => {
       const installed = await withApiRetry(run, () => readProtection(store, api, signal));
       if (installed === undefined) return;
-      const volumesKey = listStorageNodes(castle).length === 0 ? undefined : await store.get("volumes-key");
+      const volumesKey = backsUpVolumes(castle) ? await store.get("volumes-key") : undefined;
       const inputs = { spec: context.text, recipient: installed.recipient, access, volumesKey, ...changes };
       await withApiRetry(run, () => installSchedule(run, api, inputs));
       await waitForRunningBackups(run, api);
