@@ -1,11 +1,15 @@
 // Takes one scheduled backup. `castle health` shows the termination message of one that fails.
 import { writeFile } from "node:fs/promises";
+import { type PingResult, probePing, sendPing, warnOfPing } from "../backup/ping.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import type { StepEvent } from "../journal/step.ts";
-import { takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";
-import { SETTINGS_FOLDER } from "../volumes/schedule/settings.ts";
-import { describeMissing } from "../volumes/write-backup.ts";
+import { readSettings, takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";
+import { Secret } from "../support/secret.ts";
+import { SETTINGS_FOLDER, TEST_PING } from "../volumes/schedule/settings.ts";
+import { describeIncomplete, type WrittenBackup } from "../volumes/write-backup.ts";
 import { openClusterApi } from "./cluster-api.ts";
+
+const TERMINATION_LOG = "/dev/termination-log";
 
 function report(event: StepEvent): void {
   if (event.type === "finished") process.stdout.write(`${event.id}: ${event.detail ?? "done"}\n`);
@@ -15,31 +19,57 @@ function report(event: StepEvent): void {
 async function fail(message: string, hint?: string): Promise<void> {
   process.exitCode = 1;
   process.stdout.write(`${message}\n${hint === undefined ? "" : `  ${hint}\n`}`);
-  await writeFile("/dev/termination-log", message);
+  // The kubelet keeps only the end of a longer message.
+  await writeFile(TERMINATION_LOG, Buffer.from(message).subarray(0, 4_096));
+}
+
+/** @returns undefined if the backup has failed, or lacks a selected volume */
+async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes"> | undefined> {
+  const api = await openClusterApi();
+  try {
+    const { name, volumes } = await takeScheduledBackup({
+      api,
+      folder: SETTINGS_FOLDER,
+      node: process.env["NODE_NAME"] ?? "",
+      report,
+      now: () => new Date(),
+      signal,
+    });
+    for (const { claim, excluded } of volumes?.foreign ?? []) {
+      if (excluded !== true && claim !== "unclaimed")
+        report({ type: "warning", message: `${claim} is not protected: backup.volumes does not select it` });
+    }
+    if (volumes === undefined || volumes.missing.length === 0) return { volumes };
+    await fail(describeIncomplete(name, volumes));
+  } catch (error) {
+    await (error instanceof CastleError
+      ? fail(`${error.message} (${error.code})`, error.hint)
+      : fail(String(error)));
+  } finally {
+    api.close();
+  }
+  return undefined;
+}
+
+/** `castle alerts test` reads the result from the termination message. */
+async function ping(call: (url: Secret) => Promise<PingResult>): Promise<void> {
+  const { ping: url } = await readSettings(SETTINGS_FOLDER);
+  if (url === undefined) return;
+  const result = await call(new Secret(url));
+  if ("reason" in result) report(warnOfPing(result));
+  else process.stdout.write(`ping: ${result.state}\n`);
+  await writeFile(TERMINATION_LOG, JSON.stringify(result));
 }
 
 const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
-const api = await openClusterApi();
-try {
-  const { name, volumes } = await takeScheduledBackup({
-    api,
-    folder: SETTINGS_FOLDER,
-    node: process.env["NODE_NAME"] ?? "",
-    report,
-    now: () => new Date(),
-    signal: stop.signal,
-  });
-  for (const { claim, excluded } of volumes?.foreign ?? []) {
-    if (excluded !== true && claim !== "unclaimed")
-      report({ type: "warning", message: `${claim} is not protected: backup.volumes does not select it` });
+if (process.argv.includes(TEST_PING)) {
+  await ping((url) => probePing(url, stop.signal));
+} else {
+  const backup = await backUp(stop.signal);
+  if (backup !== undefined) {
+    await ping((url) => sendPing(url, backup.volumes, stop.signal)).catch(() =>
+      report(warnOfPing({ state: "failed", reason: "an unexpected error" })),
+    );
   }
-  const missing = volumes?.missing.map(describeMissing) ?? [];
-  if (missing.length > 0) await fail(`${name} lacks ${missing.join("; ")}`);
-} catch (error) {
-  await (error instanceof CastleError
-    ? fail(`${error.message} (${error.code})`, error.hint)
-    : fail(String(error)));
-} finally {
-  api.close();
 }

@@ -33,7 +33,22 @@ export function describeOmitted({
   return { claim, state: "unprotected", detail: reason ?? `storage class ${storageClass || "none"}` };
 }
 
+/** Ends the reason for a volume that its claim has left behind. `backup.volumes` cannot select or exclude it. */
+export const NO_CLAIM = "has no claim";
+
 const MAX_NAMED_CLAIMS = 5;
+
+/** Names the claims that are neither backed up nor excluded; undefined if there are none. */
+export function describeUnprotected(volumes: BackupVolumes | undefined): string | undefined {
+  const names = (volumes?.foreign ?? [])
+    .filter(
+      ({ claim, excluded, reason = "" }) => !excluded && claim !== "unclaimed" && !reason.endsWith(NO_CLAIM),
+    )
+    .map(({ claim }) => claim);
+  if (names.length === 0) return undefined;
+  const more = names.length > MAX_NAMED_CLAIMS ? ` and ${names.length - MAX_NAMED_CLAIMS} more` : "";
+  return `backup.volumes neither includes nor excludes ${names.slice(0, MAX_NAMED_CLAIMS).join(", ")}${more}`;
+}
 
 /** The end of every sentence that calls a backup verified. Empty if it lacks nothing. */
 export function describeLack(claims: readonly BackupClaim[]): string {

@@ -1,6 +1,7 @@
 import { buildApplication } from "@stricli/core";
 import { describeVersion } from "./version.ts";
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
+import { alertsRoutes } from "./commands/alerts.ts";
 import { adoptCommand, leaveCommand } from "./commands/adopt.ts";
 import { appListCommand, appRoutes } from "./commands/apps.ts";
 import { backupListCommand, backupRoutes } from "./commands/backup.ts";
@@ -90,6 +91,7 @@ export const COMMAND_GROUPS: CommandGroups = {
     dashboard: dashboardCommand,
     health: healthCommand,
     doctor: doctorCommand,
+    alerts: alertsRoutes,
     events: eventsCommand,
     ghosts: ghostsCommand,
   },

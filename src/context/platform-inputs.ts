@@ -26,17 +26,21 @@ export async function loadPlatformInputs(
 ): Promise<PlatformInputs> {
   const { env } = context;
   const parts = openCastleParts(context, context.castle);
-  const webhook = env["CASTLE_MONITORING_WEBHOOK"];
   const [token, readToken = ""] = [env["CASTLE_GIT_TOKEN"], env["CASTLE_GIT_READ_TOKEN"]];
   return {
     manifests: await resolveManifestFolders(parts, context.castle),
     placeholder: describePlaceholder(context, context.castle, parts),
     environment: env,
-    webhook: webhook === undefined || webhook === "" ? undefined : new Secret(webhook),
+    webhook: readGivenWebhook(context),
     ...(token === undefined || token === "" ? {} : { gitToken: new Secret(token) }),
     ...(readToken !== "" && { gitReadToken: new Secret(readToken) }),
     overwrite,
   };
+}
+
+export function readGivenWebhook({ env }: HostContext): Secret | undefined {
+  const webhook = env["CASTLE_MONITORING_WEBHOOK"] ?? "";
+  return webhook === "" ? undefined : new Secret(webhook);
 }
 
 /** A lab uses castle's own base image, because it must work without a public registry. */

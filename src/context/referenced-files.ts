@@ -58,7 +58,7 @@ export async function parseWithFiles(
   };
   const parsed = await parse(fallback?.keys ?? []);
   if ("faults" in parsed) return parsed;
-  const locked = listLocked(parsed.castle);
+  const locked = listLocked(parsed.castle, { withAlerts: true });
   const hasTemplates = listTemplates(parsed.castle).length > 0;
   if (locked.length === 0 && !hasTemplates) return parsed;
   // Only the parsed spec says where the secret store is. Without the store, the files stay locked.

@@ -142,7 +142,7 @@ describe("monitoring", () => {
   const castle = castleOf(SPEC);
   it("keeps the webhook's address out of Git", () => {
     expect(text(castle)).not.toContain("alerts.lan");
-    const { data } = webhookSecret("https://alerts.lan/castle");
+    const { data } = webhookSecret({ url: "https://alerts.lan/castle" });
     expect(data).toEqual({ url: Buffer.from("https://alerts.lan/castle").toString("base64") });
     expect(text(castle)).toContain(`secretName: ${WEBHOOK_SECRET}`);
   });

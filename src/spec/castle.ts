@@ -1,3 +1,5 @@
+import type { Secret } from "../support/secret.ts";
+import type { Receivers, WebhookService } from "./receivers.ts";
 import type { Path } from "./fault.ts";
 import type { ReferencedFile, Template } from "./references.ts";
 import type { Hypervisor } from "./hypervisor.ts";
@@ -134,6 +136,10 @@ interface BackupSettings {
   readonly schedule?: string;
   readonly keep?: number;
   readonly keepDays?: number;
+  /** As in `Receivers`. */
+  readonly ping?: Secret;
+  /** For a Prometheus that castle does not manage. */
+  readonly metrics?: boolean;
   readonly volumes?: VolumeSelection;
   /** The section has only `volumes`, as `init` and `adopt` write it, so no backup is due. */
   readonly isSelectionOnly?: true;
@@ -149,6 +155,11 @@ interface MonitoringSettings {
   readonly exporter?: false;
   /** Where alerts go: an address, or "secret" for one that the secret store keeps. */
   readonly webhook?: string;
+  /** The service behind an address that the secret store keeps. Not a key of castle.yaml. */
+  readonly webhookService?: WebhookService | undefined;
+  readonly receivers?: Receivers;
+  /** As in `Receivers`. */
+  readonly heartbeat?: Secret;
 }
 
 export interface DiskEncryption {

@@ -1,6 +1,6 @@
 import { basename, dirname, isAbsolute, join } from "node:path";
 import { isMapping } from "./config-tree.ts";
-import { type Fault, formatPath, type Path } from "./fault.ts";
+import { type Fault, formatPath, isConfidential, type Path } from "./fault.ts";
 import type { Place, SpecDocument } from "./document.ts";
 import type { SpecFiles } from "./references.ts";
 
@@ -46,7 +46,14 @@ export class Draft {
 
   /** A fault whose place is known already: one of the YAML itself. */
   faultAt({ line, column }: Place, path: Path, { message, hint }: FaultText): void {
-    const fault = { file: this.#file, line, column, path: formatPath(path), message };
+    const fault = {
+      file: this.#file,
+      line,
+      column,
+      path: formatPath(path),
+      message,
+      ...(isConfidential(path) && { confidential: true as const }),
+    };
     this.#faults.push(hint === undefined ? fault : { ...fault, hint });
     if (path.length > 0) this.markBroken(path);
   }

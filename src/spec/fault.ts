@@ -28,3 +28,8 @@ export function formatPath(path: Path): string {
 export function withoutCredentials(text: string): string {
   return text.replaceAll(/:\/\/[^\s/@]+:[^\s/@]*@/g, "://***@");
 }
+
+/** Whether a setting may be a token, or a URL with one. A fault then quotes neither its value nor its line. */
+export function isConfidential(path: Path): boolean {
+  return /^(?:backup\.ping|monitoring\.(?:heartbeat|receivers))\b/.test(path.join("."));
+}

@@ -1,11 +1,12 @@
 import { CastleError } from "../errors/castle-error.ts";
+import { Secret } from "../support/secret.ts";
 import type { Castle } from "./castle.ts";
-import { parsePlaceholder } from "./values.ts";
+import { parsePlaceholder, replacePlaceholders } from "./values.ts";
 
 /** The files that could not be decrypted, and the values that are not available. */
-export function listLocked({ files }: Castle) {
-  return [...(files ?? [])].flatMap(([name, { bytes, locked }]) =>
-    locked === undefined
+export function listLocked({ files }: Castle, { withAlerts = false } = {}) {
+  return [...(files ?? [])].flatMap(([name, { bytes, locked, isForAlerts }]) =>
+    locked === undefined || (isForAlerts && !withAlerts)
       ? []
       : [
           {
@@ -29,8 +30,21 @@ export function assertUnlocked(castle: Castle): void {
 
 /** A value in a store that cannot be read here passes. @throws CastleError secrets/no-value */
 export function assertValuesSet(castle: Castle): void {
-  const [first, ...others] = listLocked(castle).filter(({ isMissing }) => isMissing);
+  const [first, ...others] = listLocked(castle, { withAlerts: true }).filter(({ isMissing }) => isMissing);
   if (first === undefined) return;
   const more = others.length === 0 ? "" : `. Also missing: ${others.map(({ name }) => name).join(", ")}`;
   throw new CastleError("secrets/no-value", { message: `${first.message}${more}`, hint: first.hint });
+}
+
+/** An alert setting with its values. @throws CastleError secrets/unreadable, secrets/no-value */
+export function expandValues(castle: Castle, written: Secret): Secret {
+  const text = replacePlaceholders(written.reveal(), (placeholder) => {
+    const file = castle.files?.get(placeholder);
+    if (file === undefined) throw new Error(`expected ${placeholder} to be loaded`);
+    if (file.locked === undefined) return file.text.reveal();
+    const { problem, hint, isMissing } = file.locked;
+    const code = isMissing ? "secrets/no-value" : "secrets/unreadable";
+    throw new CastleError(code, { message: `${placeholder} ${problem}`, hint });
+  });
+  return new Secret(text.trim());
 }

@@ -1,3 +1,4 @@
+import { checkAlertValues } from "./alerts.ts";
 import { addBootstrap } from "./bootstrap.ts";
 import type { Castle } from "./castle.ts";
 import { checkClashes } from "./checks/clashes.ts";
@@ -65,10 +66,14 @@ function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   );
   const stored = addStorage(addSecureBoot(patched, draft), parsed.data, draft);
   const castle = addBootstrap(addPodNetwork(stored, parsed.data, draft), parsed.data, draft);
+  const forNodes = new Set(draft.references);
+  checkAlertValues(draft);
   if (draft.faults.length > 0) return withFaults(draft);
-  const read = [...files].flatMap(([name, content]) =>
-    "problem" in content ? [] : [[name, content] as const],
-  );
+  const read = [...files].flatMap(([name, content]) => {
+    if ("problem" in content) return [];
+    const isForAlerts = draft.references.has(name) && !forNodes.has(name);
+    return [[name, isForAlerts ? { ...content, isForAlerts } : content] as const];
+  });
   return { castle: read.length === 0 ? castle : { ...castle, files: new Map(read) }, spec: parsed.data };
 }
 

@@ -15,7 +15,9 @@ export interface ReferencedFile {
   readonly locked?: UnreadableFile & { readonly isMissing?: true };
   /** A value that `castle up` saves in the secret store. */
   readonly isFromEnvironment?: true;
-  /** For such a value, the one in the backup that is being restored. */
+  /** A value that only the alert settings use. The nodes can be checked and configured without it. */
+  readonly isForAlerts?: true;
+  /** For a value from the environment, the one in the backup that is being restored. */
   readonly backedUp?: Secret | undefined;
   /** Only in the entry of `provideLiterals`. */
   readonly literals?: Literals;

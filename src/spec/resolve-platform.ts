@@ -1,7 +1,9 @@
+import { Secret } from "../support/secret.ts";
 import { formatAddress } from "./address.ts";
 import type { Castle, IssuerSettings, Site } from "./castle.ts";
 import { LAB_SITE } from "./defaults.ts";
 import type { Outline } from "./outline.ts";
+import type { Receivers } from "./receivers.ts";
 import type { Spec } from "./schema.ts";
 
 type Platform = Pick<
@@ -118,22 +120,44 @@ function resolveSite(
   };
 }
 
-function monitors({ prometheus, grafana, metricsServer, webhook }: NonNullable<Spec["monitoring"]>) {
+type Monitoring = NonNullable<Spec["monitoring"]>;
+
+function monitors({ prometheus, grafana, metricsServer, webhook, receivers, heartbeat }: Monitoring) {
   return {
     prometheus: prometheus ?? false,
     grafana: grafana ?? false,
     ...(metricsServer === undefined ? {} : { metricsServer }),
     ...(webhook === undefined ? {} : { webhook }),
+    ...(receivers && { receivers: resolveReceivers(receivers) }),
+    ...(heartbeat !== undefined && { heartbeat: new Secret(heartbeat) }),
+  };
+}
+
+const hide = (text: string | undefined) => (text === undefined ? undefined : new Secret(text));
+
+function resolveReceivers(receivers: NonNullable<Monitoring["receivers"]>): Receivers {
+  const { discord, slack, telegram, pushover, email, pagerduty } = receivers;
+  const ntfy = typeof receivers.ntfy === "string" ? { url: receivers.ntfy } : receivers.ntfy;
+  return {
+    ntfy: ntfy && { url: new Secret(ntfy.url), token: hide(ntfy.token) },
+    discord: hide(discord),
+    slack: hide(slack),
+    telegram: telegram && { ...telegram, botToken: new Secret(telegram.botToken) },
+    pushover: pushover && { token: new Secret(pushover.token), userKey: new Secret(pushover.userKey) },
+    email: email && { ...email, password: hide(email.password) },
+    pagerduty: hide(pagerduty),
   };
 }
 
 function backups({ volumes, ...settings }: NonNullable<Spec["backup"]>) {
-  const { to, schedule, keep, keepDays, maxAgeHours } = settings;
+  const { to, schedule, keep, keepDays, maxAgeHours, ping, metrics } = settings;
   return {
     ...(to === undefined ? {} : { to }),
     ...(schedule === undefined ? {} : { schedule }),
     ...(keep === undefined ? {} : { keep }),
     ...(keepDays === undefined ? {} : { keepDays }),
+    ...(ping !== undefined && { ping: new Secret(ping) }),
+    ...(metrics === true && { metrics }),
     ...(volumes === undefined ? {} : { volumes }),
     ...(volumes !== undefined && Object.keys(settings).length === 0 && { isSelectionOnly: true as const }),
     maxAgeHours: maxAgeHours ?? MAX_AGE_HOURS,

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { section, text, wholeNumber } from "./schema-parts.ts";
+import { secretText } from "./schema-alerts.ts";
+import { section, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
 
 const placeExpected = "a folder or s3://BUCKET/PREFIX";
 
@@ -28,6 +29,12 @@ export const backupSection = section({
   ),
   maxAgeHours: wholeNumber(1, 8_760, "the number of hours after which a backup is overdue").describe(
     "castle health reports a finding if the newest backup is older. Default: 26.",
+  ),
+  ping: secretText("BACKUP_PING").describe(
+    "The URL of an outside monitor, which is called after each complete backup. Use a placeholder to keep it in the secret store. Default: none.",
+  ),
+  metrics: yesOrNo.describe(
+    "Gives your own Prometheus the metrics and alerting rules of scheduled backups. Default: false.",
   ),
   volumes: section({
     include: claims.describe(

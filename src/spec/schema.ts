@@ -2,6 +2,7 @@ import { z } from "zod";
 import { adoptedSection } from "./adoption.ts";
 import { bootstrapList } from "./schema-bootstrap.ts";
 import { gitopsSection } from "./schema-gitops.ts";
+import { receiversSection, secretText } from "./schema-alerts.ts";
 import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
 import { hypervisorSection } from "./schema-hypervisor.ts";
@@ -154,6 +155,12 @@ const monitoringSection = section({
     .describe(
       "The webhook that receives alerts, or secret to read it once from CASTLE_MONITORING_WEBHOOK and save it in the secret store. It is never written to Git.",
     ),
+  receivers: receiversSection.describe(
+    "The services that receive alerts. Write their credentials as placeholders. Default: none.",
+  ),
+  heartbeat: secretText("HEARTBEAT_URL").describe(
+    "The URL of an outside monitor, which is called every minute while Prometheus and Alertmanager work. Default: none.",
+  ),
 }).partial();
 
 const disksSection = section({

@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import type { Draft, FaultText } from "./draft.ts";
-import { formatPath, type Path, withoutCredentials } from "./fault.ts";
+import { formatPath, isConfidential, type Path, withoutCredentials } from "./fault.ts";
 import { knownKeys, sectionsWith } from "./known-keys.ts";
 import { nearest } from "./nearest.ts";
 import { valueAt } from "./config-tree.ts";
@@ -100,7 +100,7 @@ function describeWrongValue(path: Path, value: unknown, issue: Issue): FaultText
   if (value === null) return { message: `${name} is empty, ${expected}` };
   if (typeof value === "string" && isQuoted(value, issue))
     return { message: `${name} is the text "${value}", ${expected}`, hint: "remove the quotes" };
-  return { message: `${name} is ${formatValue(value)}, ${expected}` };
+  return { message: `${name} is ${isConfidential(path) ? "not valid" : formatValue(value)}, ${expected}` };
 }
 
 /** Whether the text would have the expected type without its quotes. */

@@ -152,6 +152,6 @@ monitoring:
   metricsServer: true # for kubectl top; set it to false if you install your own
   # prometheus: true
   # grafana: true
-  # webhook: https://alerts.lan/castle
+  # receivers: { ntfy: https://ntfy.lan/castle }
 `;
 }

@@ -89,6 +89,10 @@ export function removeEscapes({ text }: Template): string {
   return text.reveal().replaceAll(ANY, (found) => found.replace(/^\$(?=\$)/, ""));
 }
 
+export function replacePlaceholders(text: string, read: (placeholder: string) => string): string {
+  return text.replaceAll(ANY, (found) => (found.startsWith("$$") ? found.slice(1) : read(found)));
+}
+
 export function removePlaceholders(text: string): string {
   return text.replaceAll(ANY, "");
 }

@@ -1,3 +1,4 @@
+import { findIdleMetrics, findUnwatchedSchedule, findWrittenTokens } from "./alerts.ts";
 import { hasPublicAuthority, isPrivateName } from "./authority.ts";
 import { findBootstrapWarnings } from "./bootstrap-warnings.ts";
 import { apiEndpoint, controlPlanes } from "./control-planes.ts";
@@ -41,6 +42,8 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     grafanaInLab,
     encryptionInLab,
     findRareSchedule,
+    findUnwatchedSchedule,
+    findIdleMetrics,
     findUnreliableMounts,
     findRefusedSchedule,
     findPrivateNames,
@@ -50,7 +53,12 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
   ]
     .map((look) => look(castle))
     .filter((warning) => warning !== undefined)
-    .concat(listMistakeWarnings(castle), findPatchWarnings(castle), findBootstrapWarnings(castle));
+    .concat(
+      findWrittenTokens(castle),
+      listMistakeWarnings(castle),
+      findPatchWarnings(castle),
+      findBootstrapWarnings(castle),
+    );
 }
 
 /** 1.10 and 1.12 unmounted user volumes when the kubelet restarted; in 1.13 it missed those that were mounted later. */
@@ -173,8 +181,9 @@ function ingressWithoutPool({ ingress, loadBalancer }: Castle): SpecWarning | un
 
 function monitoringAlone({ monitoring }: Castle): SpecWarning | undefined {
   if (monitoring === undefined || monitoring.prometheus) return undefined;
-  const { grafana, webhook } = monitoring;
-  const idle = [...(grafana ? ["grafana"] : []), ...(webhook === undefined ? [] : ["webhook"])];
+  const idle = (["grafana", "webhook", "receivers", "heartbeat"] as const).filter(
+    (key) => monitoring[key] !== undefined && monitoring[key] !== false,
+  );
   if (idle.length === 0) return undefined;
   return {
     id: "monitoring-without-prometheus",

@@ -181,6 +181,13 @@ export function describeMissing({ node, claim, reason }: BackupVolumes["missing"
   return `${claim ?? "the volumes"}${node === "" ? "" : ` on ${node}`}: ${reason}`;
 }
 
+/** Names all volumes before any reason, because an alert has room only for the start. */
+export function describeIncomplete(name: string, { missing }: Pick<BackupVolumes, "missing">): string {
+  const names = missing.map(({ claim, node }) => claim ?? `the volumes on ${node}`);
+  const details = missing.map(describeMissing).join("; ");
+  return `${name} lacks ${missing.length > 1 ? `${names.join(", ")}. ` : ""}${details}`;
+}
+
 async function commit(
   target: BackupTarget,
   draft: BackupDraft,

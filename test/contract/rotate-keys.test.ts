@@ -30,21 +30,23 @@ import { rebuild } from "../../src/lifecycle/reset/rebuild.ts";
 import { createRotationStore } from "../../src/operations/rotate/durable.ts";
 
 const STORAGE = "storage: { size: 1GiB }";
+const SCHEDULE = 'to: s3://backups/fort, schedule: "0 3 * * *", keep: 3';
 
 /** A cluster whose schedule has the first key of an S3 server. @param others further recipients */
-async function createScheduled(...others: readonly string[]) {
+function createScheduled(...others: readonly string[]) {
+  return createWithBackup(`${STORAGE}\nbackup: { ${SCHEDULE} }`, others);
+}
+
+async function createWithBackup(spec: string, others: readonly string[] = []) {
   const s3 = await S3Server.start();
   onTestFinished(() => s3.stop());
   const access = { endpoint: s3.endpoint, region: KEY.region, accessKey: KEY.access, secretKey: KEY.secret };
-  const cluster = await createCluster(
-    `${STORAGE}\nbackup: { to: s3://backups/fort, schedule: "0 3 * * *", keep: 3 }`,
-    {
-      AWS_ENDPOINT_URL_S3: s3.endpoint,
-      AWS_REGION: KEY.region,
-      AWS_ACCESS_KEY_ID: KEY.access,
-      AWS_SECRET_ACCESS_KEY: KEY.secret,
-    },
-  );
+  const cluster = await createCluster(spec, {
+    AWS_ENDPOINT_URL_S3: s3.endpoint,
+    AWS_REGION: KEY.region,
+    AWS_ACCESS_KEY_ID: KEY.access,
+    AWS_SECRET_ACCESS_KEY: KEY.secret,
+  });
   const volumesKey = new Secret("first");
   await cluster.openRun().store.put({ "volumes-key": volumesKey });
   const recipient = [await deriveRecipient(await cluster.readKey()), ...others].join(" ");
@@ -84,6 +86,15 @@ describe("the rotation of the age identity", { timeout: 120_000 }, () => {
       };
     });
     expect(moments).toBeGreaterThan(5);
+  });
+
+  it("keeps the volumes and the ping in the schedule of a cluster without data disks", async () => {
+    const ping = "http://monitor.lan/backup";
+    const cluster = await createWithBackup(
+      `backup: { ${SCHEDULE}, ping: "${ping}", volumes: { include: ["*/*"] } }`,
+    );
+    await cluster.rotate("age-identity");
+    expect(cluster.readSettings()).toMatchObject({ volumesKey: "first", ping });
   });
 
   it("leaves another cluster of this machine on the old key", async () => {

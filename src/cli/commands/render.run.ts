@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import type { CastleContext } from "../../context/context.ts";
 import { findInfrastructure, requireInfrastructure } from "../../context/infrastructure.ts";
 import { openCastleParts, provideManifests } from "../../context/parts.ts";
-import { resolveManifestFolders } from "../../context/platform-inputs.ts";
+import { readGivenWebhook, resolveManifestFolders } from "../../context/platform-inputs.ts";
 import { findTalosctl } from "../../context/programs.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
@@ -16,7 +16,7 @@ import { lanTalosconfig } from "../../lifecycle/infrastructure/client-config.ts"
 import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { createRackInfrastructure } from "../../lifecycle/infrastructure/rack.ts";
 import { readGitAccess } from "../../lifecycle/platform/gitops/git-access.ts";
-import { renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
+import { addWebhookService, renderManifests } from "../../lifecycle/platform/gitops/manifests.ts";
 import { renderIdentity } from "../../lifecycle/up/identity.ts";
 import { renderBootstrap } from "../../lifecycle/up/pod-network/render.ts";
 import type { Castle } from "../../spec/castle.ts";
@@ -156,10 +156,12 @@ async function renderPlatformFiles(
     throw error;
   });
   if (platform === undefined) return [];
-  const { secret } = await readGitAccess({ store: openSecretStore(context) }, platform);
+  const store = openSecretStore(context);
+  const { secret } = await readGitAccess({ store }, platform);
   await provideManifests(context);
   const manifests = await resolveManifestFolders(openCastleParts(context, castle), castle);
-  const { folder } = await renderManifests(castle, manifests, platform, secret !== undefined);
+  const resolved = await addWebhookService({ castle, store }, readGivenWebhook(context));
+  const { folder } = await renderManifests(resolved, manifests, platform, secret !== undefined);
   return [
     ...[...folder.files].map(([path, content]) => [`${folder.path}/${path}`, content] as const),
     ...folder.scaffolds,

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { appShape } from "../../apps/app.ts";
+import { alertDocuments } from "./alerts.ts";
 
 /** JSON documents for the platform, and parts of others. */
 
@@ -64,6 +65,7 @@ const issuedCertificate = {
 };
 
 export const platformDocuments = {
+  ...alertDocuments,
   CastleCertificates: z
     .object({
       castle: z.string(),

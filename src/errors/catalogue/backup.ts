@@ -23,5 +23,6 @@ export const backupErrors = {
   },
   "backup/hook": { exit: 1, meaning: "A pod's backup command failed." },
   "backup/schedule": { exit: 1, meaning: "Scheduled backups cannot be set up." },
+  "backup/metrics": { exit: 1, meaning: "The backup alerts cannot be added to your own Prometheus." },
   "backup/unproven": { exit: 1, meaning: "A backup could not be verified on this machine." },
 } as const satisfies Record<string, CatalogueEntry>;

@@ -1,6 +1,8 @@
 import { sealConfiguration } from "../../backup/archive.ts";
 import { nameHypervisor } from "../../backup/origin.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { warnOnFailure } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
 import { OWN_LABELS } from "../../kubernetes/castle-secrets.ts";
@@ -11,6 +13,7 @@ import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import { Resources } from "../../kubernetes/resources.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
+import { expandValues } from "../../spec/locked-files.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -28,6 +31,7 @@ import { NAMESPACE_OBJECT } from "../../volumes/storage-class.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { reachFromPods } from "../infrastructure.ts";
 import { readSecrets } from "./create-backup.ts";
+import { installMonitors, removeMonitors } from "./own-prometheus.ts";
 import { listFormerRecipients, type Protection, SCHEDULE_SECRET, saveProtection } from "./protection.ts";
 
 interface ScheduleInputs {
@@ -65,8 +69,20 @@ export async function installSchedule(
   const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);
   const schedule = buildSchedule(castle, await loadAgent("backup"));
   await applyObjects(api, [NAMESPACE_OBJECT, ...secret, ...schedule], options);
+  await updateMetrics(run, api);
+}
+
+async function updateMetrics(run: CastleRun, api: KubernetesApi): Promise<void> {
+  const { castle, report, signal } = run;
   const metrics = buildMetrics(await loadAgent("backup-metrics"));
-  await (isMonitored(castle) ? applyObjects(api, metrics, options) : deleteObjects(api, metrics, signal));
+  const hasOwn = castle.backup?.metrics === true;
+  await (hasOwn || isMonitored(castle)
+    ? applyObjects(api, metrics, { force: true, signal })
+    : deleteObjects(api, metrics, signal));
+  // The operator's webhook may be down, which must not stop a change to the cluster.
+  const update = hasOwn ? installMonitors(run, api) : removeMonitors(api, signal);
+  warnOnFailure(report, update);
+  await update.catch(ignoreFailure);
 }
 
 /** @returns whether there was one */
@@ -78,6 +94,7 @@ export async function removeSchedule(
   await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   if ((await readAnnotations(api, signal)) === undefined) return false;
   const schedule = buildSchedule(castle, await loadAgent("backup"));
+  await removeMonitors(api, signal);
   // The Secret goes last, so that the next run finishes an interrupted removal.
   await deleteObjects(api, [...schedule, ...buildMetrics(await loadAgent("backup-metrics")), SECRET], signal);
   return true;
@@ -118,6 +135,7 @@ async function buildSettings(
     recipient,
     formerRecipients: await listFormerRecipients(run.store),
     volumesKey: volumesKey?.reveal(),
+    ping: castle.backup?.ping && expandValues(castle, castle.backup.ping).reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,
     machineIds: nodes.map(({ status }) => status.nodeInfo.machineID),

@@ -36,10 +36,14 @@ const LOCK_WAIT = { interval: 15_000, maxInterval: 300_000, timeout: 3_600_000 }
 /** A missed backup starts while the cluster is still booting. */
 const BOOT_TIMEOUT_MS = 60_000;
 
+export async function readSettings(folder: string): Promise<ScheduleSettings> {
+  return settingsShape.parse(parseJson(await readFile(join(folder, FILES.settings), "utf8")));
+}
+
 /** Takes a backup from inside the cluster. @throws CastleError lifecycle/unfinished, talos/…, backup/… */
 export async function takeScheduledBackup(run: ScheduledRun): Promise<WrittenBackup> {
   const { api, folder, node, report, signal } = run;
-  const settings = settingsShape.parse(parseJson(await readFile(join(folder, FILES.settings), "utf8")));
+  const settings = await readSettings(folder);
   const { machineID } = await withApiRetry({ signal, timeout: BOOT_TIMEOUT_MS }, () =>
     readNodeInfo(run, node),
   );

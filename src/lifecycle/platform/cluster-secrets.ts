@@ -16,6 +16,7 @@ import { parseJson } from "../../support/json.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { webhookSecret } from "../../platform/monitoring/alertmanager.ts";
 import { monitoringNamespace } from "../../platform/monitoring/monitoring.ts";
+import { buildCredentials } from "../../platform/monitoring/receivers.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { GIT_SECRET, type GitAccess } from "./gitops/git-access.ts";
 import { buildSopsSecret, type KeysRun, saveClusterKeys } from "./sops-secret.ts";
@@ -88,7 +89,7 @@ async function readPullLogin(store: SecretStore, site: string): Promise<PullLogi
 }
 
 /**
- * The Secret with the webhook address for alerts, and its namespace, which Flux takes over later.
+ * The Secret with the credentials of the alert receivers, and its namespace, which Flux takes over later.
  * @param provided an address from outside the spec; it is saved for later runs
  * @throws CastleError platform/webhook-unknown, secrets/…
  */
@@ -97,17 +98,23 @@ export async function buildWebhookObjects(
   provided: Secret | undefined,
 ): Promise<readonly KubernetesObject[]> {
   const { castle } = run;
-  const configured = castle.monitoring?.webhook;
-  if (configured === undefined || !isMonitored(castle)) return [];
-  const address = configured === "secret" ? await resolveAddress(run, provided) : new Secret(configured);
-  return [monitoringNamespace(), webhookSecret(address.reveal())];
+  if (!isMonitored(castle)) return [];
+  if (castle.monitoring?.webhook === "secret" && provided !== undefined)
+    await saveGivenSecret(run, "monitoring-webhook", provided);
+  const files = await readAlertCredentials(run);
+  return Object.keys(files).length === 0 ? [] : [monitoringNamespace(), webhookSecret(files)];
 }
 
-async function resolveAddress(run: ValueRun, provided: Secret | undefined): Promise<Secret> {
-  const { store } = run;
-  if (provided !== undefined) await saveGivenSecret(run, "monitoring-webhook", provided);
-  const address = provided ?? (await store.get("monitoring-webhook"));
-  if (address !== undefined) return address;
+/** The content of that Secret. @throws CastleError platform/webhook-unknown, secrets/… */
+export async function readAlertCredentials({
+  castle,
+  store,
+}: Pick<ValueRun, "castle" | "store">): Promise<Record<string, string>> {
+  const configured = castle.monitoring?.webhook;
+  if (configured !== "secret")
+    return buildCredentials(castle, configured === undefined ? undefined : new Secret(configured));
+  const address = await store.get("monitoring-webhook");
+  if (address !== undefined) return buildCredentials(castle, address);
   throw new CastleError("platform/webhook-unknown", {
     message: `castle.yaml expects the webhook URL in the secret store, but ${store.description} has none`,
     hint: "CASTLE_MONITORING_WEBHOOK=https://… castle up: needed only once, because the value is saved in the secret store",

@@ -1,10 +1,12 @@
 import { resolve } from "node:path";
 import { backupFileName } from "../../backup/file-name.ts";
+import { sendPing, warnOfPing } from "../../backup/ping.ts";
 import type { Retention } from "../../backup/retention.ts";
 import { type BackupLocation, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
 import { loadUserIdentity, openSecretStore, openStoreFile } from "../../context/secret-store.ts";
+import { isFailure } from "../../errors/failure.ts";
 import {
   assertBackupPossible,
   createBackup,
@@ -14,6 +16,7 @@ import {
 } from "../../lifecycle/backup/create-backup.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { expandValues } from "../../spec/locked-files.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
 import { checkSecrets } from "../../context/current-secrets.ts";
 import { recordRecipient, resolveRecipients } from "./recipients.ts";
@@ -59,7 +62,23 @@ export async function takeBackup(
   if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
   // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
+  if (isUsual) await ping({ castle, report, signal }, created);
   return { ...created, storage };
+}
+
+/** With a schedule only its Job pings, so that a backup by hand does not hide that it has stopped. */
+async function ping(
+  { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
+  { volumes }: CreatedBackup,
+) {
+  if (castle.backup?.ping === undefined || castle.backup.schedule !== undefined) return;
+  try {
+    const result = await sendPing(expandValues(castle, castle.backup.ping), volumes, signal);
+    if ("reason" in result) report(warnOfPing(result));
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    report(warnOfPing({ state: "failed", reason: error.message }));
+  }
 }
 
 /** Where `takeBackup` would write, and the backups that it would delete. */

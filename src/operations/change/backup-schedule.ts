@@ -29,6 +29,7 @@ import {
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { deriveRecipient, findKeysFor } from "../../secrets/age.ts";
 import type { SecretStore } from "../../secrets/store.ts";
+import { findUnwatchedSchedule } from "../../spec/alerts.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import type { Secret } from "../../support/secret.ts";
 import { backsUpVolumes } from "../../volumes/claims/copies.ts";
@@ -110,9 +111,15 @@ async function updateSchedule(
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
       if (checked !== undefined) await describeBackups(context, access, identity).catch(ignoreFailure);
+      if (checked !== undefined) warnIfUnwatched(edited);
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
   });
+}
+
+function warnIfUnwatched({ castle, report }: CastleRun): void {
+  const found = findUnwatchedSchedule(castle);
+  if (found !== undefined) report({ type: "warning", message: found.message, hint: found.hint });
 }
 
 async function describeBackups(context: CastleContext, access: S3Access, identity: Secret): Promise<void> {

@@ -117,7 +117,7 @@ function setVersions(castle: Castle, { talos }: Castle, { kubernetes }: Castle):
 }
 
 function listUnreadChanges(before: Castle, after: Castle): readonly string[] {
-  const names = new Set([before, after].flatMap(listLocked).map(({ name }) => name));
+  const names = new Set([before, after].flatMap((castle) => listLocked(castle)).map(({ name }) => name));
   return [...names].filter(
     (name) =>
       !parsePlaceholder(name) &&

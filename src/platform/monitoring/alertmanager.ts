@@ -3,18 +3,25 @@ import type { Castle } from "../../spec/castle.ts";
 import { labels } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { COMPONENT, metadataOf, namespace, port } from "./names.ts";
+import { buildReceivers, CREDENTIALS_FOLDER, DEFAULT_RECEIVER } from "./receivers.ts";
 import { workload } from "./workload.ts";
 
 const NAME = "alertmanager";
-const RECEIVER = "castle";
-const WEBHOOK_FOLDER = "/etc/alertmanager-webhook";
-const WEBHOOK_KEY = "url";
 
-/** The Secret with the webhook's address: castle puts it into the cluster, Git never sees it. */
+/** The Secret with the receivers' credentials: castle puts it into the cluster, Git never sees it. */
 export const WEBHOOK_SECRET = "alertmanager-webhook";
 
 export function alertmanager(castle: Castle, image: string): Manifest[] {
-  const config = stringify(configuration(castle.monitoring?.webhook !== undefined), { lineWidth: 0 });
+  const { receivers, routes } = buildReceivers(castle);
+  const route = {
+    receiver: DEFAULT_RECEIVER,
+    group_by: ["alertname"],
+    group_wait: "5s",
+    group_interval: "1m",
+    repeat_interval: "4h",
+    ...(routes.length > 0 && { routes }),
+  };
+  const config = stringify({ route, receivers }, { lineWidth: 0 });
   return [
     { apiVersion: "v1", kind: "ConfigMap", metadata: metadataOf(NAME), data: { "alertmanager.yml": config } },
     ...workload({
@@ -26,6 +33,8 @@ export function alertmanager(castle: Castle, image: string): Manifest[] {
         `--web.listen-address=:${port.alertmanager}`,
         // A single replica has no peers to gossip with.
         "--cluster.listen-address=",
+        // `castle alerts test` reads the result of each receiver from the metrics.
+        ...(receivers.length > 1 ? ["--enable-feature=receiver-name-in-metrics"] : []),
       ],
       port: port.alertmanager,
       ready: "/-/ready",
@@ -33,9 +42,8 @@ export function alertmanager(castle: Castle, image: string): Manifest[] {
       restartsOn: config,
       volumes: {
         "/etc/alertmanager": { configMap: { name: NAME } },
-        // The pod starts without the Secret. The URL is read for every message, so it takes effect as soon as it
-        // exists.
-        [WEBHOOK_FOLDER]: { secret: { optional: true, secretName: WEBHOOK_SECRET } },
+        // The pod starts without the Secret. Its files are read for every message, so they take effect without a restart.
+        [CREDENTIALS_FOLDER]: { secret: { optional: true, secretName: WEBHOOK_SECRET } },
         "/alertmanager": { emptyDir: {} },
       },
     }),
@@ -43,7 +51,7 @@ export function alertmanager(castle: Castle, image: string): Manifest[] {
 }
 
 /** Applied directly by castle; never part of the GitOps repository. */
-export function webhookSecret(url: string): Manifest {
+export function webhookSecret(files: Readonly<Record<string, string>>): Manifest {
   return {
     apiVersion: "v1",
     kind: "Secret",
@@ -52,28 +60,9 @@ export function webhookSecret(url: string): Manifest {
       namespace,
       labels: { ...labels(COMPONENT, NAME), "app.kubernetes.io/managed-by": "castle" },
     },
-    data: { [WEBHOOK_KEY]: Buffer.from(url).toString("base64") },
+    data: Object.fromEntries(
+      Object.entries(files).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
+    ),
     type: "Opaque",
-  };
-}
-
-/** Without a webhook alerts are kept and shown, and no message is sent. */
-function configuration(webhook: boolean): object {
-  return {
-    route: {
-      receiver: RECEIVER,
-      group_by: ["alertname"],
-      group_wait: "5s",
-      group_interval: "1m",
-      repeat_interval: "4h",
-    },
-    receivers: [
-      {
-        name: RECEIVER,
-        ...(webhook
-          ? { webhook_configs: [{ send_resolved: true, url_file: `${WEBHOOK_FOLDER}/${WEBHOOK_KEY}` }] }
-          : {}),
-      },
-    ],
   };
 }

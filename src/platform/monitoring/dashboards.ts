@@ -210,10 +210,14 @@ const site: Dashboard = {
 
 export const dashboards: readonly Dashboard[] = [castle, etcd, ingress, site];
 
-/** Without the panels for a VIP or a MetalLB that the cluster does not have. */
-export function listDashboards({ network, loadBalancer }: Castle): readonly Dashboard[] {
+/** Without the panels for a VIP or a MetalLB that the cluster does not have. A heartbeat does not count as an alert. */
+export function listDashboards({ network, loadBalancer, monitoring }: Castle): readonly Dashboard[] {
   const hasData = ({ query }: Panel) =>
     (network.vip !== undefined || !query.includes("vip_holder")) &&
     (loadBalancer?.provider === undefined || !query.includes("metallb_"));
-  return dashboards.map((board) => ({ ...board, panels: board.panels.filter(hasData) }));
+  const omitHeartbeat = (panel: Panel) =>
+    monitoring?.heartbeat === undefined
+      ? panel
+      : { ...panel, query: panel.query.replace("ALERTS{", 'ALERTS{severity!="none",') };
+  return dashboards.map((board) => ({ ...board, panels: board.panels.filter(hasData).map(omitHeartbeat) }));
 }

@@ -2,7 +2,8 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { DATA_DISK_LIMITS } from "../../spec/monitoring.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
-import { DISK_PATH } from "../../volumes/layout.ts";
+import { DISK_PATH, STORAGE_NAMESPACE } from "../../volumes/layout.ts";
+import { HEARTBEAT } from "./receivers.ts";
 
 interface RecordingRule {
   readonly record: string;
@@ -13,7 +14,7 @@ interface AlertRule {
   readonly alert: string;
   readonly expr: string;
   readonly for: string;
-  readonly labels: { readonly severity: "critical" | "warning" };
+  readonly labels: { readonly severity: "critical" | "warning" | "none" };
   readonly annotations: { readonly summary: string; readonly description: string };
 }
 
@@ -26,6 +27,27 @@ export function rules(castle: Castle): object {
     ],
   };
 }
+
+const inNamespace = (rule: AlertRule) => ({
+  ...rule,
+  labels: { ...rule.labels, namespace: STORAGE_NAMESPACE },
+});
+
+/** The rules for a Prometheus that castle does not manage. Its Alertmanager usually groups and routes by namespace. */
+export function buildBackupRules(castle: Castle) {
+  return { groups: [{ name: "castle-backup", rules: buildBackupAlerts(castle).map(inNamespace) }] };
+}
+
+const HEARTBEAT_RULE: AlertRule = {
+  alert: HEARTBEAT.alert,
+  expr: "vector(1)",
+  for: "0s",
+  labels: { severity: "none" },
+  annotations: {
+    summary: "Prometheus and Alertmanager work",
+    description: "This alert always fires. An outside monitor notifies you when it stops.",
+  },
+};
 
 /** Share of a certificate's life that is left when the alert fires; it is renewed when a third is left. */
 const CERTIFICATE_SHARE = 0.2;
@@ -123,6 +145,7 @@ function alerts(castle: Castle): readonly AlertRule[] {
     }),
     ...buildDiskAlerts(castle),
     ...buildBackupAlerts(castle),
+    ...(castle.monitoring?.heartbeat === undefined ? [] : [HEARTBEAT_RULE]),
     warning("TargetDown", "up == 0", "5m", {
       summary: "{{ $labels.job }} on {{ $labels.instance }} cannot be scraped",
       description: "Alerts cannot fire without its metrics. Run castle status.",
@@ -171,15 +194,22 @@ function buildDiskAlerts(castle: Castle): readonly AlertRule[] {
   ];
 }
 
+// As labels of the alert, each new failure would resolve the previous one.
+const withFailure = (text: string, otherwise: string) =>
+  `{{ with query "castle_backup_failure_info" }}{{ with first . }}${text}{{ end }}{{ else }}${otherwise}{{ end }}`;
+
 function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
   if (backup?.schedule === undefined) return [];
   const since =
     "max(castle_backup_last_success_timestamp_seconds != 0 or castle_backup_installed_timestamp_seconds)";
-  const description = "castle health shows the cause.";
+  const description = "To find the cause, run: castle health";
   return [
     warning("BackupFailed", "max(castle_backup_failed) == 1", "1m", {
-      summary: "The last scheduled backup failed",
-      description,
+      summary: `The last scheduled backup failed${withFailure(": {{ .Labels.reason }}", "")}`,
+      description: withFailure(
+        `To read its log, run: castle kubectl -- -n ${STORAGE_NAMESPACE} logs job/{{ .Labels.job_name }}`,
+        description,
+      ),
     }),
     warning(
       "BackupLate",

@@ -1,3 +1,4 @@
+import { NO_CLAIM } from "../../backup/claims.ts";
 import type { BackupVolumes, Manifest } from "../../backup/contents.ts";
 import { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { extractDatabase } from "../../backup/snapshot/integrity.ts";
@@ -80,7 +81,7 @@ async function surveyCluster(
     .map(({ claim, name, storageClass }) => ({
       claim: claims.some((one) => one.claim === claim) ? "unclaimed" : claim,
       storageClass,
-      reason: `the PersistentVolume ${name} has no claim`,
+      reason: `the PersistentVolume ${name} ${NO_CLAIM}`,
     }));
   const foreign = [...claims.filter(({ choice }) => choice !== "included").map(describeForeign), ...released];
   const plan = repository === undefined ? NO_CLAIMS : await planClaims(api, claims, signal);

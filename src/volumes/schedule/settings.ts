@@ -11,6 +11,9 @@ export const FILES = {
   authority: "ca.crt",
 };
 
+/** With this argument, the backup's container only tests `backup.ping`. */
+export const TEST_PING = "test-ping";
+
 export const accessShape = z.object({
   endpoint: z.string(),
   region: z.string(),
@@ -38,6 +41,8 @@ export const settingsShape = z.object({
   formerRecipients: z.array(z.string()).optional(),
   hypervisor: z.string().default(""),
   volumesKey: z.string().optional(),
+  /** The URL of `backup.ping`. */
+  ping: z.string().optional(),
   selection: z
     .object({ include: z.array(z.string()).readonly(), exclude: z.array(z.string()).readonly() })
     .partial()

@@ -39,6 +39,15 @@ it.each([
   expect(formatMetrics(status)).toContain("\ncastle_backup_last_success_timestamp_seconds 10\n");
 });
 
+it("serves the reason of a failure as a label, escaped and shortened", async () => {
+  const message = `a/b: "x" \\ \u001b${"y".repeat(4_000)}`;
+  const status = await read([job("b", "Failed", 20)], [pod("b", 19, { message })]);
+  expect(formatMetrics(status)).toMatch(
+    /\ncastle_backup_failure_info\{job_name="b",reason="a\/b: \\"x\\" \\\\ y{588}…"\} 1\n$/,
+  );
+  expect(formatMetrics(await read([]))).not.toContain("failure_info");
+});
+
 it("ignores a failure before the last success, and the Jobs of a deleted CronJob", async () => {
   const status = await read([
     job("a", "Failed", 10),

@@ -12,6 +12,8 @@ export const SCHEDULE_NAME = "backup";
 export const SECTION_ANNOTATION = "castle.dev/backup";
 export const METRICS_PORT = 9808;
 
+const MAX_REASON_LENGTH = 600;
+
 const CRON_JOB = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 /** Selects its Jobs and their pods. */
 export const SCHEDULED = {
@@ -91,11 +93,21 @@ export function findScheduleChange(
 export function formatMetrics(status: ScheduleStatus | undefined): string {
   if (status === undefined) return "";
   const { installed, succeeded, failure } = status;
-  return Object.entries({
+  const info = failure && `{job_name="${failure.job}",reason="${formatReason(failure.reason)}"}`;
+  const gauges = Object.entries({
     castle_backup_installed_timestamp_seconds: installed.getTime() / 1000,
     castle_backup_last_success_timestamp_seconds: (succeeded?.getTime() ?? 0) / 1000,
     castle_backup_failed: failure === undefined ? 0 : 1,
   })
     .map(([name, value]) => `# TYPE ${name} gauge\n${name} ${value}\n`)
     .join("");
+  const name = "castle_backup_failure_info";
+  return info === undefined ? gauges : `${gauges}# TYPE ${name} gauge\n${name}${info} 1\n`;
+}
+
+/** A label's value, short enough for every receiver. */
+function formatReason(reason: string): string {
+  const line = reason.replaceAll(/[\s\p{Cc}]+/gu, " ");
+  const cut = line.length > MAX_REASON_LENGTH ? `${line.slice(0, MAX_REASON_LENGTH - 1)}…` : line;
+  return cut.replaceAll(/["\\]/g, "\\$&");
 }

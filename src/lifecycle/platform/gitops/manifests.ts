@@ -17,7 +17,10 @@ import {
   renderUserRoot,
   SYNC_NAME,
 } from "../../../platform/flux-sync.ts";
+import { detectService } from "../../../spec/alerts.ts";
 import type { Castle } from "../../../spec/castle.ts";
+import { isMonitored } from "../../../spec/monitoring.ts";
+import type { Secret } from "../../../support/secret.ts";
 import { findImage, writeImage, type YamlFile } from "../../../gitops/edit/image-edit.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { isSameImage } from "../../../image/image-name.ts";
@@ -55,7 +58,7 @@ export interface Findings {
   readonly isAppsTaken: boolean;
 }
 
-interface RenderSources extends Pick<PlatformInputs, "manifests"> {
+interface RenderSources extends Pick<PlatformInputs, "manifests" | "webhook"> {
   readonly endpoints: PlatformEndpoints;
   readonly access: GitAccess;
   readonly repository: Repository;
@@ -65,13 +68,14 @@ interface RenderSources extends Pick<PlatformInputs, "manifests"> {
 /** Renders the platform around what the user already has in the repository and in the cluster. */
 export async function renderForRepository(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
-  { manifests, endpoints, access, repository, tip }: RenderSources,
+  { manifests, webhook, endpoints, access, repository, tip }: RenderSources,
 ): Promise<PlatformManifests & Findings> {
   const entries = await repository.entries(tip);
   const { gitops } = run.castle;
   const paths = entries.map(({ path }) => path);
   const isAppsTaken = gitops !== undefined && isAppsFolderTaken(gitops, paths);
-  const castle = isAppsTaken ? { ...run.castle, gitops: { ...gitops, apps: [] } } : run.castle;
+  const written = await addWebhookService(run, webhook);
+  const castle = isAppsTaken ? { ...written, gitops: { ...gitops, apps: [] } } : written;
   const owner = await findFluxOwner(run, repository, { entries, url: endpoints.repository.inside });
   const { kept: keptFlux, declared } = owner.kind === "user" ? owner : {};
   const own = await findOwnControllers({ ...run, castle }, repository, entries, declared);
@@ -84,6 +88,20 @@ export async function renderForRepository(
   );
   assertNoForeignFlux(await queryRunningCluster(run, (api, signal) => findForeignFlux(api, wanted, signal)));
   return { ...rendered, owner, own, isAppsTaken };
+}
+
+/** Alertmanager's configuration depends on the service behind a webhook, also if its address is secret. */
+export async function addWebhookService(
+  { castle, store }: Pick<CastleRun, "castle" | "store">,
+  provided?: Secret,
+): Promise<Castle> {
+  const { monitoring } = castle;
+  if (monitoring?.webhook !== "secret" || !isMonitored(castle)) return castle;
+  const address = provided ?? (await store.get("monitoring-webhook"));
+  return {
+    ...castle,
+    monitoring: { ...monitoring, webhookService: address && detectService(address.reveal()) },
+  };
 }
 
 type Surroundings = PlatformEndpoints & Pick<PlatformContext, "keptControllers" | "keptFlux">;

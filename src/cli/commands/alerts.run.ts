@@ -1,0 +1,46 @@
+import { stringify } from "yaml";
+import { loadCastle } from "../../context/spec-file.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { hasPassed, planTests, testAlerts } from "../../operations/alerts/test-alerts.ts";
+import { buildBackupRules } from "../../platform/monitoring/rules.ts";
+import type { FileFlags, OutputFlags } from "../flags.ts";
+import { createCommand } from "../output.ts";
+import { formatTable } from "../table.ts";
+
+interface TestFlags extends FileFlags, OutputFlags {
+  readonly dryRun: boolean;
+  /** Milliseconds. */
+  readonly timeout: number;
+}
+
+/** @throws CastleError platform/no-receiver, lifecycle/not-raised, secrets/… */
+export const runTests = createCommand(async (context, { file, dryRun, timeout }: TestFlags) => {
+  const castleContext = await loadCastle(context, file);
+  const { castle } = castleContext;
+  const results = dryRun ? planTests(castle) : await testAlerts(castleContext, timeout);
+  const passed = results.every(hasPassed);
+  const rows = results.map(({ name, state, message }) => [name, state, message]);
+  const hints = results.flatMap(({ name, hint }) => (hint === undefined ? [] : `${name}: ${hint}`));
+  return {
+    kind: "AlertTest",
+    data: { castle: castle.name, dryRun, passed, results: [...results] },
+    text: [formatTable([["TEST", "RESULT", ""], ...rows]), ...(passed ? [] : [""]), ...hints].join("\n"),
+    exit: passed ? 0 : 3,
+  };
+});
+
+export const printRules = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
+  const { castle } = await loadCastle(context, file);
+  if (castle.backup?.schedule === undefined) {
+    throw new CastleError("command/usage", {
+      message: "The rules are for scheduled backups, and castle.yaml has no backup.schedule",
+      hint: "set backup.schedule and backup.metrics: true",
+    });
+  }
+  const rules = buildBackupRules(castle);
+  return {
+    kind: "AlertRules",
+    data: { castle: castle.name, ...rules },
+    text: stringify(rules, { aliasDuplicateObjects: false, lineWidth: 0 }).trimEnd(),
+  };
+});

@@ -1,0 +1,123 @@
+import type { Castle } from "./castle.ts";
+import type { Draft } from "./draft.ts";
+import { formatPath } from "./fault.ts";
+import { isMonitored } from "./monitoring.ts";
+import type { WebhookService } from "./receivers.ts";
+import { fillValues, hasPlaceholder } from "./values.ts";
+
+const MAX_LENGTH = 2_048;
+const TOPIC = /^\/[-\w]{1,64}$/;
+const FORMS = {
+  url: { expected: "an HTTP or HTTPS URL", test: (text: string) => parseUrl(text) !== undefined },
+  topic: {
+    expected: "the URL of a topic, such as https://ntfy.sh/TOPIC",
+    test: (text: string) => TOPIC.test(parseUrl(text)?.pathname ?? ""),
+  },
+  line: { expected: "a single line", test: (text: string) => /^.+$/.test(text) },
+};
+
+/** The key, the form of its value, a name for that value, and whether it is always a credential. */
+const SETTINGS = [
+  ["backup.ping", "url", "BACKUP_PING", false],
+  ["monitoring.heartbeat", "url", "HEARTBEAT_URL", false],
+  ["monitoring.receivers.ntfy", "topic", "NTFY_URL", false],
+  ["monitoring.receivers.ntfy.url", "topic", "NTFY_URL", false],
+  ["monitoring.receivers.ntfy.token", "line", "NTFY_TOKEN", true],
+  ["monitoring.receivers.discord", "url", "DISCORD_URL", true],
+  ["monitoring.receivers.slack", "url", "SLACK_URL", true],
+  ["monitoring.receivers.telegram.botToken", "line", "TELEGRAM_TOKEN", true],
+  ["monitoring.receivers.pushover.token", "line", "PUSHOVER_TOKEN", true],
+  ["monitoring.receivers.pushover.userKey", "line", "PUSHOVER_USER", true],
+  ["monitoring.receivers.email.password", "line", "SMTP_PASSWORD", true],
+  ["monitoring.receivers.pagerduty", "line", "PAGERDUTY_KEY", true],
+] as const;
+
+function parseUrl(text: string): URL | undefined {
+  return /^https?:\/\/[^\s{}#]+$/.test(text) ? (URL.parse(text) ?? undefined) : undefined;
+}
+
+function adviseStoring(name: string): string {
+  return `write "\${${name}}" there, and store the value: castle secrets set ${name} < FILE`;
+}
+
+/** Reads the values of the alert settings, and checks those that are available. No fault quotes a value. */
+export function checkAlertValues(draft: Draft): void {
+  for (const [key, form, name, isCredential] of SETTINGS) {
+    const path = key.split(".");
+    const written = draft.text(path);
+    if (written === undefined) continue;
+    const { content, hasValues } = fillValues(draft, path, written, () => true);
+    if (!draft.isIntact(path) || (hasValues && hasPlaceholder(content))) continue;
+    const { expected, test } = FORMS[form];
+    const subject = `${hasValues ? "the value of " : ""}${formatPath(path)}`;
+    const [, stored] = /\$\{(?:secret:)?(.+?)\}/.exec(written) ?? [];
+    const hint = hasValues
+      ? `castle secrets set ${stored} < FILE, and unset ${stored} if it is exported`
+      : adviseStoring(name);
+    if (isCredential && !hasValues)
+      draft.fault(path, { message: `${subject} is a credential, which must stay out of castle.yaml`, hint });
+    else if (content.length > MAX_LENGTH)
+      draft.fault(path, { message: `${subject} is longer than ${MAX_LENGTH} characters`, hint });
+    else if (!test(content.trim())) draft.fault(path, { message: `${subject} is not ${expected}`, hint });
+  }
+}
+
+/** The service behind a URL, if it refuses Alertmanager's own JSON or shows it as it is. */
+export function detectService(address: string): WebhookService | undefined {
+  const { hostname = "", pathname = "" } = URL.parse(address.trim()) ?? {};
+  if (/(?:^|\.)discord(?:app)?\.com$/.test(hostname) && pathname.includes("/webhooks/"))
+    return /\/slack\/?$/.test(pathname) ? "slack" : "discord";
+  if (/^hooks\.slack(?:-gov)?\.com$/.test(hostname) && pathname.startsWith("/services/")) return "slack";
+  return /^ntfy(?:\.|$)/.test(hostname) && TOPIC.test(pathname) ? "ntfy" : undefined;
+}
+
+/** The names of the receivers of castle's own Alertmanager, with "webhook" for `monitoring.webhook`. */
+export function listReceiverNames(castle: Castle): readonly string[] {
+  const { webhook, receivers } = (isMonitored(castle) && castle.monitoring) || {};
+  return Object.entries({ webhook, ...receivers }).flatMap(([name, one]) => (one === undefined ? [] : name));
+}
+
+export function findUnwatchedSchedule(castle: Castle) {
+  const { schedule, ping, metrics } = castle.backup ?? {};
+  if (schedule === undefined || ping !== undefined || metrics === true) return undefined;
+  if (listReceiverNames(castle).length > 0) return undefined;
+  return {
+    id: "backup-without-alerts",
+    message: "nobody is notified if scheduled backups fail or stop",
+    hint: `set backup.ping to the URL of an outside monitor, or ${isMonitored(castle) ? "add monitoring.receivers" : "backup.metrics: true for your own Prometheus"}; see docs/alerts.md`,
+  };
+}
+
+export function findIdleMetrics({ backup }: Castle) {
+  if (backup?.metrics !== true || backup.schedule !== undefined) return undefined;
+  return {
+    id: "metrics-without-schedule",
+    message: "backup.metrics: no effect without backup.schedule",
+    hint: "set backup.schedule, or use backup.ping, which castle backup also calls",
+  };
+}
+
+export function findWrittenTokens({ backup, monitoring }: Castle) {
+  const found = [
+    ["backup.ping", backup?.ping?.reveal(), adviseStoring("BACKUP_PING")],
+    ["monitoring.heartbeat", monitoring?.heartbeat?.reveal(), adviseStoring("HEARTBEAT_URL")],
+    ["monitoring.receivers.ntfy", monitoring?.receivers?.ntfy?.url.reveal(), adviseStoring("NTFY_URL")],
+    ["monitoring.webhook", monitoring?.webhook, "write secret there, and set CASTLE_MONITORING_WEBHOOK once"],
+  ] as const;
+  return found.flatMap(([key, text, hint]) =>
+    text === undefined || hasPlaceholder(text) || !hasToken(text)
+      ? []
+      : {
+          id: "token-in-url",
+          message: `${key} seems to contain a token, which anyone who reads castle.yaml can use`,
+          hint,
+        },
+  );
+}
+
+/** On the public ntfy server, the name of a topic is its password. */
+function hasToken(address: string): boolean {
+  const { hostname, password = "", pathname = "", search = "" } = URL.parse(address) ?? {};
+  if (hostname === "ntfy.sh" || password !== "" || /(?:token|key|auth|secret)=/i.test(search)) return true;
+  return pathname.split("/").some((part) => part.length >= 10 && /\d|[a-z][A-Z]/.test(part));
+}
