@@ -161,7 +161,7 @@ export function openStorageAt(
 }
 
 function readVariable(env: HostContext["env"], name: string): string | undefined {
-  const value = env[name];
+  const value = env[name]?.trim();
   return value === "" ? undefined : value;
 }
 

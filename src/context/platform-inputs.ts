@@ -26,7 +26,7 @@ export async function loadPlatformInputs(
 ): Promise<PlatformInputs> {
   const { env } = context;
   const parts = openCastleParts(context, context.castle);
-  const [token, readToken = ""] = [env["CASTLE_GIT_TOKEN"], env["CASTLE_GIT_READ_TOKEN"]];
+  const [token, readToken = ""] = [env["CASTLE_GIT_TOKEN"]?.trim(), env["CASTLE_GIT_READ_TOKEN"]?.trim()];
   return {
     manifests: await resolveManifestFolders(parts, context.castle),
     placeholder: describePlaceholder(context, context.castle, parts),
@@ -39,7 +39,7 @@ export async function loadPlatformInputs(
 }
 
 export function readGivenWebhook({ env }: HostContext): Secret | undefined {
-  const webhook = env["CASTLE_MONITORING_WEBHOOK"] ?? "";
+  const webhook = env["CASTLE_MONITORING_WEBHOOK"]?.trim() ?? "";
   return webhook === "" ? undefined : new Secret(webhook);
 }
 

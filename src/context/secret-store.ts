@@ -166,7 +166,7 @@ function warnOffline(report: Report, { message, hint }: CastleError, waiting: st
 }
 
 function readInfisicalLogin({ env }: HostContext): ReturnType<InfisicalSettings["login"]> {
-  const [clientId = "", clientSecret = ""] = [env[CLIENT_ID], env[CLIENT_SECRET]];
+  const [clientId = "", clientSecret = ""] = [env[CLIENT_ID]?.trim(), env[CLIENT_SECRET]?.trim()];
   if (clientId !== "" && clientSecret !== "") return { clientId, clientSecret: new Secret(clientSecret) };
   throw new CastleError("secrets/credentials", {
     message: `${clientId === "" ? CLIENT_ID : CLIENT_SECRET} is not set, but castle.yaml stores the cluster's secrets in Infisical`,

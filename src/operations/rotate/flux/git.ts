@@ -112,8 +112,8 @@ async function readEntries({ context: { env }, run, endpoints }: GitRun) {
   const stored = [...(await readSecrets(run.store))].filter(([name]) => ENTRIES.some((one) => one === name));
   const current: Entries = Object.fromEntries(stored.map(([name, value]) => [name, value.reveal()]));
   const progress = await readProgress(run.store, NAME, progressShape);
-  const [token, readToken] = [env["CASTLE_GIT_TOKEN"], env["CASTLE_GIT_READ_TOKEN"]].map((text = "") =>
-    text === "" ? undefined : new Secret(text),
+  const [token, readToken] = [env["CASTLE_GIT_TOKEN"]?.trim(), env["CASTLE_GIT_READ_TOKEN"]?.trim()].map(
+    (text = "") => (text === "" ? undefined : new Secret(text)),
   );
   const given = isSshAddress(url) ? {} : await createGitEntries(run, url, { token, readToken });
   // A shell may still have the old token.
