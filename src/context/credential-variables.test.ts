@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
 import { castle } from "../../test/fixtures/cli-context.ts";
 import { serveInfisical } from "../lab/infisical/server.ts";
 import { CLIENT_ID, CLIENT_SECRET } from "./secret-store.ts";
@@ -43,7 +43,7 @@ test("S3 gets a key without them", async () => {
   await once(server, "listening");
   const env = {
     HOME: cwd,
-    AWS_ENDPOINT_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${z.object({ port: z.number() }).parse(server.address()).port}`,
     AWS_ACCESS_KEY_ID: fromNotepad("reader"),
     AWS_SECRET_ACCESS_KEY: fromNotepad("secret"),
   };

@@ -17,7 +17,7 @@ async function start(wrapper: string, args: readonly string[], PATH = process.en
     extendEnv: false,
     reject: false,
   });
-  return { ...result, files: await readdir(home) };
+  return { exitCode: result.exitCode, stderr: result.stderr, files: await readdir(home) };
 }
 
 test.each([
