@@ -67,7 +67,7 @@ test("the README's tour works with only Node.js and Git, and creates nothing", a
       .find((section) => section.startsWith("Take the five-minute tour")) ?? "";
   const listLines = (language: string) =>
     [...tour.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\`$`, "gm"))].flatMap(([, text = ""]) =>
-      text.split("\n"),
+      text.split(/(?<!&&)\n/),
     );
   const home = await mkdtemp(join(tmpdir(), "castle-tour-"));
   onTestFinished(() => rm(home, { recursive: true }));
@@ -81,7 +81,7 @@ test("the README's tour works with only Node.js and Git, and creates nothing", a
     extendEnv: false,
   });
 
-  expect(stdout.match(/(?<=^exit )\d+$/gm)?.join(" ")).toBe("0 0 0 0 3 3 0 3");
+  expect(stdout.match(/(?<=^exit )\d+$/gm)?.join(" ")).toBe("0 0 0 3 3 0 3");
   expect(stdout).toContain("castle.yaml is valid");
   expect(stdout).toContain("machine home-cp-1 would be created");
   expect(stdout).toMatch(/its selector matches no pod[^]*^1 finding/m);

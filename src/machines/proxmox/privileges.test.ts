@@ -39,7 +39,7 @@ describe("missingPrivileges", () => {
  * exists already, and privileges that this version of Proxmox does not know.
  */
 const PVEUM = `
-cd "$(mktemp -d)"; trap 'rm -r "$PWD"' EXIT
+folder=$(mktemp -d) && cd "$folder" || exit; trap 'rm -r "$folder"' EXIT
 pveum() {
   case "$1 $2" in
     "user add") [ ! -e "user $3" ] && touch "user $3";;
