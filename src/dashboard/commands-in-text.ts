@@ -1,6 +1,6 @@
 /** The command names to recognize in hints, as opposed to prose such as "castle was started". */
 export const COMMAND_WORDS: readonly string[] =
-  "adopt app backup certs completion dashboard diff doctor down events ghosts health init kubeconfig kubectl lab leave login maintenance open parts plan publish reboot rebuild reconcile releases render replace reset restore rollback rotate scale secrets shift start status stop talosconfig talosctl up upgrade validate volumes".split(
+  "adopt alerts app backup certs completion dashboard diff doctor down events ghosts health init kubeconfig kubectl lab leave login maintenance open parts plan publish reboot rebuild reconcile releases render replace reset restore rollback rotate scale secrets shift start status stop talosconfig talosctl up upgrade validate volumes".split(
     " ",
   );
 /** Commands that get no -f flag. */
