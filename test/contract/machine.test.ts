@@ -90,12 +90,13 @@ async function daemon(action: "start" | "power-off" | "destroy", until: "open" |
   const script = join(import.meta.dirname, "machine/starter.ts");
   const args = ["--import", "tsx", script, NAME, lab.state, lab.rootfs, "211", action];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
-  for await (const line of createInterface(child.stdout)) if (line === until) break;
-  return async () => {
+  const kill = async () => {
     const gone = once(child, "exit");
     child.kill("SIGKILL");
     await gone;
   };
+  for await (const line of createInterface(child.stdout)) if (line === until) return kill;
+  throw new Error(`the daemon ended before it printed "${until}"`);
 }
 
 describe.skipIf(!canRunLab)("power", () => {

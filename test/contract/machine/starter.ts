@@ -1,9 +1,10 @@
 import { ContainerMachines } from "../../../src/lab/machine/container-machines.ts";
+import { part } from "../../fixtures/parts.ts";
 import { machineConfig } from "./lab.ts";
 
 // A daemon that is killed: does one thing to a machine, prints that, and runs until it is ended.
 const [lab = "", state = "", rootfs = "", vmid = "", action = ""] = process.argv.slice(2);
-const machines = await ContainerMachines.open({ lab, state }, { rootfs, runc: "runc" });
+const machines = await ContainerMachines.open({ lab, state }, { rootfs, runc: await part("runc") });
 process.stdout.write("open\n");
 switch (action) {
   case "start":
