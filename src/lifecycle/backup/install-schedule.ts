@@ -110,9 +110,13 @@ export async function planProtection(
   { endpoint, region, accessKey, secretKey }: S3Access,
 ): Promise<Omit<Protection, "recipient">> {
   const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
+  const alerts = (["ping", "metrics"] as const).flatMap((key) =>
+    castle.backup?.[key] ? `backup.${key}` : [],
+  );
   return {
     place,
     selection: castle.backup?.volumes,
+    ...(alerts.length > 0 && { alerts }),
     s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
     retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
   };

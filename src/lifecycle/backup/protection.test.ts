@@ -17,3 +17,12 @@ it.each([
 ])("the change %j requires confirmation of %j", (change, expected) => {
   expect(describeWeakening(before, { ...before, ...change })).toEqual(expected);
 });
+
+it.each([
+  [undefined, ["backup.ping"], []],
+  [["backup.ping"], ["backup.ping", "backup.metrics"], []],
+  [["backup.ping", "backup.metrics"], ["backup.ping"], ["stop the alerts of backup.metrics"]],
+  [["backup.ping", "backup.metrics"], undefined, ["stop the alerts of backup.ping and backup.metrics"]],
+])("a change of the alerts from %j to %j requires confirmation of %j", (from, to, expected) => {
+  expect(describeWeakening({ ...before, alerts: from }, { ...before, alerts: to })).toEqual(expected);
+});

@@ -21,11 +21,12 @@ const protectionShape = settingsShape.pick({
   s3: true,
   retention: true,
   selection: true,
+  alerts: true,
   recipient: true,
   formerRecipients: true,
 });
 
-/** The settings of a schedule that decide who can read its backups, where they go, and how long they are kept. */
+/** The settings of a schedule that decide who can read its backups, where they go, how long they are kept, and who is alerted. */
 export type Protection = z.infer<typeof protectionShape>;
 
 /** Those in the cluster, because this machine's store may be out of date. The store's survive a rebuild. */
@@ -105,7 +106,9 @@ export function describeWeakening(
     ...(before.selection?.include ?? []).filter((entry) => !include.includes(entry)),
     ...exclude.filter((entry) => before.selection?.exclude?.includes(entry) !== true),
   ];
+  const stopped = (before.alerts ?? []).filter((key) => after.alerts?.includes(key) !== true);
   return [
+    stopped.length > 0 && `stop the alerts of ${stopped.join(" and ")}`,
     dropped.length > 0 && `no longer select ${dropped.join(", ")} for scheduled backups`,
     from !== to && `send scheduled backups to ${to} instead of ${from}`,
     (before.s3.accessKey !== after.s3.accessKey || before.s3.secretKey !== after.s3.secretKey) &&

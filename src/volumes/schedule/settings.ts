@@ -41,6 +41,8 @@ export const settingsShape = z.object({
   formerRecipients: z.array(z.string()).optional(),
   hypervisor: z.string().default(""),
   volumesKey: z.string().optional(),
+  /** The keys of castle.yaml through which a failure is reported. */
+  alerts: z.array(z.string()).optional(),
   /** The URL of `backup.ping`. */
   ping: z.string().optional(),
   selection: z
