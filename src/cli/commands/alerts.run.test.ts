@@ -21,6 +21,11 @@ it("refuses to pass if nobody would be notified", async () => {
   expect([exit, JSON.parse(stdout).code]).toEqual([2, "platform/no-receiver"]);
 });
 
+it("claims nothing about the cluster if only castle.yaml has been read", async () => {
+  const { stderr } = await run(`backup: { ${SCHEDULE} }`, "test");
+  expect(stderr).toMatch(/castle.yaml has no ping[^]*git pull/);
+});
+
 it("lists its tests in a dry run, without a cluster", async () => {
   const sections = `backup: { ${SCHEDULE}, metrics: true, ping: "http://127.0.0.1:1/a" }
 monitoring: { prometheus: true, webhook: secret, heartbeat: "http://127.0.0.1:1/b", receivers: { ntfy: "http://127.0.0.1:1/c" } }`;

@@ -28,7 +28,7 @@ export const platformErrors = {
     exit: 2,
     meaning: "The alert webhook URL is in neither castle.yaml nor the secret store.",
   },
-  "platform/no-receiver": { exit: 2, meaning: "The cluster notifies nobody, so there is no alert to test." },
+  "platform/no-receiver": { exit: 2, meaning: "castle.yaml notifies nobody, so there is no alert to test." },
   "platform/issuer-secret-unknown": {
     exit: 2,
     meaning: "A certificate issuer needs a secret that is in neither the environment nor the secret store.",

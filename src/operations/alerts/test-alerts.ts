@@ -36,8 +36,8 @@ function listChannels(castle: Castle) {
   const managed = receivers.length > 0 || heartbeat;
   if (managed || own || ping !== undefined) return { receivers, heartbeat, managed, own, ping };
   throw new CastleError("platform/no-receiver", {
-    message: `Cluster ${castle.name} notifies nobody, so there is nothing to test`,
-    hint: "set backup.ping; or backup.metrics for your own Prometheus; or monitoring.receivers, with gitops and monitoring.prometheus. See docs/alerts.md",
+    message: "castle.yaml has no ping, metrics, receiver, or heartbeat, so there is nothing to test",
+    hint: "git pull, if this checkout is old; otherwise set backup.ping; or backup.metrics for your own Prometheus; or monitoring.receivers, with gitops and monitoring.prometheus. See docs/alerts.md",
   });
 }
 
