@@ -55,14 +55,14 @@ it("offers no recovery options during a leader election", () => {
   expect(findRecoveryOptions(electing, quorum, BACKUP)).toEqual([]);
 });
 
-it("offers castle up first if powering on machines restores quorum", () => {
+it("offers castle start first if powering on machines restores quorum", () => {
   const quorum = assessQuorum(alone("stopped"));
   expect(quorum).toMatchObject({
     state: "lost",
     status: { voters: 3, healthy: 1, quorum: 2, tolerance: -1 },
   });
   expect(findRecoveryOptions(alone("stopped"), quorum, BACKUP).map(({ command }) => command)).toEqual([
-    "castle up",
+    "castle start",
     `castle restore ${BACKUP}`,
     "castle rebuild",
   ]);

@@ -37,7 +37,12 @@ export function findRecoveryOptions(
   const machines = unresponsive.length > 0 ? "all machines with their system disks, and " : "";
   return [
     ...(enough
-      ? [{ command: "castle up", loses: `nothing: it powers on ${off.map(({ name }) => name).join(", ")}` }]
+      ? [
+          {
+            command: "castle start",
+            loses: `nothing: it powers on ${off.map(({ name }) => name).join(", ")}`,
+          },
+        ]
       : []),
     ...(unknown.length === 0
       ? []

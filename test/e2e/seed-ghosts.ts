@@ -140,11 +140,16 @@ export function testGhosts(getCastle: () => CastleCommand): void {
       expect(found.exitCode).toBe(3);
       // Behind castle down, where a busy machine's node did not answer in time.
       const commands = found.waysOut.map(({ command }) => command.split(" && ").at(-1));
-      expect(commands).toEqual(["castle up", "castle rebuild"]);
+      expect(commands).toEqual(["castle start", "castle rebuild"]);
       const refused = await castle.try("ghosts", "--cure", "--yes");
       expect(refused.exitCode).toBe(1);
       expect(refused.stderr).toContain("lifecycle/quorum");
       expect(refused.stderr).toContain("castle rebuild");
+    });
+
+    it("regains the quorum with the first of those commands", async () => {
+      await castle.run("start");
+      expect(await castle.run("ghosts")).toContain("No ghosts (");
     });
   });
 }
