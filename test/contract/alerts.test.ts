@@ -256,7 +256,7 @@ describe.skipIf(found === undefined)("alerts with Prometheus, Alertmanager and n
       await runTest(monitor(`${installed}\n    pagerduty: "\${KEY}"`, { KEY: "key" }), alertmanager),
     ).toMatchObject([
       { name: "ntfy", state: "failed", message: expect.stringContaining("silenced") },
-      { name: "pagerduty", state: "failed", hint: "castle up" },
+      { name: "pagerduty", state: "failed", hint: expect.stringMatching(/git pull.*castle up/) },
     ]);
   });
 });

@@ -22,7 +22,7 @@ import type { TestResult } from "./result.ts";
 import { listServers, type Server } from "./servers.ts";
 import { describePing, testScheduledPing } from "./test-ping.ts";
 import { checkPrometheus, describePrometheus } from "./test-prometheus.ts";
-import { type TestRun, testReceivers } from "./test-receivers.ts";
+import { describeMismatch, type TestRun, testReceivers } from "./test-receivers.ts";
 
 /** Prometheus finds a new pod, and scrapes it, within this time. */
 const DISCOVERY_TIMEOUT_MS = 45_000;
@@ -134,9 +134,7 @@ async function testManaged(run: TestRun, api: KubernetesApi, store: SecretStore)
   const installed = await find(api, Secrets, { namespace, name: WEBHOOK_SECRET, signal });
   if (isDeepStrictEqual(wanted, {}) || isDeepStrictEqual(wanted, installed?.data))
     return testStack(run, api, false);
-  const message =
-    "the credentials in the cluster differ from castle.yaml and its values, so nothing was sent";
-  return [{ name: "receivers", state: "failed", message, hint: "castle up" } as const];
+  return [describeMismatch("receivers")];
 }
 
 async function testStack(run: TestRun, api: KubernetesApi, isOwn: boolean): Promise<readonly TestResult[]> {

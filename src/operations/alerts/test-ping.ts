@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { z } from "zod";
 import { type PingResult, pingResultShape } from "../../backup/ping.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { warnOnFailure } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Secrets } from "../../kubernetes/model/core.ts";
 import type { ObjectKey } from "../../kubernetes/model/kind.ts";
@@ -16,7 +18,7 @@ import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import { FILES, settingsShape, TEST_PING } from "../../volumes/schedule/settings.ts";
 import { CRON_JOB_PATH, SCHEDULE_NAME, SCHEDULED } from "../../volumes/schedule/status.ts";
 import type { TestResult } from "./result.ts";
-import { describeAbsent, type TestRun } from "./test-receivers.ts";
+import { describeMismatch, type TestRun } from "./test-receivers.ts";
 
 const name = "ping";
 const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
@@ -49,7 +51,7 @@ export async function testScheduledPing(run: TestRun, api: KubernetesApi, url: S
   const settings = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings] ?? "";
   const installed = settingsShape.safeParse(parseJson(Buffer.from(settings, "base64").toString())).data;
   const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
-  if (cronJob === undefined || installed?.ping !== url.reveal()) return describeAbsent(name);
+  if (cronJob === undefined || installed?.ping !== url.reveal()) return describeMismatch(name);
   const { metadata, spec } = cronJob.spec.jobTemplate.spec.template;
   const key = { namespace: STORAGE_NAMESPACE, name: `${TEST_PING}-${randomBytes(4).toString("hex")}` };
   const containers = spec.containers.map((container) => ({ ...container, args: [TEST_PING] }));
@@ -72,7 +74,7 @@ export async function testScheduledPing(run: TestRun, api: KubernetesApi, url: S
   };
 }
 
-async function waitAndRemove({ timeout, signal }: TestRun, api: KubernetesApi, key: ObjectKey) {
+async function waitAndRemove({ report, timeout, signal }: TestRun, api: KubernetesApi, key: ObjectKey) {
   const readFinished = async () => {
     const pod = await get(api, Pods, { ...key, signal });
     return hasFinished(pod) ? pod : undefined;
@@ -81,7 +83,9 @@ async function waitAndRemove({ timeout, signal }: TestRun, api: KubernetesApi, k
     return await tryPoll(readFinished, { interval: 500, timeout, signal });
   } finally {
     // Also after an interruption.
-    await remove(api, Pods, { ...key, signal: undefined });
+    const removal = remove(api, Pods, { ...key, signal: undefined });
+    warnOnFailure(report, removal);
+    await removal.catch(ignoreFailure);
   }
 }
 

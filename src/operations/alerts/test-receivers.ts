@@ -109,7 +109,7 @@ async function watchManaged({ castle }: TestRun, watch: Baseline, alertname: str
   const test = async (name: string): Promise<TestResult> => {
     const isWebhook = name === "webhook";
     const target = due.find(({ receiver }) => receiver === (isWebhook ? DEFAULT_RECEIVER : name));
-    if (target === undefined) return describeAbsent(name);
+    if (target === undefined) return describeMismatch(name);
     if (isMuted) return describeMuted(name, watch);
     const fix = `correct monitoring.${isWebhook ? "" : "receivers."}${name} or its value, and run castle up`;
     return describeDelivery(name, { ...watch, due }, target, fix);
@@ -117,8 +117,14 @@ async function watchManaged({ castle }: TestRun, watch: Baseline, alertname: str
   return Promise.all(listReceiverNames(castle).map(test));
 }
 
-export function describeAbsent(name: string): TestResult {
-  return { name, state: "failed", message: "the cluster does not have this setting yet", hint: "castle up" };
+/** Either side may be the newer one. */
+export function describeMismatch(name: string): TestResult {
+  return {
+    name,
+    state: "failed",
+    message: "the cluster's settings differ from castle.yaml and its values, so nothing was sent",
+    hint: "run git pull and castle plan; if this checkout is current, run castle up",
+  };
 }
 
 /** Sends nothing itself, because a heartbeat must show that Prometheus works. */
@@ -129,7 +135,7 @@ async function watchHeartbeat(
 ): Promise<TestResult> {
   const name = HEARTBEAT.receiver;
   const target = watch.all.find(({ receiver }) => receiver === name);
-  if (target === undefined) return describeAbsent(name);
+  if (target === undefined) return describeMismatch(name);
   if ((await readRoute(watch, HEARTBEAT.alert)).isMuted) return describeMuted(name, watch);
   report({ type: "progress", id: "receivers", message: "waiting up to a minute for the next heartbeat" });
   const fix = "correct monitoring.heartbeat or its value, and run castle up";
