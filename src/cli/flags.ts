@@ -123,7 +123,9 @@ export interface BudgetFlags {
 
 /** For operations that wipe nodes: permission to wipe them does not include permission to discard commits. */
 export const overwriteFlag = {
-  overwrite: switchFlag("Overwrite manual changes in castle's folder of the GitOps repository"),
+  overwrite: switchFlag(
+    "Overwrite manual changes in castle's folder of the GitOps repository, and remove alert receivers that castle.yaml lacks",
+  ),
 } as const;
 
 /** For operations that can configure, wipe, or delete machines. */

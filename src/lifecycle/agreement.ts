@@ -11,10 +11,11 @@ export async function requireAgreement(
   { confirm }: Pick<CastleRun, "confirm">,
   what: string,
   otherwise: string,
+  command = "castle up --yes",
 ): Promise<void> {
   if ((await confirm?.(what)) === true) return;
   throw new CastleError("lifecycle/needs-yes", {
     message: `This would ${what}`,
-    hint: `${otherwise}; or, to agree: castle up --yes`,
+    hint: `${otherwise}; or, to agree: ${command}`,
   });
 }

@@ -116,6 +116,22 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
     expect(new Set(calls)).toEqual(new Set([`/heartbeat/${TOKEN}`]));
   });
 
+  it("are not removed by an outdated checkout", async () => {
+    await configure(NEVER, PING, "");
+    expect((await castle.try("plan")).stdout).toContain("monitoring.receivers.ntfy would stop");
+    for (const words of [["up"], ["rebuild", "--yes"]])
+      expect(await castle.try(...words)).toMatchObject({
+        exitCode: 2,
+        stderr: expect.stringContaining(
+          "stop the alerts of monitoring.receivers.ntfy and monitoring.heartbeat",
+        ),
+      });
+    await configure(NEVER, "");
+    expect((await castle.try("up")).stderr).toContain("This would stop the alerts of backup.ping");
+    await configure(NEVER, PING);
+    await castle.run("plan");
+  });
+
   it("name the volume and the next command when a scheduled backup fails", async () => {
     await createClaim(castle);
     const annotations = {

@@ -256,11 +256,12 @@ function nodeLines(node: NodePlan): readonly string[] {
   }
 }
 
-function platformLines({ changes, edits, diff }: PlatformPlan): readonly string[] {
+function platformLines({ changes, edits, diff, stoppedAlerts = [] }: PlatformPlan): readonly string[] {
   return [
     ...changes.map(
       ({ path, change }) => `  ${change === "removed" ? "-" : "+"} Git: ${path} would be ${change}`,
     ),
+    ...stoppedAlerts.map((key) => `  - alerts: ${key} would stop, because castle.yaml lacks it`),
     ...edits.map(({ path, change }) => `  ✗ Git: ${path} was ${change} by hand; castle up would stop there`),
     ...(diff === ""
       ? []

@@ -25,6 +25,10 @@ export const platformPlan = z.object({
     description: "Files in castle's folder that were changed manually; castle up stops because of them",
   }),
   diff: z.string(),
+  stoppedAlerts: z
+    .array(z.string())
+    .optional()
+    .meta({ description: "The alert settings that the repository has and castle.yaml lacks" }),
 });
 
 export const platformStatus = z.object({

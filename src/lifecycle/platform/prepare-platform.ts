@@ -19,6 +19,7 @@ import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
+import { confirmStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
@@ -63,6 +64,7 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
         prepareCertManager(run, repository, endpoints),
       ]);
       if (manifests.owner.kind === "takeover") await confirmTakeover(run);
+      await confirmStoppedAlerts(run, manifests.stoppedAlerts);
       return { manifests, publication: await publishManifests(run, repository, manifests, inputs.overwrite) };
     };
     const { manifests, publication } = await publish().catch((error: unknown) => {

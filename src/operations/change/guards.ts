@@ -29,7 +29,7 @@ import {
 import { assertNoMaintenance, findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
 import { askProviders } from "../../lifecycle/infrastructure/providers.ts";
 import { assertVotesAllowed, planVotes } from "../../lifecycle/nodes/votes.ts";
-import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
+import { assertFolderReplaceable } from "../../lifecycle/platform/gitops/plan.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { assertVotersKnown } from "../../lifecycle/up/etcd-voters.ts";
 import {
@@ -186,7 +186,7 @@ const CLUSTER_GUARDS: Guards = {
   },
   handEdits: {
     on: ["delete-machine", "wipe", "edit-spec", ...NEW_ETCD],
-    check: (run) => assertNoHandEdits(run),
+    check: (run) => assertFolderReplaceable(run),
   },
 };
 

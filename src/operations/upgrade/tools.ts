@@ -13,7 +13,7 @@ import { updateImage } from "../../lifecycle/infrastructure/machines.ts";
 import { replaceNode } from "../../lifecycle/nodes/replace.ts";
 import { resumeCommand } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { describeScale, findRemovedNodes, scaleCastle } from "../../lifecycle/nodes/scale.ts";
-import { assertNoHandEdits } from "../../lifecycle/platform/gitops/plan.ts";
+import { assertFolderReplaceable } from "../../lifecycle/platform/gitops/plan.ts";
 import { syncGuestAgent } from "../../lifecycle/up/rolling-update.ts";
 import { findFailingChecks } from "./health.ts";
 import { renderImages, renderInstallers } from "./rendered-images.ts";
@@ -52,7 +52,7 @@ export function createUpgradeTools(context: CastleContext, backups: UpgradeTools
       for (const node of findRemovedNodes(run, edit))
         await assertSpareEmpty(run, node, resumeCommand(describeScale(run, edit)));
       const scaling = await withPlatform(context, run);
-      await assertNoHandEdits(scaling);
+      await assertFolderReplaceable(scaling);
       return scaleCastle(scaling, edit);
     },
     buildSystem: (versions) => buildSystem(context, versions),

@@ -1,12 +1,16 @@
 import { stringify } from "yaml";
+import { z } from "zod";
 import type { Castle } from "../../spec/castle.ts";
+import { readYamlDocuments } from "../../spec/yaml-documents.ts";
 import { labels } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { COMPONENT, metadataOf, namespace, port } from "./names.ts";
-import { buildReceivers, CREDENTIALS_FOLDER, DEFAULT_RECEIVER } from "./receivers.ts";
+import { buildReceivers, CREDENTIALS_FOLDER, DEFAULT_RECEIVER, HEARTBEAT } from "./receivers.ts";
 import { workload } from "./workload.ts";
 
 const NAME = "alertmanager";
+export const ALERTMANAGER_FILE = `${NAME}.yaml`;
+export const WEBHOOK_SETTING = "monitoring.webhook";
 
 /** The Secret with the receivers' credentials: castle puts it into the cluster, Git never sees it. */
 export const WEBHOOK_SECRET = "alertmanager-webhook";
@@ -48,6 +52,26 @@ export function alertmanager(castle: Castle, image: string): Manifest[] {
       },
     }),
   ];
+}
+
+const configMapShape = z.object({ data: z.object({ "alertmanager.yml": z.string() }) });
+const configShape = z.object({ receivers: z.array(z.looseObject({ name: z.string() })) });
+
+/** The keys of castle.yaml from which the receivers in a rendered `ALERTMANAGER_FILE` come. */
+export function listAlertKeys(text: string): readonly string[] {
+  return selectDocuments(text, configMapShape)
+    .flatMap(({ data }) => selectDocuments(data["alertmanager.yml"], configShape))
+    .flatMap(({ receivers }) => receivers)
+    .flatMap(({ name, ...configs }) => {
+      if (name === DEFAULT_RECEIVER) return Object.keys(configs).length > 0 ? WEBHOOK_SETTING : [];
+      return name === HEARTBEAT.receiver ? "monitoring.heartbeat" : `monitoring.receivers.${name}`;
+    });
+}
+
+/** A text that cannot be parsed was edited manually, which has its own check. */
+function selectDocuments<T>(text: string, shape: z.ZodType<T>): readonly T[] {
+  const read = readYamlDocuments(text, "kubernetes");
+  return "documents" in read ? read.documents.flatMap(({ value }) => shape.safeParse(value).data ?? []) : [];
 }
 
 /** Applied directly by castle; never part of the GitOps repository. */

@@ -12,7 +12,7 @@ import {
 import { labels, OPTIONAL_WORKLOAD } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { podSecurity } from "../pod.ts";
-import { alertmanager } from "./alertmanager.ts";
+import { ALERTMANAGER_FILE, alertmanager } from "./alertmanager.ts";
 import { exporter } from "./exporter.ts";
 import { grafana } from "./grafana.ts";
 import { COMPONENT, namespace } from "./names.ts";
@@ -125,7 +125,7 @@ function render({ castle, images }: RenderInput<typeof IMAGES>): ComponentFiles 
     files: {
       "namespace.yaml": [monitoringNamespace()],
       "prometheus.yaml": prometheus(castle, images.prometheus),
-      "alertmanager.yaml": alertmanager(castle, images.alertmanager),
+      [ALERTMANAGER_FILE]: alertmanager(castle, images.alertmanager),
       ...(castle.monitoring?.exporter === false
         ? {}
         : { "talos-access.yaml": talosAccess(), "exporter.yaml": exporter(castle, images.exporter) }),

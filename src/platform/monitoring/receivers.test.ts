@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { ALL_RECEIVERS, alertCastle } from "../../../test/fixtures/alert-spec.ts";
 import { Secret } from "../../support/secret.ts";
-import { alertmanager } from "./alertmanager.ts";
+import { alertmanager, listAlertKeys } from "./alertmanager.ts";
 import { listDashboards } from "./dashboards.ts";
 import { buildCredentials } from "./receivers.ts";
 
@@ -21,6 +21,16 @@ it("puts every credential into the Secret, and none into the manifests", () => {
   expect(new Set(mounted)).toEqual(new Set(Object.keys(files)));
   for (const name of names) expect(Object.values(files).join()).toContain(`hunter2${name}`);
   expect(JSON.stringify(listDashboards(castle))).toContain(String.raw`ALERTS{severity!=\"none\",`);
+});
+
+it("reads every receiver back from the manifests", () => {
+  const names = [...ALL_RECEIVERS.matchAll(/^ +(\w+):/gm)].map(([, name]) => `monitoring.receivers.${name}`);
+  const values = [...ALL_RECEIVERS.matchAll(/[A-Z]+_[A-Z]+/g)].map(([name]) => [name, "https://a/b"]);
+  const castle = alertCastle(
+    `monitoring:\n  prometheus: true\n  receivers:${ALL_RECEIVERS}`,
+    Object.fromEntries(values),
+  );
+  expect(listAlertKeys(JSON.stringify(alertmanager(castle, "image")[0]))).toEqual(names);
 });
 
 it("formats the messages for an ntfy webhook, unless its URL has a template", () => {

@@ -33,6 +33,7 @@ import type { KeptFluxStart } from "../flux/start-kept-flux.ts";
 import { isAppsFolderTaken } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 import { packChart } from "./pack-chart.ts";
+import { findStoppedAlerts } from "./stopped-alerts.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
 
@@ -56,6 +57,7 @@ export interface Findings {
   readonly owner: FluxOwner;
   readonly own: readonly OwnController[];
   readonly isAppsTaken: boolean;
+  readonly stoppedAlerts: readonly string[];
 }
 
 interface RenderSources extends Pick<PlatformInputs, "manifests" | "webhook"> {
@@ -87,7 +89,8 @@ export async function renderForRepository(
     ({ metadata }) => owner.kind !== "takeover" || metadata.name !== SYNC_NAME,
   );
   assertNoForeignFlux(await queryRunningCluster(run, (api, signal) => findForeignFlux(api, wanted, signal)));
-  return { ...rendered, owner, own, isAppsTaken };
+  const stoppedAlerts = await findStoppedAlerts(repository, entries, rendered.folder);
+  return { ...rendered, owner, own, isAppsTaken, stoppedAlerts };
 }
 
 /** Alertmanager's configuration depends on the service behind a webhook, also if its address is secret. */

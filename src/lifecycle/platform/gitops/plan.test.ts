@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { GitRemote, gitEnvironment } from "../../../../test/fixtures/git-remote.ts";
 import { memoryStore } from "../../../../test/fixtures/memory-store.ts";
 import { smallSources } from "../../../../test/fixtures/platform-sources.ts";
@@ -9,10 +9,11 @@ import { parseSpec } from "../../../spec/parse.ts";
 import { Secret } from "../../../support/secret.ts";
 import { createRackInfrastructure } from "../../infrastructure/rack.ts";
 import { castleHome } from "../../home.ts";
+import { preparePlatform } from "../prepare-platform.ts";
 import { renderForRepository, renderManifests } from "./manifests.ts";
 import { openRepository } from "./git-access.ts";
 import { publishManifests } from "./publish-manifests.ts";
-import { assertNoHandEdits, planPlatform } from "./plan.ts";
+import { assertFolderReplaceable, planPlatform } from "./plan.ts";
 
 const SPEC = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
@@ -30,8 +31,8 @@ beforeEach(async () => {
 afterEach(() => remote.remove());
 
 /** A cluster on a rack whose repository is this one. */
-async function runOn(repository: string, overwrite = false) {
-  const parsed = parseSpec(SPEC, "castle.yaml");
+async function runOn(repository: string, overwrite = false, more = "") {
+  const parsed = parseSpec(SPEC + more, "castle.yaml");
   if ("faults" in parsed) throw new Error("the spec has faults");
   const { hypervisor, gitops } = parsed.castle;
   if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("the spec is a rack's");
@@ -46,6 +47,9 @@ async function runOn(repository: string, overwrite = false) {
     home: await castleHome(remote.folder, castle.name),
     infrastructure: createRackInfrastructure(castle, hypervisor, () => new Secret("")),
     store: memoryStore(),
+    programs: { talosctl: "", terraform: { command: "", version: "" } },
+    timeout: 60_000,
+    now: () => new Date(),
     signal: new AbortController().signal,
     report: (event: StepEvent) => void events.push(event),
     platform: {
@@ -65,19 +69,19 @@ it("manual edits in castle's folder block wiping nodes, unless --overwrite is se
   const access = { credentials: undefined, secret: undefined, deployKey: undefined };
   const repository = await openRepository(run, platform.environment, infrastructure, access);
   await publishManifests(run, repository, blueprint, false);
-  await expect(assertNoHandEdits(run)).resolves.toBeUndefined();
+  await expect(assertFolderReplaceable(run)).resolves.toBeUndefined();
   const path = "clusters/fortress/castle/flux-system/order.yaml";
   await remote.commit({ [path]: "mine: true\n" });
-  await expect(assertNoHandEdits(run)).rejects.toMatchObject({
+  await expect(assertFolderReplaceable(run)).rejects.toMatchObject({
     code: "platform/hand-edited",
     message: expect.stringMatching(/order\.yaml was edited[^]*\+mine: true/),
     hint: expect.stringContaining("--overwrite"),
   });
-  await expect(assertNoHandEdits(await runOn(remote.url, true))).resolves.toBeUndefined();
+  await expect(assertFolderReplaceable(await runOn(remote.url, true))).resolves.toBeUndefined();
 });
 
 it("an unreachable repository causes only a warning in the check for manual edits", async () => {
-  await assertNoHandEdits(await runOn("http://127.0.0.1:9/k8s.git"));
+  await assertFolderReplaceable(await runOn("http://127.0.0.1:9/k8s.git"));
   expect(events).toContainEqual(expect.objectContaining({ type: "warning" }));
 });
 
@@ -111,4 +115,66 @@ it("a tree with a FluxInstance gets no second Flux and no second Kustomization",
   expect(rendered.start?.root).toMatchObject([{ kind: "GitRepository" }, { spec: { path: "./home" } }]);
   await publishManifests(run, repository, rendered, false);
   expect((await planPlatform(run, run.platform)).changes).toEqual([]);
+});
+
+describe("a checkout that lacks alerts of the repository", () => {
+  type Run = Awaited<ReturnType<typeof runOn>>;
+  const HEARTBEAT = 'heartbeat: "https://beat.lan/a"';
+  const NTFY = 'receivers: { ntfy: "https://ntfy.lan/home" }';
+  const WEBHOOK = 'webhook: "https://hook.lan"';
+  const checkOut = (keys?: string, overwrite = false) =>
+    runOn(
+      remote.url,
+      overwrite,
+      keys === undefined ? "" : `registry: registry.lan/home\nmonitoring: { prometheus: true, ${keys} }`,
+    );
+  const publish = (run: Run, confirm?: () => Promise<boolean>) =>
+    preparePlatform({ ...run, confirm }, run.platform);
+  const listStopped = async (run: Run) => (await planPlatform(run, run.platform)).stoppedAlerts;
+
+  beforeEach(async () => {
+    await publish(await checkOut(`${HEARTBEAT}, ${NTFY}, ${WEBHOOK}`));
+  });
+
+  it.each([
+    [`${WEBHOOK}, ${HEARTBEAT}`, ["monitoring.receivers.ntfy"]],
+    [undefined, ["monitoring.webhook", "monitoring.receivers.ntfy", "monitoring.heartbeat"]],
+  ])("with %s, is refused before a push and before a wipe", async (keys, stopped) => {
+    const run = await checkOut(keys);
+    const refusal = (flag: string) => ({
+      code: "lifecycle/needs-yes",
+      message: expect.stringContaining(`stop the alerts of ${stopped.join(" and ")}`),
+      hint: expect.stringMatching(`git pull.*${flag}`),
+    });
+    await expect(publish(run)).rejects.toMatchObject(refusal("--yes"));
+    await expect(assertFolderReplaceable(run)).rejects.toMatchObject(refusal("--overwrite"));
+    expect(await listStopped(run)).toEqual(stopped);
+  });
+
+  it("removes them after a confirmation", async () => {
+    const [run, confirm] = [await checkOut(), vi.fn<() => Promise<boolean>>(async () => true)];
+    await publish(run, confirm);
+    expect(confirm).toHaveBeenCalledOnce();
+    expect(await listStopped(run)).toBeUndefined();
+  });
+
+  it("removes them with --overwrite, and warns", async () => {
+    const run = await checkOut(`${WEBHOOK}, ${NTFY}`, true);
+    await assertFolderReplaceable(run);
+    await publish(run);
+    expect(events).toContainEqual({
+      type: "warning",
+      message: "This will stop the alerts of monitoring.heartbeat",
+    });
+  });
+
+  it("only warns about the webhook, which scripts remove without --yes", async () => {
+    const run = await checkOut(`${HEARTBEAT}, ${NTFY}`);
+    await assertFolderReplaceable(run);
+    await publish(run);
+    expect(events).toContainEqual({
+      type: "warning",
+      message: "This will stop the alerts of monitoring.webhook",
+    });
+  });
 });

@@ -8,6 +8,7 @@ import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
 import { renderForRepository } from "./manifests.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
 import { withPreviousPath, handEditedError } from "./publish-manifests.ts";
+import { confirmStoppedAlerts } from "./stopped-alerts.ts";
 
 export interface FileChange {
   /** The path in the repository. */
@@ -22,6 +23,8 @@ export interface PlatformPlan {
   readonly edits: readonly { readonly path: string; readonly change: "edited" | "added" | "removed" }[];
   /** The difference between what castle wrote and the current files. */
   readonly diff: string;
+  /** The keys of castle.yaml whose alerts would stop. */
+  readonly stoppedAlerts?: readonly string[];
 }
 
 /** The plan for a cluster without infrastructure: every component is new. */
@@ -52,16 +55,23 @@ export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promis
   });
   const repository = await openRepository(run, inputs.environment, endpoints, access);
   const tip = await repository.fetchTip();
-  const { folder } = await renderForRepository(run, { ...inputs, endpoints, access, repository, tip });
+  const { folder, stoppedAlerts } = await renderForRepository(run, {
+    ...inputs,
+    endpoints,
+    access,
+    repository,
+    tip,
+  });
   const options = { message: "", overwrite: false };
   const plan = await planFolder(repository, tip, { folder: withPreviousPath(run, folder), options });
+  const alerts = stoppedAlerts.length > 0 && { stoppedAlerts };
   switch (plan.kind) {
     case "unchanged":
       return { changes: [], edits: [], diff: "" };
     case "stop":
-      return { changes: [], edits: plan.answer.edits, diff: plan.answer.diff };
+      return { changes: [], edits: plan.answer.edits, diff: plan.answer.diff, ...alerts };
     case "change":
-      return { changes: [...plan.change.files].map(fileChange), edits: [], diff: "" };
+      return { changes: [...plan.change.files].map(fileChange), edits: [], diff: "", ...alerts };
     default:
       return plan satisfies never;
   }
@@ -72,11 +82,12 @@ function fileChange([path, content]: readonly [string, Uint8Array | undefined]):
 }
 
 /**
- * Checks for manual changes in castle's folder before an operation wipes nodes. Otherwise `up` would stop at them when
- * the nodes are already empty. A repository that does not respond does not prevent the operation.
- * @throws CastleError platform/hand-edited
+ * Checks for manual changes in castle's folder, and for alerts that castle.yaml lacks, before an operation wipes nodes.
+ * Otherwise `up` would stop at them when the nodes are already empty. A repository that does not respond does not
+ * prevent the operation.
+ * @throws CastleError platform/hand-edited, lifecycle/needs-yes
  */
-export async function assertNoHandEdits(
+export async function assertFolderReplaceable(
   run: PlanRun & Pick<CastleRun, "platform" | "report">,
 ): Promise<void> {
   const { castle, platform, report } = run;
@@ -90,9 +101,14 @@ export async function assertNoHandEdits(
       return undefined;
     });
     if (plan === undefined) return { detail: "unknown", incomplete: true };
-    if (plan.edits.length === 0) return undefined;
+    const command = "the same command with --overwrite";
+    if (plan.edits.length === 0) {
+      // A guard asks no question, because it also runs in a dry run.
+      await confirmStoppedAlerts({ report }, plan.stoppedAlerts ?? [], command);
+      return undefined;
+    }
     const url = gitops.repository ?? "the lab's GitOps repository";
     const place = { url, branch: gitops.branch, folder: generatedFolder(gitops) };
-    throw handEditedError(plan, place, "the same command with --overwrite");
+    throw handEditedError(plan, place, command);
   });
 }
