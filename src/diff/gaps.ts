@@ -32,10 +32,14 @@ export function settleGaps(
     const subject = { object: owner.name, place: owner.manifest.origin };
     // A broken build still yields the objects of its other files, and those are compared.
     const isRepaired = base !== undefined && base.faults.length > 0 && base.objects.length > 0;
-    const inBase = base === undefined || gaps.length > 0 ? [] : listUnmatched(base, owner);
+    const inBase = base === undefined || gaps.length > 0 ? [] : findUnmatched(base, owner);
     unrendered.push(
       ...gaps.map((reason) => ({ ...subject, reason, isAffected: true })),
-      ...inBase.map((reason) => ({ ...subject, reason: `in the base, ${reason}`, isAffected: !isRepaired })),
+      ...inBase.map(({ reason, isUnseen = false }) => ({
+        ...subject,
+        reason: `in the base, ${reason}`,
+        isAffected: isUnseen || !isRepaired,
+      })),
       ...notes.map((reason) => ({ ...subject, reason, isAffected: false })),
     );
     return addGaps(owner, gaps);
@@ -81,10 +85,13 @@ function keepBrokenRoots({ before, after }: RenderedCluster, files: SourceFiles)
 }
 
 function listUnmatched(owner: RenderedOwner, other: RenderedOwner | undefined): readonly string[] {
+  return findUnmatched(owner, other).map(({ reason }) => reason);
+}
+
+function findUnmatched(owner: RenderedOwner, other: RenderedOwner | undefined): RenderedOwner["omissions"] {
   return owner.omissions
     .filter(({ lacksValues }) => other !== undefined || lacksValues !== true)
-    .filter(({ key }) => key !== SECRETS_ONLY && !other?.omissions.some((one) => one.key === key))
-    .map(({ reason }) => reason);
+    .filter(({ key }) => key !== SECRETS_ONLY && !other?.omissions.some((one) => one.key === key));
 }
 
 function addGaps(owner: RenderedOwner, gaps: readonly string[]): RenderedOwner {

@@ -8,7 +8,7 @@ import { openBackupStorage, openStorageAt } from "../../src/context/backups.ts";
 import { resolvePaths } from "../../src/context/context.ts";
 import { openSecretStore } from "../../src/context/secret-store.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
-import { currentEntries, withServer } from "../../src/kubernetes/kubeconfig.ts";
+import { buildKubeconfig, currentEntries, withServer } from "../../src/kubernetes/kubeconfig.ts";
 import { SCHEDULE_SECRET } from "../../src/lifecycle/backup/protection.ts";
 import { addLiveData, addVolumes } from "../../src/operations/diff/live-claims.ts";
 import { FILES } from "../../src/volumes/schedule/settings.ts";
@@ -162,6 +162,19 @@ it("shows the backups although the API server hangs", async () => {
   const output = await diff("--kubeconfig", "../kubeconfig");
   expect(output).toMatch(BACKED_UP);
   expect(output).toMatch(/shelf\/\*: unknown[^]*Cannot read the claims/);
+});
+
+it("does not show the backups of castle.yaml for the kubeconfig of another cluster", async () => {
+  const { diff, context } = await prepareCastle();
+  const { cluster, user } = currentEntries(server.kubeconfig)!;
+  const kubeconfig = buildKubeconfig({
+    cluster: { ...cluster, "certificate-authority-data": "b3RoZXI=" },
+    user,
+  });
+  await openSecretStore(await loadCastle(context, "castle.yaml")).put({ kubeconfig });
+  const output = await diff("--kubeconfig", "../kubeconfig");
+  expect(output).toMatch(/book-files: unknown.*reclaim policy Delete/);
+  expect(output).toContain("another CA than cluster home");
 });
 
 it("finds scheduled backups with only a kubeconfig, and otherwise calls them unknown", async () => {

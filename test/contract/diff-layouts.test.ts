@@ -107,6 +107,13 @@ describe("a Flux repository", () => {
       remote("v1", ""),
       ["deleted photos"],
     ],
+    ["fixes a broken build", { ...flux, ...remote("v1", "claim.yaml, missing.yaml") }, remote("v1"), []],
+    [
+      "fixes a broken build, and removes its remote base",
+      { ...flux, ...remote("v1", "claim.yaml, missing.yaml") },
+      { "apps/app/kustomization.yaml": "resources: [claim.yaml]" },
+      ["unrendered"],
+    ],
     ["renames the parent of an unchanged release", helm, renamed, ["recreated photos"]],
     [
       "removes the namespace of an unchanged release",

@@ -204,6 +204,7 @@ export class Builder {
           reason:
             one.reason === undefined ? `castle leaves out the ${one.source}` : `${one.source}: ${one.reason}`,
           key: findKey(one),
+          isUnseen: true,
           namespace: one.namespace ?? findNamespace(this.files, one),
         })),
     ];

@@ -12,6 +12,8 @@ export interface Omission {
   readonly namespace?: string | undefined;
   /** The objects were rendered without some values. */
   readonly lacksValues?: true;
+  /** It is left out even if the build has no fault, as a remote base is. */
+  readonly isUnseen?: boolean;
   /** What its objects depend on. If both trees have the same key, they have the same objects. */
   readonly key: string;
 }

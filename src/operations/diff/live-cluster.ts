@@ -14,6 +14,7 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import { Kustomizations } from "../../flux/model.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { flattenKubeconfig } from "../../kubernetes/flatten-kubeconfig.ts";
+import { currentEntries } from "../../kubernetes/kubeconfig.ts";
 import { Secrets } from "../../kubernetes/model/core.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
 import { SCHEDULE_SECRET } from "../../lifecycle/backup/protection.ts";
@@ -67,13 +68,19 @@ export async function queryCluster(
   const [file, kubeconfig] = [resolve(host.cwd, files.file), files.kubeconfig];
   const scratch = await openScratch("claims");
   try {
+    const given =
+      kubeconfig === undefined
+        ? undefined
+        : await readKubeconfig(context, trust, resolve(host.cwd, kubeconfig)).catch(warn("the claims"));
     const own = (await exists(file))
-      ? await loadTrusted(context, trust, file, scratch.path).catch(warn(files.file))
+      ? await loadTrusted(context, trust, file, scratch.path)
+          .then((loaded) => selectIfSameCluster(loaded, given))
+          .catch(warn(files.file))
       : undefined;
     const credentials =
       kubeconfig === undefined
         ? own && prepareAccessFile(own, "kubeconfig").then(({ content }) => content)
-        : readKubeconfig(context, trust, resolve(host.cwd, kubeconfig));
+        : given && Promise.resolve(given);
     const [cluster, stored] = await Promise.all([
       credentials
         ?.then((secret) => readCluster(secret, own?.castle.backup?.volumes, kubeconfig !== undefined, signal))
@@ -115,6 +122,24 @@ async function loadTrusted(
   const secrets = requireTrusted(trust, join(dirname(file), basename(copy)));
   if (await exists(secrets)) await copyFile(secrets, copy);
   return own;
+}
+
+/** Another cluster may have claims of the same names, which the backups of castle.yaml do not protect. */
+async function selectIfSameCluster(
+  own: CastleContext,
+  given: Secret | undefined,
+): Promise<CastleContext | undefined> {
+  const stored = given && (await openSecretStore(own).get("kubeconfig").catch(ignoreFailure));
+  const [ours, theirs] = [stored, given].map(
+    (one) => one && currentEntries(one)?.cluster["certificate-authority-data"],
+  );
+  if (ours === undefined || ours === theirs) return own;
+  own.report({
+    type: "warning",
+    message: `The kubeconfig has another CA than cluster ${own.castle.name}, so the backups of castle.yaml are not shown`,
+    hint: "omit --kubeconfig, or specify that cluster's castle.yaml with -f",
+  });
+  return undefined;
 }
 
 async function readKubeconfig({ signal }: HostContext, trust: Trust, path: string): Promise<Secret> {
