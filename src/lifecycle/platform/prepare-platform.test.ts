@@ -1,19 +1,19 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { GitRemote, gitEnvironment } from "../../../../test/fixtures/git-remote.ts";
-import { memoryStore } from "../../../../test/fixtures/memory-store.ts";
-import { smallSources } from "../../../../test/fixtures/platform-sources.ts";
-import type { StepEvent } from "../../../journal/step.ts";
-import { parseSpec } from "../../../spec/parse.ts";
-import { Secret } from "../../../support/secret.ts";
-import { createRackInfrastructure } from "../../infrastructure/rack.ts";
-import { castleHome } from "../../home.ts";
-import { preparePlatform } from "../prepare-platform.ts";
-import { renderForRepository, renderManifests } from "./manifests.ts";
-import { openRepository } from "./git-access.ts";
-import { publishManifests } from "./publish-manifests.ts";
-import { assertFolderReplaceable, planPlatform } from "./plan.ts";
+import { GitRemote, gitEnvironment } from "../../../test/fixtures/git-remote.ts";
+import { memoryStore } from "../../../test/fixtures/memory-store.ts";
+import { smallSources } from "../../../test/fixtures/platform-sources.ts";
+import type { StepEvent } from "../../journal/step.ts";
+import { parseSpec } from "../../spec/parse.ts";
+import { Secret } from "../../support/secret.ts";
+import { createRackInfrastructure } from "../infrastructure/rack.ts";
+import { castleHome } from "../home.ts";
+import { preparePlatform } from "./prepare-platform.ts";
+import { renderForRepository, renderManifests } from "./gitops/manifests.ts";
+import { openRepository } from "./gitops/git-access.ts";
+import { publishManifests } from "./gitops/publish-manifests.ts";
+import { assertFolderReplaceable, planPlatform } from "./gitops/plan.ts";
 
 const SPEC = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
@@ -117,17 +117,18 @@ it("a tree with a FluxInstance gets no second Flux and no second Kustomization",
   expect((await planPlatform(run, run.platform)).changes).toEqual([]);
 });
 
+const checkOut = (keys?: string, overwrite = false) =>
+  runOn(
+    remote.url,
+    overwrite,
+    keys === undefined ? "" : `registry: registry.lan/home\nmonitoring: { prometheus: true, ${keys} }`,
+  );
+
 describe("a checkout that lacks alerts of the repository", () => {
   type Run = Awaited<ReturnType<typeof runOn>>;
   const HEARTBEAT = 'heartbeat: "https://beat.lan/a"';
   const NTFY = 'receivers: { ntfy: "https://ntfy.lan/home" }';
   const WEBHOOK = 'webhook: "https://hook.lan"';
-  const checkOut = (keys?: string, overwrite = false) =>
-    runOn(
-      remote.url,
-      overwrite,
-      keys === undefined ? "" : `registry: registry.lan/home\nmonitoring: { prometheus: true, ${keys} }`,
-    );
   const publish = (run: Run, confirm?: () => Promise<boolean>) =>
     preparePlatform({ ...run, confirm }, run.platform);
   const listStopped = async (run: Run) => (await planPlatform(run, run.platform)).stoppedAlerts;
