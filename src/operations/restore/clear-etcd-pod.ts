@@ -14,9 +14,10 @@ const ETCD_USER = 60;
  * Talos restarts etcd whenever it exits, and without data it would start an empty cluster. A folder in place of its key
  * prevents that until the next boot, because the keys are in memory. The boot ID makes the pod harmless if it is ever
  * saved with the configuration.
+ *
+ * It must not start with white space: Talos 1.11 would then serve YAML that the kubelet cannot parse.
  */
-const SCRIPT = `
-read -r boot </proc/sys/kernel/random/boot_id
+const SCRIPT = `read -r boot </proc/sys/kernel/random/boot_id
 [ "$boot" = "$BOOT_ID" ] || exit 0
 rm -rf /keys/peer.key
 mkdir /keys/peer.key
