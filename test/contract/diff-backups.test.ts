@@ -1,4 +1,4 @@
-import { mkdir } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { backupFileName } from "../../src/backup/file-name.ts";
@@ -176,6 +176,16 @@ it("does not show the backups of castle.yaml for the kubeconfig of another clust
   expect(output).toMatch(/book-files: unknown.*reclaim policy Delete/);
   expect(output).toContain("another CA than cluster home");
 });
+
+it.each(["home.secrets.age", "../kubeconfig"])(
+  "does not assume the cluster of castle.yaml without %s",
+  async (file) => {
+    const { diff, cwd } = await prepareCastle();
+    await rm(join(cwd, file));
+    const output = await diff("--kubeconfig", "../kubeconfig");
+    expect(output).toContain("book-files: unknown");
+  },
+);
 
 it("finds scheduled backups with only a kubeconfig, and otherwise calls them unknown", async () => {
   const { diff, context } = prepare();

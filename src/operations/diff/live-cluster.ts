@@ -68,24 +68,21 @@ export async function queryCluster(
   const [file, kubeconfig] = [resolve(host.cwd, files.file), files.kubeconfig];
   const scratch = await openScratch("claims");
   try {
-    const given =
-      kubeconfig === undefined
-        ? undefined
-        : await readKubeconfig(context, trust, resolve(host.cwd, kubeconfig)).catch(warn("the claims"));
     const own = (await exists(file))
-      ? await loadTrusted(context, trust, file, scratch.path)
-          .then((loaded) => selectIfSameCluster(loaded, given))
-          .catch(warn(files.file))
+      ? await loadTrusted(context, trust, file, scratch.path).catch(warn(files.file))
       : undefined;
     const credentials =
       kubeconfig === undefined
         ? own && prepareAccessFile(own, "kubeconfig").then(({ content }) => content)
-        : given && Promise.resolve(given);
+        : readKubeconfig(context, trust, resolve(host.cwd, kubeconfig));
     const [cluster, stored] = await Promise.all([
       credentials
         ?.then((secret) => readCluster(secret, own?.castle.backup?.volumes, kubeconfig !== undefined, signal))
         .catch(warn("the claims")),
-      own && listConfigured(own, dirname(file)).catch(warn("the backups")),
+      own &&
+        listConfigured(own, dirname(file), kubeconfig === undefined ? undefined : credentials).catch(
+          warn("the backups"),
+        ),
     ]);
     return {
       claims: cluster?.claims,
@@ -122,24 +119,6 @@ async function loadTrusted(
   const secrets = requireTrusted(trust, join(dirname(file), basename(copy)));
   if (await exists(secrets)) await copyFile(secrets, copy);
   return own;
-}
-
-/** Another cluster may have claims of the same names, which the backups of castle.yaml do not protect. */
-async function selectIfSameCluster(
-  own: CastleContext,
-  given: Secret | undefined,
-): Promise<CastleContext | undefined> {
-  const stored = given && (await openSecretStore(own).get("kubeconfig").catch(ignoreFailure));
-  const [ours, theirs] = [stored, given].map(
-    (one) => one && currentEntries(one)?.cluster["certificate-authority-data"],
-  );
-  if (ours === undefined || ours === theirs) return own;
-  own.report({
-    type: "warning",
-    message: `The kubeconfig has another CA than cluster ${own.castle.name}, so the backups of castle.yaml are not shown`,
-    hint: "omit --kubeconfig, or specify that cluster's castle.yaml with -f",
-  });
-  return undefined;
 }
 
 async function readKubeconfig({ signal }: HostContext, trust: Trust, path: string): Promise<Secret> {
@@ -181,8 +160,30 @@ async function readCluster(
   }
 }
 
-/** @param folder that of the real castle.yaml */
-async function listConfigured(own: CastleContext, folder: string): Promise<readonly StoredBackup[]> {
+/** Another cluster may have claims of the same names, which the backups of castle.yaml do not protect. */
+async function assertSameCluster(own: CastleContext, given: Secret): Promise<void> {
+  const [ours, theirs] = [await openSecretStore(own).get("kubeconfig"), given].map(
+    (one) => one && currentEntries(one)?.cluster["certificate-authority-data"],
+  );
+  if (ours !== undefined && ours === theirs) return;
+  throw new CastleError("kubernetes/kubeconfig", {
+    message:
+      ours === undefined
+        ? `the secret store has no CA to show that the kubeconfig is for cluster ${own.castle.name}`
+        : `the kubeconfig has another CA than cluster ${own.castle.name} has in this checkout; run git pull, or select another castle.yaml with -f`,
+  });
+}
+
+/**
+ * @param folder that of the real castle.yaml
+ * @param given the content of --kubeconfig
+ */
+async function listConfigured(
+  own: CastleContext,
+  folder: string,
+  given: Promise<Secret> | undefined,
+): Promise<readonly StoredBackup[]> {
+  if (given !== undefined) await assertSameCluster(own, await given);
   const listing = await listWithinTimeout({ ...(await addStoredAccess(own, openSecretStore(own))), folder });
   if ("silent" in listing) throw new CastleError("backup/place", { message: listing.silent });
   if (listing.backups.length > 0 || own.castle.backup?.to?.startsWith("s3://")) return listing.backups;
