@@ -126,8 +126,6 @@ export interface ClaimRecovery {
   readonly openCopies: (backup?: string) => Promise<Copies | undefined>;
   /** Places the holds that could not be placed before the API responded. */
   readonly hold?: (api: KubernetesApi) => Promise<unknown>;
-  /** Asks the user, also in a command that has agreed to an empty cluster. */
-  readonly confirm: CastleRun["confirm"];
   readonly results: VolumeRestore[];
   /** These claims keep their holds. The command fails after its other work. */
   readonly failures: { readonly holds: readonly RecoveryHold[]; readonly error: CastleError }[];

@@ -25,8 +25,8 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
   let castle: CastleCommand;
   let s3: S3Server;
 
-  async function expectRefusal(code: string, text: string): Promise<void> {
-    const { stdout } = await castle.try("up", "-o", "json");
+  async function expectRefusal(code: string, text: string, command = "up", ...flags: string[]) {
+    const { stdout } = await castle.try(command, ...flags, "-o", "json");
     expect(JSON.parse(stdout)).toMatchObject({ code, message: expect.stringContaining(text) });
   }
 
@@ -92,6 +92,9 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
 
   it("keeps pods waiting while their data is only in a backup", async () => {
     await castle.run("down", "--yes", "--delete-volumes");
+    Object.assign(castle.env, { AWS_ACCESS_KEY_ID: "revoked" });
+    await expectRefusal("lifecycle/needs-yes", "their data is only in a backup", "rebuild", "--yes");
+    Object.assign(castle.env, s3.environment);
     expect(await castle.run("up")).toContain("No data disk holds notes/data");
     await createClaim(castle);
     await castle.kubectl("-n", "notes", "wait", "pvc/data", "--for=jsonpath={.status.phase}=Bound");

@@ -129,8 +129,8 @@ describe("a checkout that lacks alerts of the repository", () => {
   const HEARTBEAT = 'heartbeat: "https://beat.lan/a"';
   const NTFY = 'receivers: { ntfy: "https://ntfy.lan/home" }';
   const WEBHOOK = 'webhook: "https://hook.lan"';
-  const publish = (run: Run, confirm?: () => Promise<boolean>, verb = "up") =>
-    preparePlatform({ ...run, confirm, verb }, run.platform);
+  const publish = (run: Run, confirm?: () => Promise<boolean>) =>
+    preparePlatform({ ...run, confirm }, run.platform);
   const listStopped = async (run: Run) => (await planPlatform(run, run.platform)).stoppedAlerts;
 
   beforeEach(async () => {
@@ -157,12 +157,6 @@ describe("a checkout that lacks alerts of the repository", () => {
     await publish(run, confirm);
     expect(confirm).toHaveBeenCalledOnce();
     expect(await listStopped(run)).toBeUndefined();
-  });
-
-  it.each(["rebuild", "restore"])("keeps them if %s has only the agreement to its own plan", async (verb) => {
-    const run = await checkOut();
-    await expect(publish(run, async () => true, verb)).rejects.toMatchObject({ code: "lifecycle/needs-yes" });
-    expect(await listStopped(run)).toHaveLength(3);
   });
 
   it("removes them with --overwrite, and warns", async () => {

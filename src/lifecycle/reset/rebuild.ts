@@ -25,8 +25,7 @@ export async function rebuild(run: CastleRun, identityStore?: CastleRun["store"]
   }
   await markRestoreFinished(run);
   if (identityStore !== undefined) await changeIdentity({ ...run, store: identityStore });
-  // The user has agreed to an empty cluster.
-  return up({ ...run, confirm: () => Promise.resolve(true) });
+  return up(run);
 }
 
 /**

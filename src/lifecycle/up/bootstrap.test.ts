@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { respondWith, fakeCastles, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
+import { Secret } from "../../support/secret.ts";
+import { changeLedger } from "../infrastructure/ledger/ledger.ts";
 import {
   assertUpMayResume,
   markRestoreStarted,
@@ -65,6 +67,16 @@ test("an empty etcd is not bootstrapped after an interrupted restore", async () 
   expect(bootstrapped).toEqual([]);
   await markRestoreFinished(run);
   expect(await bootstrapOnce(run, clients, true)).toBe("bootstrapped");
+});
+
+test("a lost etcd is replaced without a question only if the agreed plan deletes it", async () => {
+  const { run, clients, bootstrapped } = await planes(empty, empty, empty);
+  await run.store.put({ talosconfig: new Secret("stored"), kubeconfig: new Secret("stored") });
+  await changeLedger(run.home, (ledger) => ({ ...ledger, vip: fortress.network.vip }));
+  await expect(bootstrapOnce(run, clients, true)).rejects.toMatchObject({ code: "lifecycle/needs-yes" });
+  expect(bootstrapped).toEqual([]);
+  const effects = [{ kind: "delete-etcd" }];
+  expect(await bootstrapOnce({ ...run, effects }, clients, true)).toBe("bootstrapped");
 });
 
 test("up does not finish a restore whose volumes are not on the disks yet", async () => {

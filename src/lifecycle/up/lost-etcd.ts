@@ -3,6 +3,7 @@ import { listNodeFolder } from "../../talos/files.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { requireAgreement } from "../agreement.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { hasEffect } from "../effects.ts";
 import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { readLedger } from "../infrastructure/ledger/ledger.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
@@ -14,10 +15,12 @@ import { restartMachine } from "./restart-machine.ts";
 const QUERY_TIMEOUT_MS = 3_000;
 
 /**
- * Call this when no control plane has etcd data. Asks first if the cluster has had some, and castle did not wipe it.
+ * Call this when no control plane has etcd data. Asks first if the cluster has had some, unless castle wiped it or
+ * the agreed plan deletes it.
  * @throws CastleError lifecycle/needs-yes
  */
 export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
+  if (hasEffect(run.effects ?? [], "delete-etcd")) return;
   const evidence = await findEarlierLife(run, run.castle.nodes);
   if (evidence === undefined) return;
   await requireAgreement(

@@ -157,7 +157,7 @@ async function listDueClaims(
     if (saved.wiped === undefined && castle.backup?.volumes !== undefined && saved.cluster !== undefined) {
       // The next run has to ask again, although it finds etcd running.
       await writeSaved(run, saved);
-      await requireAgreement({ confirm: run.recovery?.confirm }, what, error.hint ?? "castle backup list");
+      await requireAgreement(run, what, error.hint ?? "castle backup list");
     }
     return undefined;
   });

@@ -22,7 +22,7 @@ export function createRecovery(context: CastleContext, run: CastleRun): ClaimRec
     opened.set(backup, copies);
     return copies;
   };
-  return { openCopies, confirm: run.confirm, results: [], failures: [] };
+  return { openCopies, results: [], failures: [] };
 }
 
 async function readCopies(

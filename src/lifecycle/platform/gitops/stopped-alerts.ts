@@ -34,15 +34,13 @@ export async function findStoppedAlerts(
  * @throws CastleError lifecycle/needs-yes
  */
 export async function confirmStoppedAlerts(
-  run: Pick<CastleRun, "confirm" | "platform" | "report" | "verb">,
+  run: Pick<CastleRun, "confirm" | "platform" | "report">,
   keys: readonly string[],
   command?: string,
 ): Promise<void> {
   if (keys.length === 0) return;
   const what = `stop the alerts of ${keys.join(" and ")}`;
-  // Other commands pass on the agreement to their own plan, which does not cover the alerts.
-  const confirm = run.verb === "up" ? run.confirm : undefined;
   if (run.platform?.overwrite === true || keys.every((key) => key === WEBHOOK_SETTING))
     run.report({ type: "warning", message: `This will ${what}` });
-  else await requireAgreement({ confirm }, what, "if this checkout is outdated, run git pull", command);
+  else await requireAgreement(run, what, "if this checkout is outdated, run git pull", command);
 }
