@@ -78,14 +78,13 @@ export async function runStep<T extends Partial<StepResult> | undefined>(
   }
 }
 
-/**
- * Reports a failure immediately as a warning, with its hint. The caller that awaits the work gets
- * the error too.
- */
-export function warnOnFailure(report: Report, work: Promise<unknown>): void {
-  work.catch((error: unknown) => {
-    if (!isFailure(error)) return;
+/** Waits for work that the caller can do without, and reports its failure as a warning. @throws unexpected errors */
+export async function warnOnFailure(report: Report, work: Promise<unknown>): Promise<void> {
+  try {
+    await work;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
     const { message, hint } = error;
     report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
-  });
+  }
 }

@@ -1,7 +1,6 @@
 import { sealConfiguration } from "../../backup/archive.ts";
 import { nameHypervisor } from "../../backup/origin.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
 import { warnOnFailure } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { applyObjects } from "../../kubernetes/apply.ts";
@@ -80,9 +79,7 @@ async function updateMetrics(run: CastleRun, api: KubernetesApi): Promise<void> 
     ? applyObjects(api, metrics, { force: true, signal })
     : deleteObjects(api, metrics, signal));
   // The operator's webhook may be down, which must not stop a change to the cluster.
-  const update = hasOwn ? installMonitors(run, api) : removeMonitors(api, signal);
-  warnOnFailure(report, update);
-  await update.catch(ignoreFailure);
+  await warnOnFailure(report, hasOwn ? installMonitors(run, api) : removeMonitors(api, signal));
 }
 
 /** @returns whether there was one */

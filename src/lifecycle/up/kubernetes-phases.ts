@@ -132,7 +132,7 @@ export function startPreparation(
   if (platform === undefined) return undefined;
   const prepare = () => {
     const preparation = preparePlatform(run, platform);
-    warnOnFailure(report, preparation);
+    warnOnFailure(report, preparation).catch(() => undefined);
     return preparation;
   };
   const prepareInTurn = async () => {

@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { z } from "zod";
 import { type PingResult, pingResultShape } from "../../backup/ping.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
 import { warnOnFailure } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Secrets } from "../../kubernetes/model/core.ts";
@@ -83,9 +82,7 @@ async function waitAndRemove({ report, timeout, signal }: TestRun, api: Kubernet
     return await tryPoll(readFinished, { interval: 500, timeout, signal });
   } finally {
     // Also after an interruption.
-    const removal = remove(api, Pods, { ...key, signal: undefined });
-    warnOnFailure(report, removal);
-    await removal.catch(ignoreFailure);
+    await warnOnFailure(report, remove(api, Pods, { ...key, signal: undefined }));
   }
 }
 

@@ -59,9 +59,7 @@ export async function updateScheduleAfter(
 ): Promise<void> {
   if (!hasEffect(run.effects ?? [], "reconcile", "upgrade", "repair-members", "rotate")) return;
   const update = updateSchedule(context, run, required?.access);
-  if (required !== undefined) return update;
-  warnOnFailure(run.report, update);
-  await update.catch(ignoreFailure);
+  await (required === undefined ? warnOnFailure(run.report, update) : update);
 }
 
 async function updateSchedule(

@@ -1,4 +1,3 @@
-import { ignoreFailure } from "../../errors/failure.ts";
 import { runStep, warnOnFailure } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { Versions } from "../../spec/versions.ts";
@@ -142,12 +141,9 @@ async function prepare(
   for (const pair of versions) await runWithVersions(run, pair).infrastructure.provideImages?.();
   if (tools.backups !== undefined) await backUp(present, tools.backups);
   await runStep(report, { id: "images", title: "Images pre-pulled" }, async () => {
-    if (steps.some(({ product }) => product === "talos")) {
-      const registered = tools.registerExtensions(run);
-      warnOnFailure(report, registered);
-      // The factory may be unreachable from this machine and still have the schematics.
-      await registered.catch(ignoreFailure);
-    }
+    // The factory may be unreachable from this machine and still have the schematics.
+    if (steps.some(({ product }) => product === "talos"))
+      await warnOnFailure(report, tools.registerExtensions(run));
     await pullInstallers(context, steps);
     return pullImages(context, steps);
   });
