@@ -2,6 +2,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { killCommand } from "../fixtures/kill-command.ts";
+import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { NodeVolume } from "./node-volume.ts";
@@ -10,6 +11,8 @@ import { machineNames } from "../../src/lab/machine/names.ts";
 
 const [PLANE, WORKER] = ["t-single-cp-1", "t-single-worker-1"];
 const VMIDS = { [PLANE]: 701, [WORKER]: 702 };
+const overrides = Object.fromEntries(Object.entries(VMIDS).map(([name, vmid]) => [name, { vmid }]));
+const NODES = `nodes: ${JSON.stringify({ controlPlanes: { count: 1 }, workers: { count: 1 }, overrides })}\n`;
 const RESTORE = ["restore", "newest", "--yes"];
 
 describe.skipIf(!canRunLab)("a restore of one control plane and a worker, each with a volume", () => {
@@ -27,10 +30,7 @@ describe.skipIf(!canRunLab)("a restore of one control plane and a worker, each w
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-single");
-    const overrides = Object.fromEntries(Object.entries(VMIDS).map(([name, vmid]) => [name, { vmid }]));
-    await castle.spec(
-      `nodes: ${JSON.stringify({ controlPlanes: { count: 1 }, workers: { count: 1 }, overrides })}\n`,
-    );
+    await castle.spec(NODES);
     await castle.run("up");
     [photos, notes] = [new NodeVolume(castle, "photos"), new NodeVolume(castle, "notes")];
     data = await Promise.all([photos.deploy(PLANE), notes.deploy(WORKER)]);
@@ -39,6 +39,22 @@ describe.skipIf(!canRunLab)("a restore of one control plane and a worker, each w
   afterAll(() => castle.remove());
 
   stopAfterFailure();
+
+  it("pings after a backup only if it is complete, and in the usual place", async () => {
+    const { url, requests } = await serveOnLoopback((_request, response) => response.end());
+    const backUp = async (volumes: string, ...flags: string[]) => {
+      await castle.spec(`${NODES}backup: { ping: "${url}/push"${volumes} }\n`);
+      return castle.try("backup", ...flags);
+    };
+    const excluded = ", volumes: { exclude: [default/photos, default/notes] }";
+    expect((await backUp("")).stderr).toContain("backup.ping was not called");
+    expect(await backUp(excluded, "--to", "elsewhere")).toMatchObject({ exitCode: 0 });
+    expect(requests).toHaveLength(0);
+    expect(await backUp(excluded)).toMatchObject({ exitCode: 0 });
+    expect(requests.map((request) => request.url)).toEqual(["/push"]);
+    await castle.spec(NODES);
+    await castle.run("backup");
+  });
 
   it("refuses to wipe a volume without --accept-data-loss, also with the API down", async () => {
     await castle.run("lab", "power", "cut", PLANE);
