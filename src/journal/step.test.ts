@@ -6,8 +6,8 @@ test("a failure is reported as a warning with its hint, and an interruption is t
   const events: StepEvent[] = [];
   const refused = new CastleError("gitops/credentials", { message: "no entry", hint: "add this deploy key" });
   const interrupted = new CastleError("command/interrupted", { message: "interrupted" });
-  const wait = (error: Error) => warnOnFailure((event) => events.push(event), Promise.reject(error));
-  await wait(refused);
-  await expect(wait(interrupted)).rejects.toBe(interrupted);
+  const report = (event: StepEvent) => events.push(event);
+  await warnOnFailure(report, Promise.reject(refused));
+  await expect(warnOnFailure(report, Promise.reject(interrupted))).rejects.toBe(interrupted);
   expect(events).toEqual([{ type: "warning", message: "no entry", hint: "add this deploy key" }]);
 });

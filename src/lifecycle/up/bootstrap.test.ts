@@ -75,7 +75,7 @@ test("a lost etcd is replaced without a question only if the agreed plan deletes
   await changeLedger(run.home, (ledger) => ({ ...ledger, vip: fortress.network.vip }));
   await expect(bootstrapOnce(run, clients, true)).rejects.toMatchObject({ code: "lifecycle/needs-yes" });
   expect(bootstrapped).toEqual([]);
-  const effects = [{ kind: "delete-etcd" }];
+  const effects = [{ kind: "delete-etcd" }] as const;
   expect(await bootstrapOnce({ ...run, effects }, clients, true)).toBe("bootstrapped");
 });
 
