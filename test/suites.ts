@@ -1,3 +1,4 @@
+import { manifestParts } from "../src/parts/manifest-parts.ts";
 import { configSuites } from "./config-suites.ts";
 import { longSuites } from "./long-suites.ts";
 import { monitoringSuites } from "./monitoring-suites.ts";
@@ -255,7 +256,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "upgrade",
-    tests: ["test/contract/lab-*", "test/e2e/upgrade*"],
+    tests: ["test/contract/{lab-*,upgrade-folder}", "test/e2e/upgrade*"],
     covers: [
       "src/lifecycle/drain/**",
       "src/cli/commands/upgrade*",
@@ -264,6 +265,7 @@ const regularSuites: readonly Suite[] = [
       "src/versions.ts",
     ],
     sets: [...BARE, "storage"],
+    parts: manifestParts.map(({ name }) => name),
   },
   {
     name: "doctor",

@@ -41,18 +41,19 @@ export function createUpgradeTools(context: CastleContext, backups: UpgradeTools
     updateImage,
     syncGuestAgent,
     replaceNode: async (run, node) => {
+      const replacing = await withPlatform(context, run, `castle replace ${node.name} --overwrite`);
       await assertNoExtraDisks(run, node);
       await run.extendPlan?.([
         { kind: "delete-machine", node: node.name, temporary: true },
         ...listCreations([node]),
       ]);
-      return replaceNode(await withPlatform(context, run), node);
+      return replaceNode(replacing, node);
     },
     scale: async (run, edit) => {
-      for (const node of findRemovedNodes(run, edit))
-        await assertSpareEmpty(run, node, resumeCommand(describeScale(run, edit)));
-      const scaling = await withPlatform(context, run);
-      await assertFolderReplaceable(scaling);
+      const [removed, command] = [findRemovedNodes(run, edit), resumeCommand(describeScale(run, edit))];
+      const overwrite = removed.length === 0 ? "castle up --yes" : `${command} --overwrite`;
+      const scaling = await withPlatform(context, run, overwrite);
+      for (const node of removed) await assertSpareEmpty(run, node, command);
       return scaleCastle(scaling, edit);
     },
     buildSystem: (versions) => buildSystem(context, versions),
@@ -76,10 +77,14 @@ async function assertSpareEmpty(run: CastleRun, node: CastleNode, command: strin
 /**
  * For operations that end with `castle up`. A machine that never installed the platform lacks its parts, but the nodes
  * still get their pods.
+ * @param overwrite the command that overwrites castle's folder in Git, which an upgrade never does
+ * @throws CastleError platform/hand-edited, lifecycle/needs-yes
  */
-async function withPlatform(context: CastleContext, run: CastleRun): Promise<CastleRun> {
+async function withPlatform(context: CastleContext, run: CastleRun, overwrite: string): Promise<CastleRun> {
   if (context.castle.gitops === undefined) return run;
-  return { ...run, platform: await loadPlatformInputs(context, false).catch(ignoreFailure) };
+  const extended = { ...run, platform: await loadPlatformInputs(context, false).catch(ignoreFailure) };
+  await assertFolderReplaceable(extended, overwrite);
+  return extended;
 }
 
 /**

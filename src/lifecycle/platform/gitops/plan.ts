@@ -85,10 +85,12 @@ function fileChange([path, content]: readonly [string, Uint8Array | undefined]):
  * Checks for manual changes in castle's folder, and for alerts that castle.yaml lacks, before an operation wipes nodes.
  * Otherwise `up` would stop at them when the nodes are already empty. A repository that does not respond does not
  * prevent the operation.
+ * @param command the command that overwrites them
  * @throws CastleError platform/hand-edited, lifecycle/needs-yes
  */
 export async function assertFolderReplaceable(
   run: PlanRun & Pick<CastleRun, "platform" | "report">,
+  command = "the same command with --overwrite",
 ): Promise<void> {
   const { castle, platform, report } = run;
   const { gitops } = castle;
@@ -101,7 +103,6 @@ export async function assertFolderReplaceable(
       return undefined;
     });
     if (plan === undefined) return { detail: "unknown", incomplete: true };
-    const command = "the same command with --overwrite";
     if (plan.edits.length === 0) {
       // A guard asks no question, because it also runs in a dry run.
       await confirmStoppedAlerts({ report }, plan.stoppedAlerts ?? [], command);

@@ -1,0 +1,81 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { loadPlatformInputs } from "../../src/context/platform-inputs.ts";
+import { loadCastle } from "../../src/context/spec-file.ts";
+import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
+import { castleHome } from "../../src/lifecycle/home.ts";
+import { createRackInfrastructure } from "../../src/lifecycle/infrastructure/rack.ts";
+import { getNode } from "../../src/lifecycle/nodes/replace.ts";
+import { planScaleEdit } from "../../src/lifecycle/nodes/spec-edit.ts";
+import { openRepository } from "../../src/lifecycle/platform/gitops/git-access.ts";
+import { renderManifests } from "../../src/lifecycle/platform/gitops/manifests.ts";
+import { publishManifests } from "../../src/lifecycle/platform/gitops/publish-manifests.ts";
+import type { UpgradeTools } from "../../src/operations/upgrade/options.ts";
+import { createUpgradeTools } from "../../src/operations/upgrade/tools.ts";
+import { Secret } from "../../src/support/secret.ts";
+import { fakeTerminal } from "../fixtures/cli-context.ts";
+import { GitRemote, gitEnvironment } from "../fixtures/git-remote.ts";
+import { memoryStore } from "../fixtures/memory-store.ts";
+import { canRunLab, partsStore } from "../fixtures/parts.ts";
+import { RACK_SPEC } from "../fixtures/rack-spec.ts";
+
+const SPEC = RACK_SPEC.replace("11 } }", "11 }, workers: { count: 1, from: 192.168.1.21 } }");
+
+const refusal = (command: string) => ({
+  code: "platform/hand-edited",
+  hint: expect.stringMatching(`overwrite them: ${command}$`),
+});
+
+// Proxmox does not respond, so a step that touches a machine fails with another error.
+describe.skipIf(!canRunLab)("an upgrade with manual changes in castle's folder", () => {
+  let remote: GitRemote;
+  let run: CastleRun;
+  let tools: UpgradeTools;
+  let path: string;
+
+  beforeAll(async () => {
+    remote = await GitRemote.create();
+    path = join(remote.folder, "castle.yaml");
+    await writeFile(path, SPEC);
+    const env = { ...gitEnvironment, CASTLE_PARTS: partsStore.objects.root };
+    const loaded = await loadCastle(fakeTerminal({ cwd: remote.folder, env }).context, path);
+    const { gitops, hypervisor } = loaded.castle;
+    if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("expected Proxmox and gitops");
+    const castle = { ...loaded.castle, gitops: { ...gitops, repository: remote.url } };
+    const context = { ...loaded, castle };
+    const infrastructure = createRackInfrastructure(castle, hypervisor, () => new Secret(""));
+    const home = await castleHome(remote.folder, castle.name);
+    const programs = { talosctl: "", terraform: { command: "", version: "" } };
+    run = { ...context, home, infrastructure, programs, store: memoryStore(), timeout: 60_000 };
+    tools = createUpgradeTools(context, undefined);
+    const [{ manifests }, endpoints] = [
+      await loadPlatformInputs(context, false),
+      await infrastructure.platform(),
+    ];
+    const access = { credentials: undefined, secret: undefined, deployKey: undefined };
+    const repository = await openRepository(run, env, endpoints, access);
+    await publishManifests(
+      run,
+      repository,
+      await renderManifests(castle, manifests, endpoints, false),
+      false,
+    );
+    await remote.commit({ "clusters/home/castle/flux-system/order.yaml": "mine: true\n" });
+  });
+  afterAll(() => remote.remove());
+
+  it("refuses before it deletes the machine of a lost node", async () => {
+    await expect(tools.replaceNode(run, getNode(run, "home-worker-1"))).rejects.toMatchObject(
+      refusal("castle replace home-worker-1 --overwrite"),
+    );
+  });
+
+  it.each([
+    [2, "castle up --yes"],
+    [0, "castle scale --control-planes 3 --workers 0 --overwrite"],
+  ])("refuses to scale to %i workers, and names a command that can overwrite", async (workers, command) => {
+    const edit = await planScaleEdit(run, { path, text: SPEC, file: "castle.yaml" }, { counts: { workers } });
+    await expect(tools.scale(run, edit)).rejects.toMatchObject(refusal(command));
+  });
+});
