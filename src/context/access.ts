@@ -1,8 +1,8 @@
-import { CastleError } from "../errors/castle-error.ts";
 import { KubernetesApi } from "../kubernetes/api.ts";
 import { castleHome } from "../lifecycle/home.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { localKubeconfig, localTalosconfig } from "../lifecycle/infrastructure/client-config.ts";
+import { requireSecret } from "../secrets/require-secret.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Secret } from "../support/secret.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
@@ -37,13 +37,10 @@ export async function prepareAccessFile(
   { lan = false, store = openSecretStore(context), infrastructure, isChecked }: AccessOptions = {},
 ): Promise<AccessFile> {
   const { castle, folder } = context;
-  const [home, stored] = await Promise.all([castleHome(folder, castle.name), store.get(kind)]);
-  if (stored === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `Cluster ${castle.name} has not been created: ${store.description} has no ${kind}`,
-      hint: "castle up",
-    });
-  }
+  const [home, stored] = await Promise.all([
+    castleHome(folder, castle.name),
+    requireSecret({ castle, store }, kind),
+  ]);
   const path = home[kind];
   if (lan) return { path, content: stored };
   const reachable = infrastructure ?? (await requireInfrastructure(context));

@@ -33,8 +33,10 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
     await rm(cwd, { recursive: true });
   });
 
-  it("--role says that a cluster without secrets has not been created", async () => {
-    expect((await run("kubeconfig", "--role", "reader")).stderr).toContain("[lifecycle/not-raised]");
+  it("--role without secrets suggests their recovery, because the cluster may exist", async () => {
+    const { stderr } = await run("kubeconfig", "--role", "reader");
+    expect(stderr).toContain("[lifecycle/not-raised]");
+    expect(stderr).toContain("castle secrets recover");
   });
 
   it("the OIDC patch of docs/access.md is valid, and reaches the API server", async () => {

@@ -82,7 +82,7 @@ describe("before anything is created", () => {
     expect(await runFailing(["status"])).toMatchObject({ code: "lifecycle/not-raised", hint: "castle up" });
     expect(await runFailing(["kubeconfig"])).toMatchObject({
       code: "lifecycle/not-raised",
-      hint: "castle up",
+      hint: expect.stringMatching(/^castle up .*castle secrets recover$/),
     });
     expect(await runFailing(["down", "--yes"])).toMatchObject({ exit: 0, code: "" });
   });

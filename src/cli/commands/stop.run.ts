@@ -3,12 +3,12 @@ import { readBareSpec } from "../../context/spec-file.ts";
 import { openUrgentStore } from "../../context/urgent-store.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { affectNodes } from "../../lifecycle/effects.ts";
-import { requireTalosconfig } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { listShares } from "../../lifecycle/infrastructure/providers.ts";
 import { assertAllOff, type NodeShutdown } from "../../lifecycle/maintenance/shut-down-node.ts";
 import { checkStopCredentials, type CredentialCheck } from "../../lifecycle/maintenance/stop-credentials.ts";
 import { STOP_SHARES, type StopClock, stopCluster } from "../../lifecycle/maintenance/stop.ts";
 import { runChange } from "../../operations/change/run-change.ts";
+import { requireSecret } from "../../secrets/require-secret.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
@@ -88,7 +88,7 @@ async function assertStoppable(run: CastleRun): Promise<void> {
     machines.some(({ vmid, name }) => castle.nodes.some((node) => node.vmid === vmid || node.name === name))
   )
     return;
-  if (listPhysical(castle).length === 0) await requireTalosconfig(run);
+  if (listPhysical(castle).length === 0) await requireSecret(run, "talosconfig");
   throw new CastleError("lifecycle/not-raised", {
     message: `The physical machines of cluster ${castle.name} may be running, but ${store.description} has no credentials to shut them down`,
     hint: "castle secrets recover",

@@ -20,7 +20,10 @@ export const lifecycleErrors = {
   "lifecycle/in-maintenance": { exit: 1, meaning: "The command needs a node whose host is in maintenance." },
   "lifecycle/still-running": { exit: 1, meaning: "A machine could not be shut down." },
   "lifecycle/not-started": { exit: 1, meaning: "A machine could not be started." },
-  "lifecycle/not-raised": { exit: 1, meaning: "The cluster has not been created from this machine." },
+  "lifecycle/not-raised": {
+    exit: 1,
+    meaning: "The cluster has not been created, or the secret store lacks its credentials.",
+  },
   "lifecycle/needs-yes": { exit: 2, meaning: "The command would destroy something and needs --yes." },
   "lifecycle/unplanned": {
     exit: 1,

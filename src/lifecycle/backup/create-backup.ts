@@ -7,6 +7,7 @@ import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
+import { requireSecret } from "../../secrets/require-secret.ts";
 import { PROGRESS_PREFIX, readAllSecrets, type SecretStore } from "../../secrets/store.ts";
 import { listLocked } from "../../spec/locked-files.ts";
 import { listFileBytes } from "../../spec/values.ts";
@@ -114,17 +115,10 @@ export async function assertBackupPossible(run: CheckRun): Promise<void> {
 
 /** @throws CastleError lifecycle/not-raised, lifecycle/unfinished */
 export async function openSecrets(run: CheckRun) {
-  const { castle } = run;
   await assertVolumesRestored(run);
-  const secrets = await readSecrets(run.store);
-  const [bundle, talosconfig] = [secrets.get("talos-secrets"), secrets.get("talosconfig")];
-  if (bundle === undefined || talosconfig === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `Cluster ${castle.name} has not been created: ${run.store.description} has no ${bundle === undefined ? "Talos secrets" : "talosconfig"}`,
-      hint: "castle up",
-    });
-  }
-  return { secrets, bundle, talosconfig };
+  const bundle = await requireSecret(run, "talos-secrets");
+  const talosconfig = await requireSecret(run, "talosconfig");
+  return { secrets: await readSecrets(run.store), bundle, talosconfig };
 }
 
 /** A backup would become the newest, and retention could delete the one that is being restored. */

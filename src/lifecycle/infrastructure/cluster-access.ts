@@ -1,10 +1,10 @@
 import { KubernetesApi } from "../../kubernetes/api.ts";
+import { requireSecret } from "../../secrets/require-secret.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { TRANSIENT_ERRORS } from "../../kubernetes/conditions.ts";
 import { poll } from "../../support/poll.ts";
-import type { Secret } from "../../support/secret.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { localKubeconfig } from "./client-config.ts";
 import { NodeClients } from "./node-clients.ts";
@@ -37,24 +37,14 @@ export async function withClusterAccess<T>(
 
 /** The caller closes them. @throws CastleError lifecycle/not-raised */
 export async function openNodeClients(run: CastleRun): Promise<NodeClients> {
-  return new NodeClients(run, readCredentials(await requireTalosconfig(run)));
-}
-
-/** @throws CastleError lifecycle/not-raised */
-export async function requireTalosconfig({ castle, store }: CastleRun): Promise<Secret> {
-  const talosconfig = await store.get("talosconfig");
-  if (talosconfig !== undefined) return talosconfig;
-  throw new CastleError("lifecycle/not-raised", {
-    message: `Cluster ${castle.name} has no credentials in ${store.description}: it has not been created`,
-    hint: "castle up",
-  });
+  return new NodeClients(run, readCredentials(await requireSecret(run, "talosconfig")));
 }
 
 /** @throws CastleError lifecycle/not-raised */
 export function requireApi(castle: string, api: KubernetesApi | undefined): KubernetesApi {
   if (api !== undefined) return api;
   throw new CastleError("lifecycle/not-raised", {
-    message: `Cluster ${castle} has no kubeconfig yet: it has not been created`,
+    message: `Cluster ${castle} has no kubeconfig yet: castle up has not finished creating it`,
     hint: "castle up",
   });
 }

@@ -9,7 +9,7 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { assertNoCaRotation, readCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
 import { localKubeconfig, localTalosconfig } from "../../lifecycle/infrastructure/client-config.ts";
 import { withNode } from "../rotate/ca/nodes.ts";
-import { requireSecret } from "../rotate/ca/phases.ts";
+import { requireSecret } from "../../secrets/require-secret.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { poll } from "../../support/poll.ts";
 import { Secret } from "../../support/secret.ts";

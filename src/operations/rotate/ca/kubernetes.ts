@@ -5,6 +5,7 @@ import { Leases } from "../../../kubernetes/model/core.ts";
 import { isReady } from "../../../kubernetes/model/meta.ts";
 import { Pods } from "../../../kubernetes/model/pod.ts";
 import { find, list } from "../../../kubernetes/model/read.ts";
+import { requireSecret } from "../../../secrets/require-secret.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { API_PORT, controlPlanes } from "../../../spec/control-planes.ts";
 import { Secret } from "../../../support/secret.ts";
@@ -21,7 +22,7 @@ import { localKubeconfig } from "../../../lifecycle/infrastructure/client-config
 import { withApiRetry } from "../../../lifecycle/infrastructure/cluster-access.ts";
 import { openDirectApi, withDirectApi } from "../../../lifecycle/infrastructure/direct-api.ts";
 import { probePhase, readNodeConfig, waitUntilRotated, withNode } from "./nodes.ts";
-import { type CaCluster, requireSecret } from "./phases.ts";
+import { type CaCluster } from "./phases.ts";
 import { restartApiClients } from "./kubernetes-clients.ts";
 
 /** Talos writes the version of the certificates that a static pod was started with into this annotation. */

@@ -2,7 +2,8 @@ import { CastleError } from "../../../errors/castle-error.ts";
 import { isFailure } from "../../../errors/failure.ts";
 import { runStep } from "../../../journal/step.ts";
 import { withClientCertificate } from "../../../kubernetes/kubeconfig.ts";
-import { formerName, type SecretName } from "../../../secrets/store.ts";
+import { requireSecret } from "../../../secrets/require-secret.ts";
+import { formerName } from "../../../secrets/store.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { Secret } from "../../../support/secret.ts";
 import { type AuthorityName, readAuthority, replaceAuthority } from "../../../talos/authorities.ts";
@@ -137,19 +138,6 @@ export function replaceAdmin(saved: Secret, name: AuthorityName, credentials: Cr
   return name === "talos"
     ? replaceCredentials(saved, credentials)
     : withClientCertificate(saved, "admin", credentials);
-}
-
-/** @throws CastleError lifecycle/not-raised */
-export async function requireSecret(
-  { castle, store }: Pick<CastleRun, "castle" | "store">,
-  name: SecretName,
-): Promise<Secret> {
-  const secret = await store.get(name);
-  if (secret !== undefined) return secret;
-  throw new CastleError("lifecycle/not-raised", {
-    message: `Cluster ${castle.name} has not been created: ${store.description} has no ${name}`,
-    hint: "castle up",
-  });
 }
 
 /**

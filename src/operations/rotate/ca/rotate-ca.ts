@@ -3,6 +3,7 @@ import { ignoreFailure, ignoreSilentApi } from "../../../errors/failure.ts";
 import { runStep } from "../../../journal/step.ts";
 import { type Node, Nodes } from "../../../kubernetes/model/core.ts";
 import { isReady } from "../../../kubernetes/model/meta.ts";
+import { requireSecret } from "../../../secrets/require-secret.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { Secret } from "../../../support/secret.ts";
 import {
@@ -30,7 +31,7 @@ import { withClusterAccess } from "../../../lifecycle/infrastructure/cluster-acc
 import { assertNothingUnfinished } from "../../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { renderIdentity } from "../../../lifecycle/up/identity.ts";
 import { readNodeConfig } from "./nodes.ts";
-import { type CaCluster, readConfigs, requireSecret, runPhases } from "./phases.ts";
+import { type CaCluster, readConfigs, runPhases } from "./phases.ts";
 import { openKubernetesCluster } from "./kubernetes.ts";
 import { openTalosCluster } from "./talos.ts";
 import { findRemainingWorkers } from "./without-cluster.ts";

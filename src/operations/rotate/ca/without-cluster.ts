@@ -6,12 +6,13 @@ import {
 } from "../../../lifecycle/infrastructure/ca-rotation.ts";
 import { APID_PORT } from "../../../lifecycle/infrastructure/client-config.ts";
 import { listMachines } from "../../../lifecycle/infrastructure/machines.ts";
+import { requireSecret } from "../../../secrets/require-secret.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { applyConfig } from "../../../talos/machine.ts";
 import { queryMaintenance } from "../../../talos/node-ownership.ts";
 import { readCredentials } from "../../../talos/talosconfig.ts";
 import { readNodeConfig, withNode } from "./nodes.ts";
-import { finishInStore, requireSecret } from "./phases.ts";
+import { finishInStore } from "./phases.ts";
 import { isFailure } from "../../../errors/failure.ts";
 
 const RESPONSE_TIMEOUT_MS = 3_000;
