@@ -44,7 +44,11 @@ describe.skipIf(!canRunLab)("an upgrade with manual changes in castle's folder",
     if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("expected Proxmox and gitops");
     const castle = { ...loaded.castle, gitops: { ...gitops, repository: remote.url } };
     const context = { ...loaded, castle };
-    const infrastructure = createRackInfrastructure(castle, hypervisor, () => new Secret(""));
+    const infrastructure = {
+      ...createRackInfrastructure(castle, hypervisor, () => new Secret("")),
+      // The real one probes the host's network.
+      occupant: async () => undefined,
+    };
     const home = await castleHome(remote.folder, castle.name);
     const programs = { talosctl: "", terraform: { command: "", version: "" } };
     run = { ...context, home, infrastructure, programs, store: memoryStore(), timeout: 60_000 };
