@@ -24,7 +24,7 @@ function isAllThree(look: Ghosts): boolean {
 
 /**
  * Ghosts made on real nodes, named and cured; docs/ghosts.md has the classes.
- * @param getCastle a running castle with three control planes, healthy; it is left without quorum
+ * @param getCastle a running castle with three control planes, healthy
  */
 export function testGhosts(getCastle: () => CastleCommand): void {
   describe("ghosts", () => {
@@ -148,7 +148,11 @@ export function testGhosts(getCastle: () => CastleCommand): void {
     });
 
     it("regains the quorum with the first of those commands", async () => {
-      await castle.run("start");
+      // The node of G2 still has its other name, which only `up` changes.
+      const { stderr } = await castle.try("start");
+      expect(stderr).toContain(`${node(1).name} is running, but under the name new-cp-2`);
+      await waitForGhosts(castle, ({ quorum }) => quorum.state === "holds", "with quorum");
+      await castle.run("up");
       expect(await castle.run("ghosts")).toContain("No ghosts (");
     });
   });

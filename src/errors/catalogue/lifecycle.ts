@@ -19,7 +19,10 @@ export const lifecycleErrors = {
   "lifecycle/handed-over": { exit: 1, meaning: "castle leave has handed the cluster over." },
   "lifecycle/in-maintenance": { exit: 1, meaning: "The command needs a node whose host is in maintenance." },
   "lifecycle/still-running": { exit: 1, meaning: "A machine could not be shut down." },
-  "lifecycle/not-started": { exit: 1, meaning: "A machine could not be started." },
+  "lifecycle/not-started": {
+    exit: 1,
+    meaning: "A machine could not be started, or runs under another name.",
+  },
   "lifecycle/not-raised": {
     exit: 1,
     meaning: "The cluster has not been created, or the secret store lacks its credentials.",

@@ -220,7 +220,7 @@ async function waitForNodes(
 ): Promise<void> {
   const { report, signal } = run;
   await runStep(report, { id: "nodes", title: "Nodes Ready and schedulable" }, async () => {
-    const ready = started.then(() => allNodesReady(run, clients, api));
+    const ready = started.then(() => allNodesReady(run, clients, api, { keepsNames: true }));
     await interruptible(abortAfter(signal, CORDON_TIMEOUT_MS), ready).catch(() => signal.throwIfAborted());
     await withApiRetry(run, () => returnToService(api, nodes, signal));
     const result = await ready;

@@ -9,24 +9,30 @@ const raised = fakeCastles();
 /** Seconds since 1970, by the clock of the nodes. */
 const STARTED = 1_800_000_000;
 
-it("a node that was Ready before a power cut is awaited until its kubelet renews its lease", async () => {
-  const names = ["fortress-cp-1", "fortress-cp-2"];
-  let looks = 0;
+/**
+ * Two control planes whose kubelets have started, and Nodes that are all Ready.
+ * @param addresses of the Nodes, by name
+ * @param hasReported whether a Node's lease is from after that start, at the nth request for the leases
+ */
+async function openCluster(
+  addresses: Record<string, string>,
+  hasReported: (name: string, request: number) => boolean,
+) {
+  let requests = 0;
   const api = await StubApi.open((_method, path) => {
-    if (path === "/api/v1/nodes") {
-      const status = { conditions: [{ type: "Ready", status: "True" }] };
-      return { body: { items: names.map((name) => ({ metadata: { name }, spec: {}, status })) } };
-    }
-    looks += 1;
-    const renewal = (name: string) => STARTED + (name === "fortress-cp-1" || looks > 3 ? 1 : -30);
-    return {
-      body: {
-        items: names.map((name) => ({
-          metadata: { name },
-          spec: { renewTime: new Date(renewal(name) * 1000).toISOString().replace("Z", "000Z") },
-        })),
-      },
-    };
+    if (path !== "/api/v1/nodes") requests += 1;
+    const items = Object.entries(addresses).map(([name, address]) => {
+      const renewed = new Date((STARTED + (hasReported(name, requests) ? 1 : -30)) * 1000);
+      const conditions = [{ type: "Ready", status: "True" }];
+      return path === "/api/v1/nodes"
+        ? {
+            metadata: { name },
+            spec: {},
+            status: { conditions, addresses: [{ type: "InternalIP", address }] },
+          }
+        : { metadata: { name }, spec: { renewTime: renewed.toISOString().replace("Z", "000Z") } };
+    });
+    return { body: { items } };
   });
   onTestFinished(() => api.close());
   const events = [{ msg: "Starting service", state: "Starting", ts: { seconds: STARTED, nanos: 0 } }];
@@ -34,11 +40,39 @@ it("a node that was Ready before a power cut is awaited until its kubelet renews
   const { run, clients, reports } = await raised(() => ({
     machine: { ServiceList: respondWith(() => ({ services })) },
   }));
-  const nodes = run.castle.nodes.filter(({ name }) => names.includes(name));
-  const two = { ...run, castle: { ...run.castle, nodes } };
+  const two = { ...run, castle: { ...run.castle, nodes: run.castle.nodes.slice(0, 2) } };
   const client = new KubernetesApi(api.kubeconfig);
   onTestFinished(() => client.close());
-  expect(await allNodesReady(two, clients, client)).toEqual({ detail: "2 nodes" });
-  expect(looks).toBe(4);
+  return { reports, wait: (keepsNames = false) => allNodesReady(two, clients, client, { keepsNames }) };
+}
+
+const NODES = { "fortress-cp-1": "192.168.1.211", "fortress-cp-2": "192.168.1.212" };
+const RENAMED = { ...NODES, "new-cp-2": "192.168.1.212" };
+
+it("a node that was Ready before a power cut is awaited until its kubelet renews its lease", async () => {
+  const { wait, reports } = await openCluster(
+    NODES,
+    (name, request) => name === "fortress-cp-1" || request > 3,
+  );
+  expect(await wait()).toEqual({ detail: "2 nodes" });
   expect(reports.map((report) => report.type === "progress" && report.done)).toEqual([1, 1, 1, 2]);
+});
+
+it("a kubelet that reports under another name ends the wait of a command that keeps the names", async () => {
+  const { wait } = await openCluster(RENAMED, (name) => name !== "fortress-cp-2");
+  await expect(wait(true)).rejects.toMatchObject({
+    code: "lifecycle/not-started",
+    message: "fortress-cp-2 is running, but under the name new-cp-2",
+    hint: expect.stringMatching(/git pull.*castle up/),
+  });
+});
+
+it.each([
+  ["is a leftover", true, false],
+  ["is being renamed", false, true],
+])("a Node at the same address that %s does not end the wait", async (_case, keepsNames, isAlive) => {
+  const { wait } = await openCluster(RENAMED, (name, request) =>
+    name === "new-cp-2" ? isAlive : name === "fortress-cp-1" || request > 1,
+  );
+  expect(await wait(keepsNames)).toEqual({ detail: "2 nodes" });
 });

@@ -65,12 +65,14 @@ const CONTAINERD_HALF_STARTED = "unknown service runtime.v1.RuntimeService";
 /**
  * Waits until every node of the spec is Ready in Kubernetes, and its kubelet has reported that since it was started:
  * after a power cut, and in a cluster from a backup, the nodes appear Ready long before they are.
- * @throws CastleError lifecycle/timed-out with the kubelets' errors
+ * @param keepsNames the command configures no node, so one with another name would be awaited in vain
+ * @throws CastleError lifecycle/timed-out with the kubelets' errors; lifecycle/not-started
  */
 export async function allNodesReady(
   run: CastleRun,
   clients: NodeClients,
   api: KubernetesApi,
+  { keepsNames = false } = {},
 ): Promise<{ detail: string }> {
   const { castle, report, signal } = omitAbsent(run);
   const timeout = PULL_TIMEOUT_FACTOR * run.timeout;
@@ -80,10 +82,10 @@ export async function allNodesReady(
     why: `${node.name}: the API did not respond`,
   }));
   const started = new Map<string, Date>();
-  const isAwake = async (node: CastleNode, reports: ReadonlyMap<string, Date>) => {
+  const isAwake = async (node: CastleNode, reported: Date | undefined) => {
     const since = started.get(node.name) ?? (await findKubeletStart(run, clients, node));
     if (since !== undefined) started.set(node.name, since);
-    return since !== undefined && (reports.get(node.name) ?? 0) > since;
+    return since !== undefined && (reported ?? 0) > since;
   };
   const check = async () => {
     const answers = await Promise.all([cluster.nodes(signal), cluster.reports(signal)]).catch(
@@ -94,8 +96,11 @@ export async function allNodesReady(
     const states = await Promise.all(
       castle.nodes.map(async (node) => {
         const unready = whyNotReady(node, nodes);
-        if (unready !== undefined || (await isAwake(node, reports))) return unready;
-        return { node, why: `${node.name}: its kubelet has not reported since it was started` };
+        if (unready === undefined && (await isAwake(node, reports.get(node.name)))) return undefined;
+        const others = nodes.filter(({ name, address }) => address === node.address && name !== node.name);
+        for (const { name } of keepsNames ? others : [])
+          if (await isAwake(node, reports.get(name))) throw renamedError(node, name);
+        return unready ?? { node, why: `${node.name}: its kubelet has not reported since it was started` };
       }),
     );
     notReady = states.filter((state) => state !== undefined);
@@ -113,6 +118,14 @@ export async function allNodesReady(
   throw new CastleError("lifecycle/timed-out", {
     message: `Not all nodes were Ready within ${timeout / 1000} s: ${[...notReady.map(({ why }) => why), ...reports].join("; ")}`,
     hint: hintForNotReady(notReady, reports),
+  });
+}
+
+function renamedError({ name }: CastleNode, actual: string): CastleError {
+  return new CastleError("lifecycle/not-started", {
+    message: `${name} is running, but under the name ${actual}`,
+    hint: "if this checkout is outdated, run git pull; otherwise castle plan shows the difference, and castle up renames the node",
+    details: { node: name },
   });
 }
 
