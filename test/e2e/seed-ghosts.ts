@@ -2,7 +2,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
 import { poll } from "../../src/support/poll.ts";
-import { COMMAND_INTERVAL_MS, type CastleCommand, type CommandResult } from "./castle-command.ts";
+import { COMMAND_INTERVAL_MS, EVENTUALLY, type CastleCommand, type CommandResult } from "./castle-command.ts";
 import { type Node, nodesOf } from "./cluster.ts";
 import { GhostInjector } from "./ghost-injector.ts";
 import {
@@ -40,6 +40,7 @@ export function testGhosts(getCastle: () => CastleCommand): void {
     });
 
     const cure = () => castle.ask(curedShape, "ghosts", "--cure", "--yes");
+    const listIds = async () => (await injector.members()).map(({ id }) => id).toSorted();
     const allThree = () => waitForGhosts(castle, isAllThree, "haunted by G3, G4 and G7");
 
     it("finds no ghosts in a healthy cluster", async () => {
@@ -148,12 +149,21 @@ export function testGhosts(getCastle: () => CastleCommand): void {
     });
 
     it("regains the quorum with the first of those commands", async () => {
-      // The node of G2 still has its other name, which only `up` changes.
+      // The node of G2 still has its other name.
       const { stderr } = await castle.try("start");
       expect(stderr).toContain(`${node(1).name} is running, but under the name new-cp-2`);
       await waitForGhosts(castle, ({ quorum }) => quorum.state === "holds", "with quorum");
+    });
+
+    it("gives that node its name back by following the hints, without a new member", async () => {
+      const ids = await listIds();
+      expect((await castle.try("up")).stderr).toContain(`castle reboot ${node(1).name}`);
+      await castle.run("reboot", node(1).name, "--yes");
       await castle.run("up");
-      expect(await castle.run("ghosts")).toContain("No ghosts (");
+      const cureAndList = () => cure().then(() => castle.kubectl("get", "nodes", "-o", "name"));
+      await expect.poll(cureAndList, EVENTUALLY).not.toContain("new-cp-2");
+      await expect.poll(() => castle.run("health"), EVENTUALLY).toContain("is healthy");
+      expect(await listIds()).toEqual(ids);
     });
   });
 }
