@@ -115,7 +115,9 @@ test("hints include the -f flag of the command line, in text and in JSON", async
   writeFileSync(join(cwd, "other.yaml"), "castle: fortress\nhypervisor: {lab: {name: t-cli-output}}\n");
   const line = ["kubeconfig", "-f", "other.yaml"];
   expect((await castle({ cwd }, ...line)).stderr).toContain("→ castle up -f other.yaml");
-  expect(await document("Error", ...line)).toMatchObject({ hint: "castle up -f other.yaml" });
+  expect(await document("Error", ...line)).toMatchObject({
+    hint: expect.stringMatching(/^castle up -f other\.yaml .* castle secrets recover -f other\.yaml$/),
+  });
 });
 
 test("castle lab status fails with lab/none for a cluster on a rack", async () => {
