@@ -44,7 +44,7 @@ export async function openNodeClients(run: CastleRun): Promise<NodeClients> {
 export function requireApi(castle: string, api: KubernetesApi | undefined): KubernetesApi {
   if (api !== undefined) return api;
   throw new CastleError("lifecycle/not-raised", {
-    message: `Cluster ${castle} has no kubeconfig yet: castle up has not finished creating it`,
+    message: `Cluster ${castle} has no kubeconfig in its secret store`,
     hint: "castle up",
   });
 }

@@ -31,7 +31,7 @@ export async function openDirectApi(
   const kubeconfig = await store.get("kubeconfig");
   if (kubeconfig === undefined) {
     throw new CastleError("lifecycle/not-raised", {
-      message: `${store.description} has no kubeconfig: the cluster was never completely created`,
+      message: `${store.description} has no kubeconfig`,
       hint: "castle up",
     });
   }

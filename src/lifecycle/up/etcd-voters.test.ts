@@ -34,6 +34,6 @@ test("only control planes that vote under other names can be removed, one at a t
   await expect(without("fortress-cp-3")).resolves.toBeUndefined();
   await expect(without("fortress-cp-1")).rejects.toMatchObject({
     code: "lifecycle/foreign-node",
-    hint: expect.stringContaining("castle reboot fortress-cp-2"),
+    hint: expect.stringMatching(/git pull.*castle up.*castle reboot fortress-cp-2/),
   });
 });

@@ -97,7 +97,7 @@ function assertMembersKnown(
     hint:
       first === undefined
         ? "add them back to castle.yaml; or, if they are gone: castle ghosts, then castle ghosts --cure"
-        : `castle ghosts --cure; if that finds none, ${first.name} is a member under another name: castle up corrects its hostname, and castle reboot ${first.name} then renames the member`,
+        : `castle ghosts --cure; if that finds none, ${first.name} is a member under another name: run git pull if this checkout is outdated; otherwise castle up corrects its hostname, and castle reboot ${first.name} then renames the member`,
     details: { members: members.map(({ id, name, peerUrls }) => ({ id, name, peerUrls })) },
   });
 }

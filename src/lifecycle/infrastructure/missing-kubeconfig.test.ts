@@ -1,0 +1,17 @@
+import { expect, it } from "vitest";
+import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
+import { requireApi } from "./cluster-access.ts";
+import { openDirectApi } from "./direct-api.ts";
+
+const open = fakeCastles();
+
+it("a store without a kubeconfig may be outdated, so the errors claim nothing about the cluster", async () => {
+  const { run } = await open(() => undefined);
+  expect(() => requireApi("fortress", undefined)).toThrow(
+    /^Cluster fortress has no kubeconfig in its secret store$/,
+  );
+  await expect(openDirectApi(run, run.castle.nodes)).rejects.toMatchObject({
+    code: "lifecycle/not-raised",
+    message: "a store in memory has no kubeconfig",
+  });
+});
