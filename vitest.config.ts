@@ -30,7 +30,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["src/**/*.test.ts", "bench/**/*.test.ts", "test/unit/**/*.test.ts"],
-          setupFiles: ["test/setup/unit.ts"],
+          setupFiles: ["test/setup/unit.ts", "test/setup/loopback-only.ts"],
           expect,
           // Many tests run Git and other programs, which is slow on a busy machine.
           testTimeout: 120_000,
@@ -41,7 +41,15 @@ export default defineConfig({
           maxWorkers: availableParallelism(),
         },
       },
-      { test: { name: "contract", include: ["test/contract/**/*.test.ts"], ...withParts, maxWorkers: 2 } },
+      {
+        test: {
+          name: "contract",
+          include: ["test/contract/**/*.test.ts"],
+          ...withParts,
+          setupFiles: ["test/setup/loopback-only.ts"],
+          maxWorkers: 2,
+        },
+      },
       { test: { name: "e2e", include: ["test/e2e/**/*.test.ts"], ...withCluster } },
       { test: { name: "long", include: ["test/long/**/*.test.ts"], ...withCluster } },
     ],
