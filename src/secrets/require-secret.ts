@@ -3,6 +3,9 @@ import type { Castle } from "../spec/castle.ts";
 import type { Secret } from "../support/secret.ts";
 import type { SecretName, SecretStore } from "./store.ts";
 
+export const MISSING_SECRETS_HINT =
+  "castle up creates the cluster; if it exists already, run castle secrets recover";
+
 /**
  * Reads a secret that every created cluster has. Its absence does not show that there is no cluster, because Git may
  * have removed the store's file.
@@ -16,6 +19,6 @@ export async function requireSecret(
   if (secret !== undefined) return secret;
   throw new CastleError("lifecycle/not-raised", {
     message: `Cluster ${castle.name} has no ${name} in ${store.description}`,
-    hint: "castle up creates the cluster; if it exists already, run castle secrets recover",
+    hint: MISSING_SECRETS_HINT,
   });
 }

@@ -22,6 +22,7 @@ import { formatQuorum } from "../../quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
+import { MISSING_SECRETS_HINT } from "../../secrets/require-secret.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags, YesFlags, BudgetFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
@@ -134,7 +135,7 @@ async function openReportSources(context: CastleContext): Promise<ReportSources>
   }
   throw new CastleError("lifecycle/not-raised", {
     message: `Cluster ${sources.castle.name} has no credentials in its secret store, so its nodes cannot be queried`,
-    hint: "castle up",
+    hint: MISSING_SECRETS_HINT,
   });
 }
 
