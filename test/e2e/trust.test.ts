@@ -102,6 +102,13 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
     expect(await runOnVolume(castle, "cat file")).toBe("photo");
   });
 
+  it("also keeps them waiting if another command creates the cluster", async () => {
+    await castle.run("down", "--yes", "--delete-volumes");
+    expect(await castle.run("shift", "--to=192.168.1.111", "--yes")).toContain(
+      "No data disk holds notes/data",
+    );
+  });
+
   it("verifies an existing backup without taking another", async () => {
     await castle.run("down", "--yes");
     await castle.run("backup", "verify");

@@ -31,7 +31,6 @@ import { rebuild } from "../../lifecycle/reset/rebuild.ts";
 import { reset } from "../../lifecycle/reset/reset.ts";
 import { planMachineRestarts } from "../../lifecycle/up/effects.ts";
 import type { UpResult } from "../../lifecycle/up/up.ts";
-import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
 import { type Reviewed, runChange } from "../../operations/change/run-change.ts";
 import { forgetRemovedSpare } from "../../operations/upgrade/spare-worker.ts";
 import { formatQuorum } from "../../quorum/quorum-status.ts";
@@ -140,7 +139,7 @@ export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) 
       return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
     },
     planWithoutLab: () => planRebuild(castle, planFullWipe(castle), renews),
-    apply: async (run) => rebuild(await addBackedUpVolumes(castleContext, run), openStore(run)),
+    apply: (run) => rebuild(run, openStore(run)),
   });
   return raised === undefined
     ? formatNodeChange(castle, "rebuild", reviewed)

@@ -51,7 +51,7 @@ export const raiseCastle = createCommand(async (context, { yes, ...flags }: UpFl
       plan: planUp,
       planWithoutLab: () => ({ effects: listCreations(castleContext.castle.nodes) }),
       needsSchedule: true,
-      apply: async (run) => up(await addBackedUpVolumes(castleContext, run)),
+      apply: up,
     },
   );
   return formatUpResult(castleContext, known(raised), await takeRecoveryList(castleContext));
@@ -96,7 +96,7 @@ export async function runUp<P extends ChangePlan>(
       apply: async (locked, planned) => {
         const run = { ...locked, absentNodes, confirmErase: createConfirmation(collecting, yes) };
         if (planned.replacesEtcd === true) await confirmEmptyEtcd(run);
-        const raised = await change.apply(run, planned);
+        const raised = await change.apply(await addBackedUpVolumes(context, run), planned);
         await assertAbsentHaveJoined(run);
         return raised;
       },

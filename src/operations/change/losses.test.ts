@@ -12,6 +12,7 @@ import { loadCastle } from "../../context/spec-file.ts";
 import { describeEffects, listWipes, type Partition } from "../../lifecycle/effects.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { findLosses } from "./losses.ts";
+import { describeBackedUp } from "./lost-disks.ts";
 import { recordVolumes } from "./volume-record.ts";
 
 const UNKNOWN = "lose any volume on these disks that castle does not know of";
@@ -93,6 +94,13 @@ it("a lost claim that the newest backup holds is still a loss, which says that i
     lost: ["lose the persistent volumes home/db-1, home/db-2, home/mail", UNKNOWN],
     notes: expect.stringContaining("The data of home/db-1, home/db-2 returns from the backup of"),
   });
+});
+
+it("says that the backups of a lost claim are unknown if they cannot be listed", async () => {
+  const { context } = await prepare("backup: { to: s3://backups/home }");
+  expect(await describeBackedUp(context, ["home/photos"], true)).toEqual([
+    expect.stringMatching(/^It is unknown whether a backup has the data of home\/photos: .*AWS_/),
+  ]);
 });
 
 it("a record that is older than the backup only knows which class is external", async () => {

@@ -11,11 +11,14 @@ import {
 } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { type Effect, hasEffect, selectAffected } from "../../lifecycle/effects.ts";
 import { listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
 import { listNodesWithoutDisk } from "../../machines/disks.ts";
 import type { SecretStore } from "../../secrets/store.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
@@ -65,7 +68,7 @@ export async function listOwnBackups(
 }
 
 /** The volumes of data disks that these backups have read last, by claim, unless a later one has found them deleted. */
-export async function listBackedUpVolumes(
+async function listBackedUpVolumes(
   context: CastleContext,
   store: SecretStore,
 ): Promise<readonly HeldVolume[]> {
@@ -95,7 +98,9 @@ export async function describeBackedUp(
 ): Promise<readonly string[]> {
   if (lost.length === 0) return [];
   const listing = await listWithinTimeout(await addStoredAccess(context, openSecretStore(context)), 1);
-  const [newest] = "backups" in listing ? listing.backups : [];
+  if ("silent" in listing)
+    return [`It is unknown whether a backup has the data of ${lost.join(", ")}: ${listing.silent}.`];
+  const [newest] = listing.backups;
   const held = (newest?.volumes?.held ?? []).filter(
     ({ claim, source }) =>
       !isAutomatic ||
@@ -111,8 +116,36 @@ export async function describeBackedUp(
 
 /** For an operation that may create empty data disks, so that it does not start applications without their data. */
 export async function addBackedUpVolumes(context: CastleContext, run: CastleRun): Promise<CastleRun> {
+  const { effects = [] } = run;
+  const planes = controlPlanes(run.castle);
+  const keepsEtcd = selectAffected(planes, effects, "join").length < planes.length;
+  // When a node is replaced, etcd knows which volumes were deleted after the last backup.
+  if (keepsEtcd && hasEffect(effects, "delete-machine", "wipe")) return run;
   await warnOfLostDisks(context, run);
   return { ...run, listBackedUpVolumes: () => listBackedUpVolumes(context, run.store) };
+}
+
+/**
+ * `up` does not start applications on a new data disk unless it knows the backups. By then, the nodes would be wiped.
+ * @throws CastleError lifecycle/needs-yes
+ */
+export async function assertBackupsListable(
+  context: CastleContext,
+  run: CastleRun,
+  effects: readonly Effect[],
+): Promise<void> {
+  const isRebuilt = (["wipe", "delete-etcd", "reconcile"] as const).every((kind) => hasEffect(effects, kind));
+  if (!isRebuilt || listStorageNodes(run.castle).length === 0) return;
+  const names = listNodesWithoutDisk(run.castle, { disks: await listDataDisks(run) }).map(({ name }) => name);
+  if (names.length === 0) return;
+  await listBackedUpVolumes(context, run.store).catch((error: unknown) => {
+    if (!isFailure(error)) throw error;
+    throw new CastleError("lifecycle/needs-yes", {
+      message: `${names.join(", ")} would get an empty data disk, and the backups cannot be listed: ${error.message}`,
+      hint: `${error.hint ?? "castle backup list"}; or, to wipe the nodes without knowing the backups, run castle reset first`,
+      cause: error,
+    });
+  });
 }
 
 /** The key is created with the first backup of volumes. Without it, a new cluster need not reach the location. */

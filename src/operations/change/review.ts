@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CastleContext } from "../../context/context.ts";
+import { collectProblems } from "../../context/preflight.ts";
 import type { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { describeEffects, type ShownPlan } from "../../lifecycle/effects.ts";
@@ -8,6 +9,7 @@ import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { findDifferences } from "./differences.ts";
 import { findRefusals } from "./guards.ts";
 import { findLosses } from "./losses.ts";
+import { assertBackupsListable } from "./lost-disks.ts";
 import { reviewValues } from "./values.ts";
 
 export interface ChangeReview extends ShownPlan {
@@ -26,9 +28,10 @@ export async function reviewPlan(
   plan: ChangePlan,
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
-  const [guarded, losses, values, differences = []] = await Promise.all([
+  const [guarded, losses, unlistable, values, differences = []] = await Promise.all([
     existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
     findLosses(context, existing, plan),
+    collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
     reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
     existing && findDifferences(existing, plan),
   ]);
@@ -36,6 +39,7 @@ export async function reviewPlan(
   const refusals = [
     ...guarded,
     ...losses.refusals,
+    ...unlistable,
     ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
   ];
   return {
