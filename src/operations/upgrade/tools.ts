@@ -41,8 +41,8 @@ export function createUpgradeTools(context: CastleContext, backups: UpgradeTools
     updateImage,
     syncGuestAgent,
     replaceNode: async (run, node) => {
-      const replacing = await withPlatform(context, run, `castle replace ${node.name} --overwrite`);
       await assertNoExtraDisks(run, node);
+      const replacing = await withPlatform(context, run, `castle replace ${node.name} --overwrite`);
       await run.extendPlan?.([
         { kind: "delete-machine", node: node.name, temporary: true },
         ...listCreations([node]),
@@ -52,9 +52,8 @@ export function createUpgradeTools(context: CastleContext, backups: UpgradeTools
     scale: async (run, edit) => {
       const [removed, command] = [findRemovedNodes(run, edit), resumeCommand(describeScale(run, edit))];
       const overwrite = removed.length === 0 ? "castle up --yes" : `${command} --overwrite`;
-      const scaling = await withPlatform(context, run, overwrite);
       for (const node of removed) await assertSpareEmpty(run, node, command);
-      return scaleCastle(scaling, edit);
+      return scaleCastle(await withPlatform(context, run, overwrite), edit);
     },
     buildSystem: (versions) => buildSystem(context, versions),
   };
