@@ -104,6 +104,7 @@ describe.skipIf(!canRunLab)("a cluster with data that matters", () => {
 
   it("also keeps them waiting if another command creates the cluster", async () => {
     await castle.run("down", "--yes", "--delete-volumes");
+    await castle.run("lab", "up");
     expect(await castle.run("shift", "--to=192.168.1.111", "--yes")).toContain(
       "No data disk holds notes/data",
     );
