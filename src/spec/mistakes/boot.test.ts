@@ -104,6 +104,36 @@ describe("files", () => {
   });
 });
 
+const pod = (script: string) => `{ spec: { containers: [{ args: [-c, ${JSON.stringify(script)}] }] } }`;
+const inMachine = (script: string, version: string) => ({
+  talos: `version: ${version}`,
+  kubernetes: "v1.34.1",
+  patches: `{ machine: { pods: [${pod(script)}] } }`,
+});
+
+describe("static pods", () => {
+  it.each<Additions>([
+    inMachine("\ndate\n", "v1.12.6"),
+    inMachine(" date\nuptime\n", "v1.14.1"),
+    inMachine("\n\tdate\n", "v1.13.9"),
+    {
+      patches: `{ apiVersion: v1alpha1, kind: KubeStaticPodConfig, name: a, pod: ${pod("\tdate\nuptime")} }`,
+    },
+  ])("reports %j", (additions) => {
+    expect(listMistakes(additions)).toEqual([
+      expect.stringMatching(/^warning: spec\.containers\[0\]\.args\[1\] of a static pod starts with white/),
+    ]);
+  });
+
+  it.each([
+    inMachine("date\n uptime\n", "v1.12.6"),
+    inMachine(" date", "v1.12.6"),
+    inMachine("\ndate\n", "v1.13.9"),
+  ])("accepts %j", (additions) => {
+    expect(listMistakes(additions)).toEqual([]);
+  });
+});
+
 describe("volumes", () => {
   it.each<[Additions, RegExp]>([
     [

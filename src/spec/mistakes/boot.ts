@@ -2,6 +2,8 @@ import { posix } from "node:path";
 import type { CastleNode } from "../castle.ts";
 import { getAt, getList } from "../config-tree.ts";
 import { GUEST_AGENT, isContainer } from "../driver.ts";
+import { formatPath } from "../fault.ts";
+import { listLeaves } from "../patch-leftovers.ts";
 import { minorOf } from "../versions.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments } from "./node-config.ts";
@@ -136,4 +138,20 @@ export function checkFiles({ config, node, quote }: Subject): readonly Mistake[]
             : "use a path below /var, or op: overwrite for a file that Talos already has",
         );
   });
+}
+
+const LAST_LINE_BREAK_MINOR = 12;
+
+/** Talos serves all static pods in one YAML list, and its YAML library can indent these strings incorrectly. */
+export function checkStaticPods({ castle, config }: Subject): readonly Mistake[] {
+  const start = minorOf(castle.talos.version) <= LAST_LINE_BREAK_MINOR ? /^\s/ : /^(?: |\n*\t)/;
+  const documents = listDocuments(config, "KubeStaticPodConfig").map(({ pod }) => pod);
+  return listLeaves([...getList(config.v1alpha1, "machine.pods"), ...documents], [])
+    .filter(({ value }) => typeof value === "string" && value.includes("\n") && start.test(value))
+    .map(({ keys, value }) => ({
+      id: "static-pod-text",
+      message: `${formatPath(keys.slice(1))} of a static pod starts with white space and has several lines, so the kubelet may reject all static pods of the node`,
+      hint: "remove the white space at its start",
+      words: ["pod", String(value)],
+    }));
 }

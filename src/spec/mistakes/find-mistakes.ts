@@ -5,7 +5,7 @@ import { listLocked } from "../locked-files.ts";
 import { listLeaves } from "../patch-leftovers.ts";
 import { identifyDocument, listUserPatches, translatePatches } from "../patch-translation.ts";
 import { formatOrigin, isJsonPatch } from "../user-patches.ts";
-import { checkCpu, checkExtensions, checkFiles } from "./boot.ts";
+import { checkCpu, checkExtensions, checkFiles, checkStaticPods } from "./boot.ts";
 import { checkCilium } from "./cilium.ts";
 import { checkArguments, listComponents } from "./components.ts";
 import { checkContainerd } from "./containerd.ts";
@@ -23,6 +23,7 @@ const CHECKS: readonly ((subject: Subject) => readonly Mistake[])[] = [
   checkCpu,
   checkExtensions,
   checkFiles,
+  checkStaticPods,
   checkContainerd,
   checkVolumes,
   checkComponents,
