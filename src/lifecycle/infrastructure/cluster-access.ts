@@ -1,5 +1,5 @@
 import { KubernetesApi } from "../../kubernetes/api.ts";
-import { requireSecret } from "../../secrets/require-secret.ts";
+import { MISSING_SECRETS_HINT, requireSecret } from "../../secrets/require-secret.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -45,7 +45,7 @@ export function requireApi(castle: string, api: KubernetesApi | undefined): Kube
   if (api !== undefined) return api;
   throw new CastleError("lifecycle/not-raised", {
     message: `Cluster ${castle} has no kubeconfig in its secret store`,
-    hint: "castle up",
+    hint: MISSING_SECRETS_HINT,
   });
 }
 

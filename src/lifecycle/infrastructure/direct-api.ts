@@ -1,9 +1,11 @@
-import { CastleError } from "../../errors/castle-error.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { withServer } from "../../kubernetes/kubeconfig.ts";
+import { requireSecret } from "../../secrets/require-secret.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { API_PORT, controlPlanes } from "../../spec/control-planes.ts";
 import type { CastleRun } from "../castle-run.ts";
+
+type DirectRun = Pick<CastleRun, "castle" | "infrastructure" | "store">;
 
 /**
  * A client that connects through the other control planes while this node restarts, or through the node if it is the
@@ -22,25 +24,17 @@ export function openApiWithout(
  * A client that connects to the first reachable one of these control planes. It never uses the VIP, which another node
  * may hold. The caller closes it.
  */
-export async function openDirectApi(
-  { infrastructure, store }: Pick<CastleRun, "infrastructure" | "store">,
-  nodes: readonly CastleNode[],
-): Promise<KubernetesApi> {
-  const endpoints = await Promise.all(nodes.map(({ address }) => infrastructure.reach(address, API_PORT)));
+export async function openDirectApi(run: DirectRun, nodes: readonly CastleNode[]): Promise<KubernetesApi> {
+  const endpoints = await Promise.all(
+    nodes.map(({ address }) => run.infrastructure.reach(address, API_PORT)),
+  );
   const [first = "", ...rest] = endpoints.map(({ host, port }) => `https://${host}:${port}`);
-  const kubeconfig = await store.get("kubeconfig");
-  if (kubeconfig === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `${store.description} has no kubeconfig`,
-      hint: "castle up",
-    });
-  }
-  return new KubernetesApi(withServer(kubeconfig, first, rest));
+  return new KubernetesApi(withServer(await requireSecret(run, "kubeconfig"), first, rest));
 }
 
 /** Opens such a client for the duration of the work. */
 export async function withDirectApi<T>(
-  run: Pick<CastleRun, "infrastructure" | "store">,
+  run: DirectRun,
   nodes: readonly CastleNode[],
   work: (api: KubernetesApi) => Promise<T>,
 ): Promise<T> {

@@ -12,6 +12,7 @@ it("a store without a kubeconfig may be outdated, so the errors claim nothing ab
   );
   await expect(openDirectApi(run, run.castle.nodes)).rejects.toMatchObject({
     code: "lifecycle/not-raised",
-    message: "a store in memory has no kubeconfig",
+    message: "Cluster fortress has no kubeconfig in a store in memory",
+    hint: expect.stringContaining("castle secrets recover"),
   });
 });

@@ -22,7 +22,7 @@ import { localKubeconfig } from "../../../lifecycle/infrastructure/client-config
 import { withApiRetry } from "../../../lifecycle/infrastructure/cluster-access.ts";
 import { openDirectApi, withDirectApi } from "../../../lifecycle/infrastructure/direct-api.ts";
 import { probePhase, readNodeConfig, waitUntilRotated, withNode } from "./nodes.ts";
-import { type CaCluster } from "./phases.ts";
+import type { CaCluster } from "./phases.ts";
 import { restartApiClients } from "./kubernetes-clients.ts";
 
 /** Talos writes the version of the certificates that a static pod was started with into this annotation. */
