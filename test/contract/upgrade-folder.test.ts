@@ -92,7 +92,10 @@ describe.skipIf(!canRunLab)("an upgrade with manual changes in castle's folder",
     );
     await remote.commit({ "clusters/home/castle/flux-system/order.yaml": "mine: true\n" });
   });
-  afterAll(() => Promise.all([remote.remove(), kubernetes.close()]));
+  afterAll(async () => {
+    kubernetes.close();
+    await remote.remove();
+  });
   beforeEach(() => {
     extraDisks = [];
   });
