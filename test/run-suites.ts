@@ -100,7 +100,8 @@ export async function runVitest(project: string, files: readonly string[]): Prom
   const result = addResults(state.getTestModules().map(countTests));
   // A failed build of the parts or an unhandled error has no test to count; Vitest only sets the exit code.
   const failed = Math.max(result.failed, process.exitCode ? 1 : 0);
-  process.exitCode = 0;
+  // With 0 here, Vitest would exit with 0 on a signal during the next stage.
+  process.exitCode = undefined;
   return { ...result, failed };
 }
 
