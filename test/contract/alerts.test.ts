@@ -13,11 +13,11 @@ import {
   startPrometheus,
 } from "../fixtures/alert-servers.ts";
 import { ALL_RECEIVERS, alertCastle, SCHEDULE } from "../fixtures/alert-spec.ts";
-import { freePorts } from "../fixtures/api-server.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { type Ntfy, startNtfy } from "../fixtures/ntfy.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
+import { freePort } from "../fixtures/free-ports.ts";
 
 const found = await partOrSkip("alertmanager");
 const EVENTUALLY = { interval: 500, timeout: 200_000 };
@@ -217,7 +217,7 @@ describe.skipIf(found === undefined)("alerts with Prometheus, Alertmanager and n
     pagerduty: "\${TOKEN}"${email(mail.host)}`;
     const castle = monitor(lines, {
       DISCORD: `${echo.url}/hunter2`,
-      SLACK: `http://127.0.0.1:${(await freePorts(1))[0]}/hunter2`,
+      SLACK: `http://127.0.0.1:${await freePort()}/hunter2`,
       TOKEN: "hunter2",
       SMTP: "hunter2",
     });

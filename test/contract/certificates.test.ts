@@ -22,12 +22,13 @@ import { encryptedFileStore } from "../../src/secrets/encrypted-file.ts";
 import { ageIdentity } from "../../src/secrets/identity.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
-import { type ApiServer, freePorts, openApiServer, start } from "../fixtures/api-server.ts";
+import { type ApiServer, openApiServer, start } from "../fixtures/api-server.ts";
 import { serveSplitZone } from "../fixtures/name-servers.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { startPebble } from "../fixtures/pebble.ts";
 import { parseCastle } from "../fixtures/rack-spec.ts";
 import { readPlatformSources } from "../fixtures/read-platform-sources.ts";
+import { freePort, freePorts } from "../fixtures/free-ports.ts";
 
 const SITE = { name: "blog", host: "blog.tazlab.net" };
 const NAMESPACE = "site-blog";
@@ -160,7 +161,7 @@ describe.skipIf(!canRunLab)("certificates in a cluster", () => {
   });
 
   it("are waited for while the CA is unreachable", async () => {
-    tlsSettings = { acme: `https://127.0.0.1:${(await freePorts(1))[0]}/dir` };
+    tlsSettings = { acme: `https://127.0.0.1:${await freePort()}/dir` };
     const { api } = await cluster("away");
     await request(api);
     await expect.poll(() => readMessage(api), { timeout: 60_000 }).toContain("connection refused");

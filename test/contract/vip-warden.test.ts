@@ -9,8 +9,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { z } from "zod";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
-import { freePorts } from "../fixtures/api-server.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
+import { freePorts } from "../fixtures/free-ports.ts";
 
 /** Addresses of the loopback that stand for the VIP and for the control plane's own. */
 const VIP = "127.0.0.9";

@@ -3,7 +3,6 @@ import { createServer } from "node:http";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
 import { RESTIC_IMAGE } from "../../src/volumes/images.ts";
-import { freePorts } from "../fixtures/api-server.ts";
 import { type Ntfy, startNtfy } from "../fixtures/ntfy.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { type S3Server, startS3Server } from "../fixtures/s3-server.ts";
@@ -12,6 +11,7 @@ import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
 import { stopAfterFailure } from "./one-castle.ts";
 import { testTeardown } from "./test-teardown.ts";
 import { createClaim } from "./volumes/small-volume.ts";
+import { freePort } from "../fixtures/free-ports.ts";
 
 /** A part of every URL that must stay secret. */
 const TOKEN = "s3cr3t4l3rts";
@@ -93,7 +93,7 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
   });
 
   it("pass their test without reporting a backup", async () => {
-    const [port] = await freePorts(1);
+    const port = await freePort();
     await once(monitor.listen(port, "127.0.0.1"), "listening");
     const outside = await relay(`http://127.0.0.1:${port}`);
     await configure(NEVER, PING);

@@ -8,6 +8,7 @@ import type { StepEvent } from "../../journal/step.ts";
 import { type Agent, runAgent } from "./agent.ts";
 import { dialLan, dialMachine, probeLan } from "./dial.ts";
 import { Forwards } from "./forwards.ts";
+import { freePort } from "../../../test/fixtures/free-ports.ts";
 
 let folder: string;
 let agent: Agent;
@@ -64,13 +65,6 @@ async function open(
 }
 
 const get = (port: number) => text(connect({ host: "127.0.0.1", port, allowHalfOpen: false }));
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  const port = await listen(server);
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 describe("the agent", () => {
   it("connects, forwards a half-close, and delivers a large response intact", async () => {
