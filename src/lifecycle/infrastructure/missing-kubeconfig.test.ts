@@ -8,7 +8,10 @@ const open = fakeCastles();
 it("a store without a kubeconfig may be outdated, so the errors claim nothing about the cluster", async () => {
   const { run } = await open(() => undefined);
   expect(() => requireApi("fortress", undefined)).toThrow(
-    /^Cluster fortress has no kubeconfig in its secret store$/,
+    expect.objectContaining({
+      message: "Cluster fortress has no kubeconfig in its secret store",
+      hint: expect.stringContaining("castle secrets recover"),
+    }),
   );
   await expect(openDirectApi(run, run.castle.nodes)).rejects.toMatchObject({
     code: "lifecycle/not-raised",

@@ -129,6 +129,7 @@ describe("static pods", () => {
     inMachine("date\n uptime\n", "v1.12.6"),
     inMachine(" date", "v1.12.6"),
     inMachine("\ndate\n", "v1.13.9"),
+    { patches: '{ machine: { pods: [{ metadata: { annotations: { note: " a\\nb" } } }] } }' },
   ])("accepts %j", (additions) => {
     expect(listMistakes(additions)).toEqual([]);
   });

@@ -143,15 +143,19 @@ export function checkFiles({ config, node, quote }: Subject): readonly Mistake[]
 const LAST_LINE_BREAK_MINOR = 12;
 
 /** Talos serves all static pods in one YAML list, and its YAML library can indent these strings incorrectly. */
-export function checkStaticPods({ castle, config }: Subject): readonly Mistake[] {
-  const start = minorOf(castle.talos.version) <= LAST_LINE_BREAK_MINOR ? /^\s/ : /^(?: |\n*\t)/;
+export function checkStaticPods({ castle, config, quote }: Subject): readonly Mistake[] {
+  const startInList = minorOf(castle.talos.version) <= LAST_LINE_BREAK_MINOR ? /^\s/ : /^(?: |\n*\t)/;
   const documents = listDocuments(config, "KubeStaticPodConfig").map(({ pod }) => pod);
   return listLeaves([...getList(config.v1alpha1, "machine.pods"), ...documents], [])
-    .filter(({ value }) => typeof value === "string" && value.includes("\n") && start.test(value))
-    .map(({ keys, value }) => ({
+    .map(({ keys, value }) => ({ keys: keys.slice(1), text: String(value) }))
+    .filter(({ keys, text }) => {
+      const start = keys.some((key) => typeof key === "number") ? startInList : /^\n*\t/;
+      return text.includes("\n") && start.test(text);
+    })
+    .map(({ keys, text }) => ({
       id: "static-pod-text",
-      message: `${formatPath(keys.slice(1))} of a static pod starts with white space and has several lines, so the kubelet may reject all static pods of the node`,
+      message: `${formatPath(keys.map((key) => (typeof key === "number" ? key : quote(key))))} of a static pod starts with white space and has several lines, so the kubelet may reject all static pods of the node`,
       hint: "remove the white space at its start",
-      words: ["pod", String(value)],
+      words: ["pod", text],
     }));
 }

@@ -36,6 +36,12 @@ it("quotes no value of an encrypted patch", () => {
   );
 });
 
+it("quotes no key of an encrypted static pod", () => {
+  const text = new Secret('machine: { pods: [{ metadata: { annotations: { hunter2: "\\ta\\nb" } } }] }');
+  const found = findInFile({ encrypted: true, text }).at(-1);
+  expect(found?.message).toMatch(/^[*.]+ of a static pod starts with white space/);
+});
+
 it("reports nothing that a locked patch could set", () => {
   expect(findInFile({ encrypted: true, locked: NOT_READ })).toEqual([]);
 });
