@@ -138,3 +138,14 @@ describe("a run of suites", () => {
     });
   });
 });
+
+it("a run that is terminated in its second stage exits with 143", async () => {
+  const script = `
+    const { runVitest } = await import("./test/run-suites.ts");
+    const run = () => runVitest("unit", ["src/support/poll.test.ts"]);
+    await run();
+    process.on("newListener", (event) => event === "SIGTERM" && setImmediate(process.kill, process.pid));
+    await run();`;
+  const args = ["--import", "tsx", "--input-type=module", "--eval", script];
+  expect(await execa(process.execPath, args, { cwd: ROOT, reject: false })).toMatchObject({ exitCode: 143 });
+}, 120_000);
