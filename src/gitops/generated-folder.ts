@@ -71,7 +71,7 @@ export async function planFolder(
 ): Promise<Plan<HandEditsFound>> {
   const { options } = wish;
   const present = await repository.entries(tip);
-  const renamed = await renamedSince(wish.folder, present);
+  const renamed = await findMovedFiles(wish.folder, present);
   const old = new Set([...renamed.values()].map(({ path }) => path));
   // The tip as if its user had renamed the folders.
   const entries = [
@@ -102,7 +102,8 @@ export async function planFolder(
     : { kind: "change", change: { files, message: options.message } };
 }
 
-async function renamedSince(
+/** The files to move into a folder that castle has not written yet, by their new paths. */
+export async function findMovedFiles(
   { path, renamed }: GeneratedFolder,
   present: readonly TreeEntry[],
 ): Promise<ReadonlyMap<string, TreeEntry>> {

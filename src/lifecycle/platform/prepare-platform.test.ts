@@ -12,7 +12,8 @@ import { castleHome } from "../home.ts";
 import { preparePlatform } from "./prepare-platform.ts";
 import { renderForRepository, renderManifests } from "./gitops/manifests.ts";
 import { openRepository } from "./gitops/git-access.ts";
-import { publishManifests } from "./gitops/publish-manifests.ts";
+import { findRenamedFolders, publishManifests } from "./gitops/publish-manifests.ts";
+import { findStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { assertFolderReplaceable, planPlatform } from "./gitops/plan.ts";
 
 const SPEC = `castle: fortress
@@ -150,6 +151,23 @@ describe("a checkout that lacks alerts of the repository", () => {
     await expect(publish(run)).rejects.toMatchObject(refusal("--yes"));
     await expect(assertFolderReplaceable(run)).rejects.toMatchObject(refusal("--overwrite"));
     expect(await listStopped(run)).toEqual(stopped);
+  });
+
+  it("finds them in the folder that Flux reads, if gitops.path has changed", async () => {
+    const run = await checkOut();
+    const endpoints = await run.infrastructure.platform();
+    const access = { credentials: undefined, secret: undefined, deployKey: undefined };
+    const repository = await openRepository(run, gitEnvironment, endpoints, access);
+    const entries = await repository.entries(await repository.fetchTip());
+    const gitops = { ...run.castle.gitops, path: "other" };
+    const { folder } = await renderManifests(
+      { ...run.castle, gitops },
+      run.platform.manifests,
+      endpoints,
+      false,
+    );
+    const renamed = async () => findRenamedFolders("./clusters/fortress/castle/flux-system", gitops);
+    expect(await findStoppedAlerts(repository, entries, { ...folder, renamed })).toHaveLength(3);
   });
 
   it("removes them after a confirmation", async () => {

@@ -33,6 +33,7 @@ import type { KeptFluxStart } from "../flux/start-kept-flux.ts";
 import { isAppsFolderTaken } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 import { packChart } from "./pack-chart.ts";
+import { withPreviousPath } from "./publish-manifests.ts";
 import { findStoppedAlerts } from "./stopped-alerts.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
@@ -89,7 +90,7 @@ export async function renderForRepository(
     ({ metadata }) => owner.kind !== "takeover" || metadata.name !== SYNC_NAME,
   );
   assertNoForeignFlux(await queryRunningCluster(run, (api, signal) => findForeignFlux(api, wanted, signal)));
-  const stoppedAlerts = await findStoppedAlerts(repository, entries, rendered.folder);
+  const stoppedAlerts = await findStoppedAlerts(repository, entries, withPreviousPath(run, rendered.folder));
   return { ...rendered, owner, own, isAppsTaken, stoppedAlerts };
 }
 

@@ -1,4 +1,4 @@
-import type { GeneratedFolder } from "../../../gitops/generated-folder.ts";
+import { findMovedFiles, type GeneratedFolder } from "../../../gitops/generated-folder.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import type { TreeEntry } from "../../../gitops/tree-entry.ts";
 import {
@@ -21,7 +21,9 @@ export async function findStoppedAlerts(
   entries: readonly TreeEntry[],
   folder: GeneratedFolder,
 ): Promise<readonly string[]> {
-  const id = entries.find(({ path }) => path === `${folder.path}/${FILE}`)?.id;
+  const file = `${folder.path}/${FILE}`;
+  const { id } =
+    entries.find(({ path }) => path === file) ?? (await findMovedFiles(folder, entries)).get(file) ?? {};
   if (id === undefined) return [];
   const current = listAlertKeys((await repository.contents([id])).get(id)?.toString() ?? "");
   const wanted = listAlertKeys(new TextDecoder().decode(folder.files.get(FILE)));
