@@ -10,6 +10,7 @@ import { findLockHolder } from "../../src/support/process-lock.ts";
 import { labFolders } from "../../src/lab/folders.ts";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
 import { FaultFolder } from "../fixtures/fault-folder.ts";
+import { freePort } from "../fixtures/free-ports.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
 
 const LAB = "t-faults";
@@ -44,14 +45,6 @@ function rack(endpoint: string): string {
   ].join("\n");
 }
 
-async function closedPort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await new Promise((resolve) => server.once("listening", resolve));
-  const { port } = portShape.parse(server.address());
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
 describe("before anything is created", () => {
   test("an invalid or missing spec exits with code 2", async () => {
     await writeSpec("bad.yaml", "castle: siege\nhypervisor: lab\nnodes: {controlPlanes: {count: 4}}\n");
@@ -65,7 +58,7 @@ describe("before anything is created", () => {
   });
 
   test("a missing token and an unreachable rack are reported", async () => {
-    const file = await writeSpec("silent.yaml", rack(`https://127.0.0.1:${await closedPort()}`));
+    const file = await writeSpec("silent.yaml", rack(`https://127.0.0.1:${await freePort()}`));
     expect(await runFailing(["up", "-f", file], { PROXMOX_VE_API_TOKEN: "" })).toMatchObject({
       exit: 2,
       code: "infra/token-missing",
