@@ -60,8 +60,7 @@ describe("the generated folder", () => {
         isIn: () => true,
         put: (wanted, there) => Buffer.concat([wanted, toBytes("# was "), there]),
       },
-      renamed: async () =>
-        new Map([PATH, "clusters/fortress/overrides"].map((path) => [path, moved(path)] as const)),
+      renamed: new Map([PATH, "clusters/fortress/overrides"].map((path) => [path, moved(path)] as const)),
     };
     const options = { message: "castle: platform\n", overwrite: false };
     expect(await publishFolder(repository, wish, options)).toMatchObject({ kind: "pushed" });
@@ -76,8 +75,9 @@ describe("the generated folder", () => {
     const text = "replicas: 3\n# was replicas: 2\n";
     expect(tree.get(moved(`${PATH}/traefik/deployment.yaml`))).toContain(blobId(toBytes(text)));
     // Once castle has written there, former names do not matter any more.
-    const settled = { ...wish, renamed: () => Promise.reject(new Error("asked")) };
-    expect(await publishFolder(repository, settled, options)).toMatchObject({ kind: "pushed" });
+    await remote.commit({ "clusters/fortress/overrides/late.yaml": "1" });
+    await publishFolder(repository, wish, options);
+    expect([...(await remote.tree()).keys()]).toContain("clusters/fortress/overrides/late.yaml");
   });
 
   it("gets updates and removals, and its scaffolds are never overwritten", async () => {

@@ -16,7 +16,7 @@ export interface GeneratedFolder {
   /**
    * This folder and others that the castle knew by another name until now; used only where castle has not written here.
    */
-  readonly renamed?: (paths: readonly string[]) => Promise<RenamedFolders>;
+  readonly renamed?: RenamedFolders;
   /** Throws if the folder must not be written into a repository with these files. */
   readonly check?: (paths: readonly string[]) => Promise<void>;
 }
@@ -71,7 +71,7 @@ export async function planFolder(
 ): Promise<Plan<HandEditsFound>> {
   const { options } = wish;
   const present = await repository.entries(tip);
-  const renamed = await findMovedFiles(wish.folder, present);
+  const renamed = findMovedFiles(wish.folder, present);
   const old = new Set([...renamed.values()].map(({ path }) => path));
   // The tip as if its user had renamed the folders.
   const entries = [
@@ -103,13 +103,12 @@ export async function planFolder(
 }
 
 /** The files to move into a folder that castle has not written yet, by their new paths. */
-export async function findMovedFiles(
+export function findMovedFiles(
   { path, renamed }: GeneratedFolder,
   present: readonly TreeEntry[],
-): Promise<ReadonlyMap<string, TreeEntry>> {
-  const isNew = present.length > 0 && !present.some((entry) => entry.path === `${path}/${RECORD_FILE}`);
-  if (renamed === undefined || !isNew) return new Map();
-  return findRenamedFiles(present, await renamed(present.map((entry) => entry.path)));
+): ReadonlyMap<string, TreeEntry> {
+  const isNew = !present.some((entry) => entry.path === `${path}/${RECORD_FILE}`);
+  return renamed !== undefined && isNew ? findRenamedFiles(present, renamed) : new Map();
 }
 
 async function renaming(
@@ -215,7 +214,7 @@ async function diffHandEdits(
 export type RenamedFolders = ReadonlyMap<string, string>;
 
 /** New path to the entry as it still lies under the old one. What lies at a new path already stays, and so does the old. */
-export function findRenamedFiles(
+function findRenamedFiles(
   entries: readonly TreeEntry[],
   folders: RenamedFolders,
 ): ReadonlyMap<string, TreeEntry> {

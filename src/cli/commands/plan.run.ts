@@ -256,12 +256,23 @@ function nodeLines(node: NodePlan): readonly string[] {
   }
 }
 
-function platformLines({ changes, edits, diff, stoppedAlerts = [] }: PlatformPlan): readonly string[] {
+function platformLines({
+  changes,
+  edits,
+  diff,
+  stoppedAlerts = [],
+  previous,
+}: PlatformPlan): readonly string[] {
   return [
     ...changes.map(
       ({ path, change }) => `  ${change === "removed" ? "-" : "+"} Git: ${path} would be ${change}`,
     ),
     ...stoppedAlerts.map((key) => `  - alerts: ${key} would stop, because castle.yaml lacks it`),
+    ...(previous?.moves === false
+      ? [
+          `  ! Git: the cluster's folders in ${previous.path} would stay behind; if this checkout is outdated, run git pull`,
+        ]
+      : []),
     ...edits.map(({ path, change }) => `  ✗ Git: ${path} was ${change} by hand; castle up would stop there`),
     ...(diff === ""
       ? []

@@ -29,6 +29,10 @@ export const platformPlan = z.object({
     .array(z.string())
     .optional()
     .meta({ description: "The alert settings that the repository has and castle.yaml lacks" }),
+  previous: z.object({ path: z.string(), moves: z.boolean() }).optional().meta({
+    description:
+      "The gitops.path that the repository has for this cluster, and whether its folders move to the new one",
+  }),
 });
 
 export const platformStatus = z.object({

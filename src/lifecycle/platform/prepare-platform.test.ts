@@ -5,16 +5,30 @@ import { GitRemote, gitEnvironment } from "../../../test/fixtures/git-remote.ts"
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
 import { smallSources } from "../../../test/fixtures/platform-sources.ts";
 import type { StepEvent } from "../../journal/step.ts";
+import { labels } from "../../platform/labels.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { Secret } from "../../support/secret.ts";
 import { createRackInfrastructure } from "../infrastructure/rack.ts";
 import { castleHome } from "../home.ts";
 import { preparePlatform } from "./prepare-platform.ts";
+import { readRunningFlux } from "./flux/running-flux.ts";
 import { renderForRepository, renderManifests } from "./gitops/manifests.ts";
 import { openRepository } from "./gitops/git-access.ts";
-import { findRenamedFolders, publishManifests } from "./gitops/publish-manifests.ts";
-import { findStoppedAlerts } from "./gitops/stopped-alerts.ts";
+import { publishManifests } from "./gitops/publish-manifests.ts";
 import { assertFolderReplaceable, planPlatform } from "./gitops/plan.ts";
+
+/** The path of the running Flux, and how often the cluster still reports it. */
+const flux = vi.hoisted(() => ({ path: undefined as string | undefined, answers: Infinity }));
+
+vi.mock("../infrastructure/cluster-access.ts", async (original) => ({
+  ...(await original()),
+  queryRunningCluster: async (_run: unknown, query: unknown) => {
+    if (query !== readRunningFlux || flux.path === undefined || flux.answers-- <= 0) return undefined;
+    const metadata = { name: "flux-system", namespace: "flux-system", labels: labels("", "") };
+    const root = { metadata, spec: { path: flux.path } };
+    return { deployments: [], kustomizations: [root], root };
+  },
+}));
 
 const SPEC = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
@@ -28,6 +42,7 @@ let events: StepEvent[];
 beforeEach(async () => {
   remote = await GitRemote.create();
   events = [];
+  Object.assign(flux, { path: undefined, answers: Infinity });
 });
 afterEach(() => remote.remove());
 
@@ -118,6 +133,79 @@ it("a tree with a FluxInstance gets no second Flux and no second Kustomization",
   expect((await planPlatform(run, run.platform)).changes).toEqual([]);
 });
 
+type Run = Awaited<ReturnType<typeof runOn>>;
+
+const publish = (run: Run, confirm?: () => Promise<boolean>) =>
+  preparePlatform({ ...run, confirm }, run.platform);
+
+const withPath = (run: Run, path: string, name = "fortress") => ({
+  ...run,
+  castle: { ...run.castle, name, gitops: { ...run.castle.gitops, path } },
+});
+
+const pathRefusal = (flag: string) => ({
+  code: "lifecycle/needs-yes",
+  message: expect.stringMatching(/new platform in other.*clusters\/fortress/),
+  hint: expect.stringMatching(`git pull.*${flag}`),
+});
+
+describe("a gitops.path that differs from the cluster's folder in the repository", () => {
+  let run: Run;
+
+  beforeEach(async () => {
+    await publish(await runOn(remote.url));
+    run = withPath(await runOn(remote.url), "other");
+  });
+
+  it("is refused before a push and before a wipe while the cluster does not respond", async () => {
+    await expect(publish(run)).rejects.toMatchObject(pathRefusal("--yes"));
+    await expect(assertFolderReplaceable(run)).rejects.toMatchObject(pathRefusal("--overwrite"));
+    expect((await planPlatform(run, run.platform)).previous).toEqual({
+      path: "clusters/fortress",
+      moves: false,
+    });
+  });
+
+  it("is asked about once, and the previous folder stays", async () => {
+    const confirm = vi.fn<() => Promise<boolean>>(async () => true);
+    await publish(run, confirm);
+    const { repository, publication } = await publish(run, confirm);
+    expect(confirm).toHaveBeenCalledOnce();
+    expect(await repository.entries(publication, "clusters/fortress/overrides")).not.toEqual([]);
+  });
+
+  it("only causes a warning with --overwrite", async () => {
+    await publish({ ...run, platform: { ...run.platform, overwrite: true } });
+    expect(events).toContainEqual({ type: "warning", message: pathRefusal("").message });
+  });
+
+  it("moves the folders that Flux reads, even if the cluster responds only once", async () => {
+    flux.path = "./clusters/fortress/castle/flux-system";
+    flux.answers = 1;
+    const { repository, publication } = await publish(run);
+    expect(await repository.entries(publication, "clusters/fortress")).toEqual([]);
+  });
+
+  it("is refused before etcd is replaced, because no cluster names the previous folder afterward", async () => {
+    flux.path = "./clusters/fortress/castle/flux-system";
+    await assertFolderReplaceable(run);
+    await expect(assertFolderReplaceable(run, { replacesEtcd: true })).rejects.toMatchObject(
+      pathRefusal("--overwrite"),
+    );
+  });
+
+  it("does not concern another cluster in the same repository", async () => {
+    expect((await publish(withPath(run, "other", "fort"))).publication.pushed).toBe(true);
+    // Git takes the second cluster's record for a copy of the first one's.
+    const third = withPath(run, "third");
+    expect((await planPlatform(third, run.platform)).previous?.path).toBe("clusters/fortress");
+    await remote.commit({ "clusters/fortress/castle/.castle.json": undefined });
+    expect((await planPlatform(third, run.platform)).previous).toBeUndefined();
+  });
+});
+
+const listStopped = async (run: Run) => (await planPlatform(run, run.platform)).stoppedAlerts;
+
 const checkOut = (keys?: string, overwrite = false) =>
   runOn(
     remote.url,
@@ -126,13 +214,9 @@ const checkOut = (keys?: string, overwrite = false) =>
   );
 
 describe("a checkout that lacks alerts of the repository", () => {
-  type Run = Awaited<ReturnType<typeof runOn>>;
   const HEARTBEAT = 'heartbeat: "https://beat.lan/a"';
   const NTFY = 'receivers: { ntfy: "https://ntfy.lan/home" }';
   const WEBHOOK = 'webhook: "https://hook.lan"';
-  const publish = (run: Run, confirm?: () => Promise<boolean>) =>
-    preparePlatform({ ...run, confirm }, run.platform);
-  const listStopped = async (run: Run) => (await planPlatform(run, run.platform)).stoppedAlerts;
 
   beforeEach(async () => {
     await publish(await checkOut(`${HEARTBEAT}, ${NTFY}, ${WEBHOOK}`));
@@ -154,20 +238,8 @@ describe("a checkout that lacks alerts of the repository", () => {
   });
 
   it("finds them in the folder that Flux reads, if gitops.path has changed", async () => {
-    const run = await checkOut();
-    const endpoints = await run.infrastructure.platform();
-    const access = { credentials: undefined, secret: undefined, deployKey: undefined };
-    const repository = await openRepository(run, gitEnvironment, endpoints, access);
-    const entries = await repository.entries(await repository.fetchTip());
-    const gitops = { ...run.castle.gitops, path: "other" };
-    const { folder } = await renderManifests(
-      { ...run.castle, gitops },
-      run.platform.manifests,
-      endpoints,
-      false,
-    );
-    const renamed = async () => findRenamedFolders("./clusters/fortress/castle/flux-system", gitops);
-    expect(await findStoppedAlerts(repository, entries, { ...folder, renamed })).toHaveLength(3);
+    flux.path = "./clusters/fortress/castle/flux-system";
+    expect(await listStopped(withPath(await checkOut(), "other"))).toHaveLength(3);
   });
 
   it("removes them after a confirmation", async () => {

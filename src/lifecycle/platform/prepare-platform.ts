@@ -18,6 +18,7 @@ import { type Findings, type PlatformManifests, renderForRepository } from "./gi
 import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
+import { confirmNewPath } from "./gitops/previous-path.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
 import { confirmStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
@@ -64,6 +65,7 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
         prepareCertManager(run, repository, endpoints),
       ]);
       if (manifests.owner.kind === "takeover") await confirmTakeover(run);
+      if (manifests.previous?.moves === false) await confirmNewPath(run, manifests.previous);
       await confirmStoppedAlerts(run, manifests.stoppedAlerts);
       return { manifests, publication: await publishManifests(run, repository, manifests, inputs.overwrite) };
     };

@@ -186,7 +186,8 @@ const CLUSTER_GUARDS: Guards = {
   },
   handEdits: {
     on: ["delete-machine", "wipe", "edit-spec", ...NEW_ETCD],
-    check: (run) => assertFolderReplaceable(run),
+    check: (run, { effects }) =>
+      assertFolderReplaceable(run, { replacesEtcd: hasEffect(effects, ...NEW_ETCD) }),
   },
 };
 

@@ -82,7 +82,7 @@ async function assertSpareEmpty(run: CastleRun, node: CastleNode, command: strin
 async function withPlatform(context: CastleContext, run: CastleRun, overwrite: string): Promise<CastleRun> {
   if (context.castle.gitops === undefined) return run;
   const extended = { ...run, platform: await loadPlatformInputs(context, false).catch(ignoreFailure) };
-  await assertFolderReplaceable(extended, overwrite);
+  await assertFolderReplaceable(extended, { command: overwrite });
   return extended;
 }
 

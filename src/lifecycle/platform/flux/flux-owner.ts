@@ -10,14 +10,12 @@ import { listExtraControllers } from "../../../platform/flux-extras.ts";
 import { KEPT_FLUX_FILE } from "../../../platform/flux-kept.ts";
 import { generatedFolder, KEPT_SYNC_NAME, SYNC_NAME } from "../../../platform/flux-sync.ts";
 import type { KeptFlux } from "../../../platform/platform-context.ts";
-import { type GitopsSettings, OPTIONAL_CONTROLLERS } from "../../../spec/castle.ts";
+import { type Castle, type GitopsSettings, OPTIONAL_CONTROLLERS } from "../../../spec/castle.ts";
 import { minorOf } from "../../../spec/versions.ts";
 import { parseJson } from "../../../support/json.ts";
-import type { CastleRun } from "../../castle-run.ts";
-import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { isCastles } from "./foreign-flux.ts";
 import { readFiles } from "./kept-controllers.ts";
-import { readRunningFlux, type RunningFlux } from "./running-flux.ts";
+import type { RunningFlux } from "./running-flux.ts";
 import { type DeclaredFlux, findDeclaredFlux, normalizeFolder } from "./declared-flux.ts";
 import type { Repository } from "../../../gitops/repository.ts";
 import { isDeepStrictEqual } from "node:util";
@@ -56,13 +54,13 @@ const OLDEST_REPLACED = 8;
 
 const recordShape = z.object({ trees: z.array(z.string()), root: z.string().optional() });
 
-/** Reads the repository and the cluster, and changes neither. @throws CastleError gitops/foreign-flux */
+/** Reads the repository, and does not change it. @throws CastleError gitops/foreign-flux */
 export async function findFluxOwner(
-  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
+  castle: Castle,
   repository: Pick<Repository, "contents">,
-  { entries, url }: { readonly entries: readonly TreeEntry[]; readonly url: string },
+  { entries, url, running }: Pick<FluxFacts, "url" | "running"> & { readonly entries: readonly TreeEntry[] },
 ): Promise<FluxOwner> {
-  const { gitops } = run.castle;
+  const { gitops } = castle;
   if (gitops === undefined) return { kind: "castle" };
   const record = `${generatedFolder(gitops)}/${KEPT_SYNC_NAME}/${KEPT_FLUX_FILE}`;
   const applied = `${generatedFolder(gitops)}/${APPS}/${TREES_FILE}`;
@@ -71,12 +69,11 @@ export async function findFluxOwner(
       repository,
       entries.filter(({ path }) => isWanted(path)),
     );
-  const [running, trees, generated] = await Promise.all([
-    queryRunningCluster(run, readRunningFlux),
+  const [trees, generated] = await Promise.all([
     read((path) => /\.ya?ml$/.test(path) && listTrees(gitops).some((tree) => isInside(path, tree))),
     read((path) => path === record || path === applied),
   ]);
-  const declared = findDeclaredFlux(run.castle, trees);
+  const declared = findDeclaredFlux(castle, trees);
   return chooseFluxOwner({
     gitops,
     url,

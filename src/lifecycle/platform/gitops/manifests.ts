@@ -29,11 +29,17 @@ import type { PlatformEndpoints } from "../../infrastructure.ts";
 import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
 import { findFluxOwner, type FluxOwner } from "../flux/flux-owner.ts";
 import { findOwnControllers, type OwnController } from "../flux/kept-controllers.ts";
+import { readRunningFlux } from "../flux/running-flux.ts";
 import type { KeptFluxStart } from "../flux/start-kept-flux.ts";
-import { isAppsFolderTaken } from "./apps-folder.ts";
+import { assertAppsKept, isAppsFolderTaken, readRunningFolders } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 import { packChart } from "./pack-chart.ts";
-import { withPreviousPath } from "./publish-manifests.ts";
+import {
+  findPreviousPath,
+  findRenamedFolders,
+  type PreviousPath,
+  readFollowedPath,
+} from "./previous-path.ts";
 import { findStoppedAlerts } from "./stopped-alerts.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
@@ -59,6 +65,7 @@ export interface Findings {
   readonly own: readonly OwnController[];
   readonly isAppsTaken: boolean;
   readonly stoppedAlerts: readonly string[];
+  readonly previous: PreviousPath | undefined;
 }
 
 interface RenderSources extends Pick<PlatformInputs, "manifests" | "webhook"> {
@@ -75,11 +82,17 @@ export async function renderForRepository(
 ): Promise<PlatformManifests & Findings> {
   const entries = await repository.entries(tip);
   const { gitops } = run.castle;
+  if (gitops === undefined) throw new Error("expected gitops to be configured");
   const paths = entries.map(({ path }) => path);
-  const isAppsTaken = gitops !== undefined && isAppsFolderTaken(gitops, paths);
+  const isAppsTaken = isAppsFolderTaken(gitops, paths);
   const written = await addWebhookService(run, webhook);
   const castle = isAppsTaken ? { ...written, gitops: { ...gitops, apps: [] } } : written;
-  const owner = await findFluxOwner(run, repository, { entries, url: endpoints.repository.inside });
+  const running = await queryRunningCluster(run, readRunningFlux);
+  const owner = await findFluxOwner(run.castle, repository, {
+    entries,
+    running,
+    url: endpoints.repository.inside,
+  });
   const { kept: keptFlux, declared } = owner.kind === "user" ? owner : {};
   const own = await findOwnControllers({ ...run, castle }, repository, entries, declared);
   const keptControllers = Object.fromEntries(own.map(({ name, deployment }) => [name, deployment]));
@@ -90,8 +103,15 @@ export async function renderForRepository(
     ({ metadata }) => owner.kind !== "takeover" || metadata.name !== SYNC_NAME,
   );
   assertNoForeignFlux(await queryRunningCluster(run, (api, signal) => findForeignFlux(api, wanted, signal)));
-  const stoppedAlerts = await findStoppedAlerts(repository, entries, withPreviousPath(run, rendered.folder));
-  return { ...rendered, owner, own, isAppsTaken, stoppedAlerts };
+  const followed = readFollowedPath(running);
+  const previous = await findPreviousPath(castle, repository, { tip, paths, followed });
+  const folder: GeneratedFolder = {
+    ...rendered.folder,
+    renamed: findRenamedFolders(previous, gitops, paths),
+    check: (files) => assertAppsKept(gitops, files, () => queryRunningCluster(run, readRunningFolders)),
+  };
+  const stoppedAlerts = await findStoppedAlerts(repository, entries, folder);
+  return { ...rendered, folder, owner, own, isAppsTaken, stoppedAlerts, previous };
 }
 
 /** Alertmanager's configuration depends on the service behind a webhook, also if its address is secret. */

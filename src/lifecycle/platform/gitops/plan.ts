@@ -7,7 +7,8 @@ import { runStep } from "../../../journal/step.ts";
 import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
 import { renderForRepository } from "./manifests.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
-import { withPreviousPath, handEditedError } from "./publish-manifests.ts";
+import { confirmNewPath, type PreviousPath } from "./previous-path.ts";
+import { handEditedError } from "./publish-manifests.ts";
 import { confirmStoppedAlerts } from "./stopped-alerts.ts";
 
 export interface FileChange {
@@ -25,6 +26,7 @@ export interface PlatformPlan {
   readonly diff: string;
   /** The keys of castle.yaml whose alerts would stop. */
   readonly stoppedAlerts?: readonly string[];
+  readonly previous?: PreviousPath;
 }
 
 /** The plan for a cluster without infrastructure: every component is new. */
@@ -55,7 +57,7 @@ export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promis
   });
   const repository = await openRepository(run, inputs.environment, endpoints, access);
   const tip = await repository.fetchTip();
-  const { folder, stoppedAlerts } = await renderForRepository(run, {
+  const { folder, stoppedAlerts, previous } = await renderForRepository(run, {
     ...inputs,
     endpoints,
     access,
@@ -63,15 +65,15 @@ export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promis
     tip,
   });
   const options = { message: "", overwrite: false };
-  const plan = await planFolder(repository, tip, { folder: withPreviousPath(run, folder), options });
-  const alerts = stoppedAlerts.length > 0 && { stoppedAlerts };
+  const plan = await planFolder(repository, tip, { folder, options });
+  const losses = { ...(stoppedAlerts.length > 0 && { stoppedAlerts }), ...(previous && { previous }) };
   switch (plan.kind) {
     case "unchanged":
       return { changes: [], edits: [], diff: "" };
     case "stop":
-      return { changes: [], edits: plan.answer.edits, diff: plan.answer.diff, ...alerts };
+      return { changes: [], edits: plan.answer.edits, diff: plan.answer.diff, ...losses };
     case "change":
-      return { changes: [...plan.change.files].map(fileChange), edits: [], diff: "", ...alerts };
+      return { changes: [...plan.change.files].map(fileChange), edits: [], diff: "", ...losses };
     default:
       return plan satisfies never;
   }
@@ -82,15 +84,16 @@ function fileChange([path, content]: readonly [string, Uint8Array | undefined]):
 }
 
 /**
- * Checks for manual changes in castle's folder, and for alerts that castle.yaml lacks, before an operation wipes nodes.
+ * Checks for manual changes in castle's folder, and for alerts and folders that castle.yaml lacks, before an operation wipes nodes.
  * Otherwise `up` would stop at them when the nodes are already empty. A repository that does not respond does not
  * prevent the operation.
- * @param command the command that overwrites them
+ * @param options.command the command that overwrites them
+ * @param options.replacesEtcd afterward, no Flux names the folders to move
  * @throws CastleError platform/hand-edited, lifecycle/needs-yes
  */
 export async function assertFolderReplaceable(
   run: PlanRun & Pick<CastleRun, "platform" | "report">,
-  command = "the same command with --overwrite",
+  { command = "the same command with --overwrite", replacesEtcd = false } = {},
 ): Promise<void> {
   const { castle, platform, report } = run;
   const { gitops } = castle;
@@ -105,6 +108,9 @@ export async function assertFolderReplaceable(
     if (plan === undefined) return { detail: "unknown", incomplete: true };
     if (plan.edits.length === 0) {
       // A guard asks no question, because it also runs in a dry run.
+      const { previous } = plan;
+      if (previous !== undefined && (replacesEtcd || !previous.moves))
+        await confirmNewPath({ castle, report }, previous, command);
       await confirmStoppedAlerts({ report }, plan.stoppedAlerts ?? [], command);
       return undefined;
     }

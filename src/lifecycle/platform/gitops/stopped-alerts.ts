@@ -22,8 +22,7 @@ export async function findStoppedAlerts(
   folder: GeneratedFolder,
 ): Promise<readonly string[]> {
   const file = `${folder.path}/${FILE}`;
-  const { id } =
-    entries.find(({ path }) => path === file) ?? (await findMovedFiles(folder, entries)).get(file) ?? {};
+  const { id } = entries.find(({ path }) => path === file) ?? findMovedFiles(folder, entries).get(file) ?? {};
   if (id === undefined) return [];
   const current = listAlertKeys((await repository.contents([id])).get(id)?.toString() ?? "");
   const wanted = listAlertKeys(new TextDecoder().decode(folder.files.get(FILE)));

@@ -1,0 +1,91 @@
+import { RECORD_FILE } from "../../../gitops/folder-record.ts";
+import type { RenamedFolders } from "../../../gitops/generated-folder.ts";
+import type { Repository, Tip } from "../../../gitops/repository.ts";
+import { appsFolder } from "../../../platform/app-names.ts";
+import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
+import { generatedFolder, KEPT_SYNC_NAME, nameRoot, overridesFolder } from "../../../platform/flux-sync.ts";
+import type { Castle, GitopsSettings } from "../../../spec/castle.ts";
+import { requireAgreement } from "../../agreement.ts";
+import type { CastleRun } from "../../castle-run.ts";
+import type { RunningFlux } from "../flux/running-flux.ts";
+import { isAppsFolderActive } from "./apps-folder.ts";
+
+/** The gitops.path under which the repository has the cluster's platform, while castle.yaml names a new one. */
+export interface PreviousPath {
+  readonly path: string;
+  /** Whether its folders move. Only the running Flux proves that they are not those of a cluster with the same name. */
+  readonly moves: boolean;
+}
+
+const RECORD = `/castle/${RECORD_FILE}`;
+
+/** The gitops.path that castle's root Kustomization follows. */
+export function readFollowedPath(
+  running: Pick<RunningFlux, "kustomizations" | "root"> | undefined,
+): string | undefined {
+  const kept = running?.kustomizations.find(
+    ({ metadata }) => metadata.namespace === FLUX_NAMESPACE && metadata.name === KEPT_SYNC_NAME,
+  );
+  const path = (kept ?? running?.root)?.spec.path;
+  const end = `/castle/${nameRoot(kept !== undefined)}`;
+  return path?.endsWith(end) === true ? path.slice(0, -end.length).replace(/^\.\//, "") : undefined;
+}
+
+/** Asks the repository if Flux names no folder: the cluster may be down, and the checkout outdated. */
+export async function findPreviousPath(
+  { name, gitops }: Castle,
+  repository: Repository,
+  {
+    tip,
+    paths,
+    followed,
+  }: { readonly tip: Tip; readonly paths: readonly string[]; readonly followed: string | undefined },
+): Promise<PreviousPath | undefined> {
+  if (gitops === undefined || paths.includes(gitops.path + RECORD)) return undefined;
+  if (
+    followed !== undefined &&
+    followed !== gitops.path &&
+    paths.some((path) => path.startsWith(`${followed}/`))
+  )
+    return { path: followed, moves: true };
+  for (const record of paths.filter((path) => path.endsWith(RECORD))) {
+    // Every release of castle starts its commit message with the cluster's name. Older commits may be those of a similar file.
+    const [writer] = (await repository.fileHistory(tip, record)).flatMap(
+      ({ message }) => /^castle (\S+): /.exec(message)?.[1] ?? [],
+    );
+    if (writer === name) return { path: record.slice(0, -RECORD.length), moves: false };
+  }
+  return undefined;
+}
+
+/** castle's folder with its releases, the overrides, and the applications. */
+export function findRenamedFolders(
+  previous: PreviousPath | undefined,
+  gitops: GitopsSettings,
+  paths: readonly string[],
+): RenamedFolders {
+  if (previous?.moves !== true) return new Map();
+  const former = { ...gitops, path: previous.path };
+  return new Map(
+    [generatedFolder, overridesFolder, ...(isAppsFolderActive(former, paths) ? [appsFolder] : [])].map(
+      (folder) => [folder(former), folder(gitops)] as const,
+    ),
+  );
+}
+
+/**
+ * Asks before the cluster leaves its folders behind.
+ * @param command the command that agrees
+ * @throws CastleError lifecycle/needs-yes
+ */
+export async function confirmNewPath(
+  run: Pick<CastleRun, "castle" | "confirm" | "platform" | "report">,
+  { path, moves }: PreviousPath,
+  command?: string,
+): Promise<void> {
+  const what = `start a new platform in ${run.castle.gitops?.path}, without the cluster's overrides, applications, releases, and alerts in ${path}`;
+  const move = moves ? "run castle up first" : `move the folders from ${path} in Git first`;
+  const otherwise = `if this checkout is outdated, run git pull; if you changed gitops.path, ${move}`;
+  if (run.platform?.overwrite === true) run.report({ type: "warning", message: `This will ${what}` });
+  else await requireAgreement(run, what, otherwise, command);
+}
