@@ -57,7 +57,7 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "parts",
-    tests: ["test/contract/{go-sources,probe}"],
+    tests: ["test/contract/{build-signal,go-sources,probe}"],
     covers: ["parts/**", "src/talos/proto/**", "scripts/check-protos.js"],
   },
   {

@@ -1,9 +1,10 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { GitRemote, gitEnvironment } from "../../../test/fixtures/git-remote.ts";
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
 import { smallSources } from "../../../test/fixtures/platform-sources.ts";
+import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import type { StepEvent } from "../../journal/step.ts";
 import { labels } from "../../platform/labels.ts";
 import { parseSpec } from "../../spec/parse.ts";
@@ -11,24 +12,10 @@ import { Secret } from "../../support/secret.ts";
 import { createRackInfrastructure } from "../infrastructure/rack.ts";
 import { castleHome } from "../home.ts";
 import { preparePlatform } from "./prepare-platform.ts";
-import { readRunningFlux } from "./flux/running-flux.ts";
 import { renderForRepository, renderManifests } from "./gitops/manifests.ts";
 import { openRepository } from "./gitops/git-access.ts";
 import { publishManifests } from "./gitops/publish-manifests.ts";
 import { assertFolderReplaceable, planPlatform } from "./gitops/plan.ts";
-
-/** The path of the running Flux, and how often the cluster still reports it. */
-const flux = vi.hoisted(() => ({ path: undefined as string | undefined, answers: Infinity }));
-
-vi.mock("../infrastructure/cluster-access.ts", async (original) => ({
-  ...(await original()),
-  queryRunningCluster: async (_run: unknown, query: unknown) => {
-    if (query !== readRunningFlux || flux.path === undefined || flux.answers-- <= 0) return undefined;
-    const metadata = { name: "flux-system", namespace: "flux-system", labels: labels("", "") };
-    const root = { metadata, spec: { path: flux.path } };
-    return { deployments: [], kustomizations: [root], root };
-  },
-}));
 
 const SPEC = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
@@ -42,7 +29,6 @@ let events: StepEvent[];
 beforeEach(async () => {
   remote = await GitRemote.create();
   events = [];
-  Object.assign(flux, { path: undefined, answers: Infinity });
 });
 afterEach(() => remote.remove());
 
@@ -143,6 +129,22 @@ const withPath = (run: Run, path: string, name = "fortress") => ({
   castle: { ...run.castle, name, gitops: { ...run.castle.gitops, path } },
 });
 
+/** The cluster responds, and lists a Flux that follows clusters/fortress, but only this often. */
+async function withFlux(run: Run, answers = Infinity): Promise<Run> {
+  const root = {
+    metadata: { name: "flux-system", namespace: "flux-system", labels: labels("", "") },
+    spec: { path: "./clusters/fortress/castle/flux-system" },
+  };
+  const server = await StubApi.open((_, url) => {
+    if (/\/deployments(?:\?|$)/.test(url)) return { body: { items: [] } };
+    return /\/kustomizations(?:\?|$)/.test(url) && answers-- > 0 ? { body: { items: [root] } } : undefined;
+  });
+  onTestFinished(() => server.close());
+  await run.store.put({ kubeconfig: server.kubeconfig });
+  const api = async () => [{ host: "127.0.0.1", port: server.port }] as const;
+  return { ...run, infrastructure: { ...run.infrastructure, api } };
+}
+
 const pathRefusal = (flag: string) => ({
   code: "lifecycle/needs-yes",
   message: expect.stringMatching(/new platform in other.*clusters\/fortress/),
@@ -180,14 +182,13 @@ describe("a gitops.path that differs from the cluster's folder in the repository
   });
 
   it("moves the folders that Flux reads, even if the cluster responds only once", async () => {
-    flux.path = "./clusters/fortress/castle/flux-system";
-    flux.answers = 1;
+    run = await withFlux(run, 1);
     const { repository, publication } = await publish(run);
     expect(await repository.entries(publication, "clusters/fortress")).toEqual([]);
   });
 
   it("is refused before etcd is replaced, because no cluster names the previous folder afterward", async () => {
-    flux.path = "./clusters/fortress/castle/flux-system";
+    run = await withFlux(run);
     await assertFolderReplaceable(run);
     await expect(assertFolderReplaceable(run, { replacesEtcd: true })).rejects.toMatchObject(
       pathRefusal("--overwrite"),
@@ -238,8 +239,7 @@ describe("a checkout that lacks alerts of the repository", () => {
   });
 
   it("finds them in the folder that Flux reads, if gitops.path has changed", async () => {
-    flux.path = "./clusters/fortress/castle/flux-system";
-    expect(await listStopped(withPath(await checkOut(), "other"))).toHaveLength(3);
+    expect(await listStopped(await withFlux(withPath(await checkOut(), "other")))).toHaveLength(3);
   });
 
   it("removes them after a confirmation", async () => {
