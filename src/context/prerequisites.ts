@@ -161,7 +161,7 @@ function warnOfUnavailable({ report }: HostContext, { unavailable, builds }: Par
   const parts = unavailable.size > 3 ? `${unavailable.size} parts` : [...unavailable.keys()].join(", ");
   report({
     type: "warning",
-    message: `castle has to compile ${parts}, which takes ${estimateBuild(builds)}: ${first.message}`,
+    message: `castle has to compile ${parts}, which takes ${estimateBuild(builds)}, or up to three times as long on a slow machine: ${first.message}`,
     hint: `to download instead, ${isRefused ? "renew or remove the registry's login: docker login, or docker logout" : "check the network, or set HTTPS_PROXY or CASTLE_MIRROR"}`,
   });
 }
