@@ -179,13 +179,5 @@ describe.skipIf(!canRunLab)("applications in a lab", () => {
     await expectFoldersApplied(castle);
   });
 
-  it("refuses a rebuild from a checkout that has the previous gitops.path", async () => {
-    await castle.spec(renderSpec(""));
-    expect((await castle.try("rebuild", "--dry-run")).stderr).toMatch(
-      /start a new platform in clusters\/.* in moved\n.*git pull/,
-    );
-    await castle.spec(renderSpec("path: moved"));
-  });
-
   testTeardown(() => castle);
 });

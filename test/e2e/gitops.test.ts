@@ -9,13 +9,16 @@ import { testTeardown } from "./test-teardown.ts";
 const NAME = "t-gitops";
 const FOLDER = `clusters/${NAME}`;
 
+const renderSpec = (path: string) =>
+  `gitops: { path: ${path} }\nnodes: { controlPlanes: { count: 1 }, workers: { count: 2 } }\n`;
+
 describe.skipIf(!canRunLab)("a cluster whose repository gets a commit", () => {
   let castle: CastleCommand;
   let manifests: ManifestsClone;
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    await castle.spec("gitops: {}\nnodes: { controlPlanes: { count: 1 }, workers: { count: 2 } }\n");
+    await castle.spec(renderSpec(FOLDER));
     await castle.run("up", "--install-tools");
     manifests = await ManifestsClone.open(castle);
   });
@@ -43,6 +46,20 @@ describe.skipIf(!canRunLab)("a cluster whose repository gets a commit", () => {
     };
     await expect.poll(readRevisions, EVENTUALLY).toEqual(new Set([`main@sha1:${head}`]));
     expect(unhealthy).toEqual([]);
+  });
+
+  it("refuses a rebuild from a checkout with the previous gitops.path, also while it is off", async () => {
+    const refusal = {
+      exitCode: 2,
+      stderr: expect.stringMatching(/start a new platform in clusters\/t-gitops,[^]* in moved\n.*git pull/),
+    };
+    await castle.spec(renderSpec("moved"));
+    await castle.run("up");
+    await castle.spec(renderSpec(FOLDER));
+    expect(await castle.try("rebuild", "--yes")).toMatchObject(refusal);
+    await castle.run("stop", "--yes");
+    expect(await castle.try("rebuild", "--yes")).toMatchObject(refusal);
+    expect((await castle.try("plan")).stdout).toContain("folders in moved would stay behind");
   });
 
   testTeardown(() => castle, { hasVolumes: false });
