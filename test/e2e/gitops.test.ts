@@ -51,7 +51,7 @@ describe.skipIf(!canRunLab)("a cluster whose repository gets a commit", () => {
   it("refuses a rebuild from a checkout with the previous gitops.path, also while it is off", async () => {
     const refusal = {
       exitCode: 2,
-      stderr: expect.stringMatching(/start a new platform in clusters\/t-gitops,[^]* in moved\n.*git pull/),
+      stderr: expect.stringMatching(/start a new platform in clusters\/t-gitops,.* in moved .*\n.*git pull/),
     };
     await castle.spec(renderSpec("moved"));
     await castle.run("up");
