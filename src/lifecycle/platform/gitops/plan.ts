@@ -98,7 +98,7 @@ export async function assertFolderReplaceable(
   const { castle, platform, report } = run;
   const { gitops } = castle;
   if (platform === undefined || platform.overwrite || gitops === undefined) return;
-  await runStep(report, { id: "hand-edits", title: "No manual changes in castle's folder" }, async () => {
+  await runStep(report, { id: "hand-edits", title: "castle's folder in Git checked" }, async () => {
     const plan = await planPlatform(run, platform).catch((error: unknown) => {
       if (!(error instanceof CastleError) || !error.code.startsWith("gitops/")) throw error;
       const message = `Cannot check castle's folder in Git for manual changes: ${error.message}`;
