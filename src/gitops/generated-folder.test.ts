@@ -76,7 +76,7 @@ describe("the generated folder", () => {
     expect(tree.get(moved(`${PATH}/traefik/deployment.yaml`))).toContain(blobId(toBytes(text)));
     // Once castle has written there, former names do not matter any more.
     await remote.commit({ "clusters/fortress/overrides/late.yaml": "1" });
-    await publishFolder(repository, wish, options);
+    expect(await publishFolder(repository, wish, options)).toMatchObject({ kind: "pushed" });
     expect([...(await remote.tree()).keys()]).toContain("clusters/fortress/overrides/late.yaml");
   });
 

@@ -168,6 +168,10 @@ describe("a gitops.path that differs from the cluster's folder in the repository
     });
   });
 
+  it("says that Flux deletes what the overrides add", async () => {
+    await expect(publish(run)).rejects.toThrow("Flux deletes the objects that those overrides add");
+  });
+
   it("is asked about once, and the previous folder stays", async () => {
     const confirm = vi.fn<() => Promise<boolean>>(async () => true);
     await publish(run, confirm);
@@ -193,6 +197,12 @@ describe("a gitops.path that differs from the cluster's folder in the repository
     await expect(assertFolderReplaceable(run, { replacesEtcd: true })).rejects.toMatchObject(
       pathRefusal("--overwrite"),
     );
+  });
+
+  it("is not assumed if Flux follows the same path, and only castle's record is missing", async () => {
+    await remote.commit({ "clusters/fortress/castle/.castle.json": undefined });
+    const same = await withFlux(await runOn(remote.url));
+    expect((await planPlatform(same, same.platform)).previous).toBeUndefined();
   });
 
   it("does not concern another cluster in the same repository", async () => {

@@ -83,7 +83,7 @@ export async function confirmNewPath(
   { path, moves }: PreviousPath,
   command?: string,
 ): Promise<void> {
-  const what = `start a new platform in ${run.castle.gitops?.path}, without the cluster's overrides, applications, releases, and alerts in ${path}`;
+  const what = `start a new platform in ${run.castle.gitops?.path}, without the cluster's overrides, applications, releases, and alerts in ${path} (Flux deletes the objects that those overrides add)`;
   const move = moves ? "run castle up first" : `move the folders from ${path} in Git first`;
   const otherwise = `if this checkout is outdated, run git pull; if you changed gitops.path, ${move}`;
   if (run.platform?.overwrite === true) run.report({ type: "warning", message: `This will ${what}` });
