@@ -3,6 +3,7 @@ import { healthyExamination } from "../../test/fixtures/examination/healthy.ts";
 import { object } from "../../test/fixtures/examination/platform.ts";
 import type { Network } from "../spec/castle.ts";
 import { systemWorkloads } from "./checks/system-workloads.ts";
+import { workloads as allWorkloads } from "./checks/workloads.ts";
 import { diagnose } from "./diagnose.ts";
 import { putNetworkFirst } from "./diseases/pod-network.ts";
 import { createDoctorInput } from "./doctor-input.ts";
@@ -20,9 +21,9 @@ const NO_CNI = {
     "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady message:Network plugin returns error: cni plugin not initialized",
 };
 
-function agent(name: string, numberReady: number, namespace = "kube-system"): Manifest {
+function agent(name: string, numberReady: number, namespace = "kube-system", counts = {}): Manifest {
   const template = { spec: { hostNetwork: true, volumes: [{ hostPath: { path: "/etc/cni/net.d" } }] } };
-  const status = { desiredNumberScheduled: 5, numberReady };
+  const status = { desiredNumberScheduled: 5, numberReady, ...counts };
   return object({ kind: "DaemonSet", name, namespace, spec: { template }, status });
 }
 
@@ -89,6 +90,16 @@ test.each<[Partial<Network>, Manifest[], string, string]>([
   const found = diagnose(createDoctorInput(examination.objects, examination));
   expect([...found, ...findUnexplained(judgeHealth(examination).checks, found)]).toMatchObject([
     { disease: "pod-network", object: name, message: expect.stringContaining(words) },
+  ]);
+});
+
+test("a DaemonSet that still counts a deleted Node is ready", () => {
+  const counts = { desiredNumberScheduled: 6, currentNumberScheduled: 6, updatedNumberScheduled: 6 };
+  const stale = (name: string, numberReady: number) => agent(name, numberReady, "kube-system", counts);
+  const examination = examine(CILIUM, [stale("cilium", 5), stale("speaker", 5), operator, coredns]);
+  expect([systemWorkloads, allWorkloads].map((check) => check.judge(examination))).toEqual([[], []]);
+  expect(systemWorkloads.judge(examine(CILIUM, [stale("cilium", 4), operator, coredns]))).toMatchObject([
+    { message: expect.stringContaining("4 of 5") },
   ]);
 });
 

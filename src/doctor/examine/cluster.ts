@@ -29,12 +29,13 @@ export function clusterState({
   const renewals = new Map(
     selectObjects(objects, Leases).map(({ metadata, spec }) => [metadata.name, spec.renewTime]),
   );
+  const nodes = selectObjects(objects, Nodes);
   return {
     version,
-    nodes: selectObjects(objects, Nodes).map((node) => nodeState(node, renewals.get(node.metadata.name))),
+    nodes: nodes.map((node) => nodeState(node, renewals.get(node.metadata.name))),
     pods: selectObjects(objects, Pods).map(podState),
     workloads: [DaemonSets, Deployments, StatefulSets].flatMap((kind) =>
-      selectObjects<Workload>(objects, kind).map(workloadState),
+      selectObjects<Workload>(objects, kind).map((workload) => workloadState(workload, nodes.length)),
     ),
   };
 }
@@ -57,9 +58,11 @@ function podState(pod: Pod): PodState {
   return { namespace, name, labels, node: pod.spec.nodeName, ready: isReady(pod) };
 }
 
-function workloadState(workload: Workload): WorkloadState {
-  const { kind, metadata, spec } = workload;
-  const rollout = assessRollout(workload);
+function workloadState(workload: Workload, nodes: number): WorkloadState {
+  const { kind, metadata, spec, status } = workload;
+  // A DaemonSet counts a deleted Node until the garbage collector removes its pod, about a minute later.
+  const desiredNumberScheduled = Math.min(status.desiredNumberScheduled, nodes);
+  const rollout = assessRollout({ ...workload, status: { ...status, desiredNumberScheduled } });
   const { wanted, ready, message } = rollout;
   return {
     kind,
