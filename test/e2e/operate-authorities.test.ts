@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { cp, readFile, writeFile } from "node:fs/promises";
+import { cp, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -105,7 +105,7 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
     await Promise.all([save("old.kubeconfig", "kubeconfig"), save("old.talosconfig", "talosconfig")]);
     before = await listRunning();
   });
-  afterAll(() => Promise.all([castle.remove(), s3.stop()]));
+  afterAll(() => Promise.all([castle.remove(), s3.stop(), rm(other.folder, { recursive: true })]));
 
   describe("--role", () => {
     it("kubeconfig --role reader reads pods and nodes, and can neither write nor read Secrets", async () => {
