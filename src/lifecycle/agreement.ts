@@ -19,3 +19,27 @@ export async function requireAgreement(
     hint: `${otherwise}; or, to agree: ${command}`,
   });
 }
+
+/** Something that the GitOps repository has for the cluster, and that castle.yaml would give up. */
+export interface Loss {
+  readonly what: string;
+  readonly otherwise: string;
+  readonly onlyWarns?: boolean;
+}
+
+/**
+ * Asks for each loss, or warns of it if the command may overwrite the repository.
+ * @param command the command that agrees
+ * @throws CastleError lifecycle/needs-yes
+ */
+export async function confirmLosses(
+  run: Pick<CastleRun, "confirm" | "platform" | "report">,
+  losses: readonly (Loss | undefined)[],
+  command?: string,
+): Promise<void> {
+  for (const { what, otherwise, onlyWarns } of losses.filter((loss) => loss !== undefined)) {
+    if (onlyWarns === true || run.platform?.overwrite === true)
+      run.report({ type: "warning", message: `This will ${what}` });
+    else await requireAgreement(run, what, otherwise, command);
+  }
+}

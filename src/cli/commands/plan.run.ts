@@ -270,7 +270,7 @@ function platformLines({
     ...stoppedAlerts.map((key) => `  - alerts: ${key} would stop, because castle.yaml lacks it`),
     ...(previous?.moves === false
       ? [
-          `  ! Git: the cluster's folders in ${previous.path} would stay behind; if this checkout is outdated, run git pull`,
+          `  ! Git: ${previous.ownerUnknown ? "an unknown" : "the"} cluster's folders in ${previous.path} would stay behind; if this checkout is outdated, run git pull`,
         ]
       : []),
     ...edits.map(({ path, change }) => `  ✗ Git: ${path} was ${change} by hand; castle up would stop there`),

@@ -29,10 +29,13 @@ export const platformPlan = z.object({
     .array(z.string())
     .optional()
     .meta({ description: "The alert settings that the repository has and castle.yaml lacks" }),
-  previous: z.object({ path: z.string(), moves: z.boolean() }).optional().meta({
-    description:
-      "The gitops.path that the repository has for this cluster, and whether its folders move to the new one",
-  }),
+  previous: z
+    .object({ path: z.string(), moves: z.boolean(), ownerUnknown: z.literal(true).optional() })
+    .optional()
+    .meta({
+      description:
+        "The gitops.path that the repository has for this cluster, and whether its folders move to the new one. With ownerUnknown, it may be another cluster's",
+    }),
 });
 
 export const platformStatus = z.object({

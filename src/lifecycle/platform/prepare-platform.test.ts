@@ -205,6 +205,18 @@ describe("a gitops.path that differs from the cluster's folder in the repository
     expect((await planPlatform(same, same.platform)).previous).toBeUndefined();
   });
 
+  it("is refused before a wipe, and warned of before a push, if a squashed history names no cluster", async () => {
+    const person = ["-c", "user.name=Person", "-c", "user.email=person@example.org"];
+    const squashed = await remote.git(...person, "commit-tree", "-m", "Start over", "main^{tree}");
+    await remote.git("update-ref", "refs/heads/main", squashed.trim());
+    await expect(assertFolderReplaceable(run)).rejects.toMatchObject(pathRefusal("--overwrite"));
+    await expect(assertFolderReplaceable(run)).rejects.toThrow("which may be this cluster's");
+    await publish(run);
+    expect(events).toContainEqual(
+      expect.objectContaining({ type: "warning", message: pathRefusal("").message }),
+    );
+  });
+
   it("does not concern another cluster in the same repository", async () => {
     expect((await publish(withPath(run, "other", "fort"))).publication.pushed).toBe(true);
     // Git takes the second cluster's record for a copy of the first one's.

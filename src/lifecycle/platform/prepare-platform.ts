@@ -5,7 +5,7 @@ import { RegistryClient } from "../../image/registry-client.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesObject } from "../../kubernetes/object.ts";
 import { hasLabServices } from "../../spec/lab.ts";
-import { requireAgreement } from "../agreement.ts";
+import { confirmLosses, requireAgreement } from "../agreement.ts";
 import type { CastleRun, PlatformInputs } from "../castle-run.ts";
 import type { PlatformEndpoints } from "../infrastructure.ts";
 import { parseImageReference } from "../../image/image-reference.ts";
@@ -18,9 +18,9 @@ import { type Findings, type PlatformManifests, renderForRepository } from "./gi
 import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
-import { confirmNewPath } from "./gitops/previous-path.ts";
+import { describeNewPath } from "./gitops/previous-path.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
-import { confirmStoppedAlerts } from "./gitops/stopped-alerts.ts";
+import { describeStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
@@ -65,8 +65,7 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
         prepareCertManager(run, repository, endpoints),
       ]);
       if (manifests.owner.kind === "takeover") await confirmTakeover(run);
-      if (manifests.previous?.moves === false) await confirmNewPath(run, manifests.previous);
-      await confirmStoppedAlerts(run, manifests.stoppedAlerts);
+      await confirmLosses(run, listLosses(run, manifests));
       return { manifests, publication: await publishManifests(run, repository, manifests, inputs.overwrite) };
     };
     const { manifests, publication } = await publish().catch((error: unknown) => {
@@ -79,6 +78,15 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
     const detail = `${pushed ? "pushed" : "unchanged"} ${commit.slice(0, 8)}`;
     return { endpoints, access, repository, manifests, publication, secrets, detail };
   });
+}
+
+function listLosses({ castle }: CastleRun, { previous, stoppedAlerts }: Findings) {
+  // Scripts add a cluster to a repository without --yes, and the folder of unknown origin is then another cluster's.
+  const onlyWarns = previous?.ownerUnknown === true;
+  return [
+    previous?.moves === false ? { ...describeNewPath(castle, previous), onlyWarns } : undefined,
+    describeStoppedAlerts(stoppedAlerts),
+  ];
 }
 
 async function reportKept(report: CastleRun["report"], { owner, own }: Findings): Promise<void> {

@@ -4,12 +4,13 @@ import { componentNames } from "../../../platform/components.ts";
 import { generatedFolder } from "../../../platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { runStep } from "../../../journal/step.ts";
+import { confirmLosses } from "../../agreement.ts";
 import type { CastleRun, PlatformInputs } from "../../castle-run.ts";
 import { renderForRepository } from "./manifests.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
-import { confirmNewPath, type PreviousPath } from "./previous-path.ts";
+import { describeNewPath, type PreviousPath } from "./previous-path.ts";
 import { handEditedError } from "./publish-manifests.ts";
-import { confirmStoppedAlerts } from "./stopped-alerts.ts";
+import { describeStoppedAlerts } from "./stopped-alerts.ts";
 
 export interface FileChange {
   /** The path in the repository. */
@@ -107,11 +108,14 @@ export async function assertFolderReplaceable(
     });
     if (plan === undefined) return { detail: "unknown", incomplete: true };
     if (plan.edits.length === 0) {
+      const { previous, stoppedAlerts = [] } = plan;
+      const staysBehind = previous !== undefined && (replacesEtcd || !previous.moves);
+      const losses = [
+        staysBehind ? describeNewPath(castle, previous) : undefined,
+        describeStoppedAlerts(stoppedAlerts),
+      ];
       // A guard asks no question, because it also runs in a dry run.
-      const { previous } = plan;
-      if (previous !== undefined && (replacesEtcd || !previous.moves))
-        await confirmNewPath({ castle, report }, previous, command);
-      await confirmStoppedAlerts({ report }, plan.stoppedAlerts ?? [], command);
+      await confirmLosses({ report }, losses, command);
       return undefined;
     }
     const url = gitops.repository ?? "the lab's GitOps repository";

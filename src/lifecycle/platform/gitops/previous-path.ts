@@ -5,8 +5,7 @@ import { appsFolder } from "../../../platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../../platform/flux-controller.ts";
 import { generatedFolder, KEPT_SYNC_NAME, nameRoot, overridesFolder } from "../../../platform/flux-sync.ts";
 import type { Castle, GitopsSettings } from "../../../spec/castle.ts";
-import { requireAgreement } from "../../agreement.ts";
-import type { CastleRun } from "../../castle-run.ts";
+import type { Loss } from "../../agreement.ts";
 import type { RunningFlux } from "../flux/running-flux.ts";
 import { isAppsFolderActive } from "./apps-folder.ts";
 
@@ -15,6 +14,8 @@ export interface PreviousPath {
   readonly path: string;
   /** Whether its folders move. Only the running Flux proves that they are not those of a cluster with the same name. */
   readonly moves: boolean;
+  /** The history does not name the folder's cluster, for example because it was squashed. */
+  readonly ownerUnknown?: true;
 }
 
 const RECORD = `/castle/${RECORD_FILE}`;
@@ -48,14 +49,17 @@ export async function findPreviousPath(
     paths.some((path) => path.startsWith(`${followed}/`))
   )
     return { path: followed, moves: true };
+  let unknown: PreviousPath | undefined;
   for (const record of paths.filter((path) => path.endsWith(RECORD))) {
     // Every release of castle starts its commit message with the cluster's name. Older commits may be those of a similar file.
     const [writer] = (await repository.fileHistory(tip, record)).flatMap(
       ({ message }) => /^castle (\S+): /.exec(message)?.[1] ?? [],
     );
-    if (writer === name) return { path: record.slice(0, -RECORD.length), moves: false };
+    const found = { path: record.slice(0, -RECORD.length), moves: false };
+    if (writer === name) return found;
+    if (writer === undefined) unknown ??= { ...found, ownerUnknown: true };
   }
-  return undefined;
+  return unknown;
 }
 
 /** castle's folder with its releases, the overrides, and the applications. */
@@ -73,19 +77,15 @@ export function findRenamedFolders(
   );
 }
 
-/**
- * Asks before the cluster leaves its folders behind.
- * @param command the command that agrees
- * @throws CastleError lifecycle/needs-yes
- */
-export async function confirmNewPath(
-  run: Pick<CastleRun, "castle" | "confirm" | "platform" | "report">,
-  { path, moves }: PreviousPath,
-  command?: string,
-): Promise<void> {
-  const what = `start a new platform in ${run.castle.gitops?.path}, without the cluster's overrides, applications, releases, and alerts in ${path} (Flux deletes the objects that those overrides add)`;
+/** What happens if the cluster leaves its folders behind. */
+export function describeNewPath({ gitops }: Castle, { path, moves, ownerUnknown }: PreviousPath): Loss {
+  const folders = "overrides, applications, releases, and alerts";
+  const left = ownerUnknown
+    ? `the ${folders} in ${path}, which may be this cluster's`
+    : `the cluster's ${folders} in ${path}`;
   const move = moves ? "run castle up first" : `move the folders from ${path} in Git first`;
-  const otherwise = `if this checkout is outdated, run git pull; if you changed gitops.path, ${move}`;
-  if (run.platform?.overwrite === true) run.report({ type: "warning", message: `This will ${what}` });
-  else await requireAgreement(run, what, otherwise, command);
+  return {
+    what: `start a new platform in ${gitops?.path}, without ${left} (Flux deletes the objects that those overrides add)`,
+    otherwise: `if this checkout is outdated, run git pull; if you changed gitops.path, ${move}`,
+  };
 }

@@ -7,8 +7,7 @@ import {
   WEBHOOK_SETTING,
 } from "../../../platform/monitoring/alertmanager.ts";
 import { COMPONENT } from "../../../platform/monitoring/names.ts";
-import { requireAgreement } from "../../agreement.ts";
-import type { CastleRun } from "../../castle-run.ts";
+import type { Loss } from "../../agreement.ts";
 
 const FILE = `${COMPONENT}/${ALERTMANAGER_FILE}`;
 
@@ -29,19 +28,12 @@ export async function findStoppedAlerts(
   return current.filter((key) => !wanted.includes(key));
 }
 
-/**
- * Asks before alerts stop. The webhook alone only causes a warning, because scripts remove it without --yes.
- * @param command the command that agrees
- * @throws CastleError lifecycle/needs-yes
- */
-export async function confirmStoppedAlerts(
-  run: Pick<CastleRun, "confirm" | "platform" | "report">,
-  keys: readonly string[],
-  command?: string,
-): Promise<void> {
-  if (keys.length === 0) return;
-  const what = `stop the alerts of ${keys.join(" and ")}`;
-  if (run.platform?.overwrite === true || keys.every((key) => key === WEBHOOK_SETTING))
-    run.report({ type: "warning", message: `This will ${what}` });
-  else await requireAgreement(run, what, "if this checkout is outdated, run git pull", command);
+export function describeStoppedAlerts(keys: readonly string[]): Loss | undefined {
+  if (keys.length === 0) return undefined;
+  return {
+    what: `stop the alerts of ${keys.join(" and ")}`,
+    otherwise: "if this checkout is outdated, run git pull",
+    // Scripts remove the webhook without --yes.
+    onlyWarns: keys.every((key) => key === WEBHOOK_SETTING),
+  };
 }
