@@ -1,5 +1,6 @@
 // Takes one scheduled backup. `castle health` shows the termination message of one that fails.
 import { writeFile } from "node:fs/promises";
+import { describeUnprotected } from "../backup/claims.ts";
 import { type PingResult, probePing, sendPing, warnOfPing } from "../backup/ping.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import type { StepEvent } from "../journal/step.ts";
@@ -23,6 +24,11 @@ async function fail(message: string, hint?: string): Promise<void> {
   await writeFile(TERMINATION_LOG, Buffer.from(message).subarray(0, 4_096));
 }
 
+/** `castle alerts test` and the metrics read the result from the termination message. */
+function record(result: PingResult): Promise<void> {
+  return writeFile(TERMINATION_LOG, JSON.stringify(result));
+}
+
 /** @returns undefined if the backup has failed, or lacks a selected volume */
 async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes"> | undefined> {
   const api = await openClusterApi();
@@ -39,6 +45,9 @@ async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes
       if (excluded !== true && claim !== "unclaimed")
         report({ type: "warning", message: `${claim} is not protected: backup.volumes does not select it` });
     }
+    const reason = describeUnprotected(volumes);
+    // The metrics report it, so it is recorded without `backup.ping` too.
+    if (reason !== undefined) await record({ state: "withheld", reason });
     if (volumes === undefined || volumes.missing.length === 0) return { volumes };
     await fail(describeIncomplete(name, volumes));
   } catch (error) {
@@ -51,14 +60,13 @@ async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes
   return undefined;
 }
 
-/** `castle alerts test` reads the result from the termination message. */
 async function ping(call: (url: Secret) => Promise<PingResult>): Promise<void> {
   const { ping: url } = await readSettings(SETTINGS_FOLDER);
   if (url === undefined) return;
   const result = await call(new Secret(url));
   if ("reason" in result) report(warnOfPing(result));
   else process.stdout.write(`ping: ${result.state}\n`);
-  await writeFile(TERMINATION_LOG, JSON.stringify(result));
+  await record(result);
 }
 
 const stop = new AbortController();

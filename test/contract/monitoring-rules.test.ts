@@ -138,6 +138,7 @@ const faults: Readonly<Record<string, { readonly series: Series; readonly fires:
   "a data disk fills": { series: { [disk("avail")]: 14 }, fires: ["DataDiskFilling"] },
   "a data disk is full": { series: { [disk("avail")]: 0 }, fires: ["DataDiskFilling", "DataDiskFull"] },
   "a backup has failed": { series: { castle_backup_failed: 1 }, fires: ["BackupFailed"] },
+  "a claim is not protected": { series: { castle_backup_unprotected_info: 1 }, fires: ["BackupLacksClaims"] },
   "the last backup is two days old": { series: { [succeeded]: -2 * DAY_S }, fires: ["BackupLate"] },
   "no backup has ever succeeded": { series: { [succeeded]: 0 }, fires: ["BackupLate"] },
   "the schedule is new": { series: { [succeeded]: 0, [installed]: -60 }, fires: [] },

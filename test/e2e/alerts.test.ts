@@ -41,8 +41,9 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
   });
   const countPings = () => calls.filter((url) => url === `/backup/${TOKEN}`).length;
   const titles = async () => (await ntfy.read(TOKEN)).map(({ title }) => title);
-  const readFailure = async () =>
-    (await ntfy.read(TOKEN)).find(({ title }) => title === "t-alerts: BackupFailed")?.message;
+  const readAlert = async (name: string) =>
+    (await ntfy.read(TOKEN)).find(({ title }) => title === `t-alerts: ${name}`)?.message;
+  const readFailure = () => readAlert("BackupFailed");
   const storage = (...args: string[]) => castle.kubectl("-n", "castle-storage", ...args);
   const relay = async (endpoint: string) =>
     (await (await castle.lab()).control.call("relay", { endpoint })).endpoint;
@@ -173,6 +174,28 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
     await up();
     await expect.poll(() => storage("get", "cronjob/backup", "-o=jsonpath={.status.active}"), SLOW).toBe("");
     await expect.poll(titles, SLOW).toContain("t-alerts: BackupFailed resolved");
+  });
+
+  it("name a new claim that is not protected, also without a ping", async () => {
+    const size = { storage: "1Gi" };
+    const common = { storageClassName: "", accessModes: ["ReadWriteOnce"] };
+    const items = Object.entries({
+      PersistentVolume: { ...common, capacity: size, hostPath: { path: "/var/photos" } },
+      PersistentVolumeClaim: { ...common, volumeName: "photos", resources: { requests: size } },
+    }).map(([kind, spec]) => ({ apiVersion: "v1", kind, metadata: { name: "photos" }, spec }));
+    const file = await castle.file("photos.json", { apiVersion: "v1", kind: "List", items });
+    await castle.kubectl("-n", "notes", "create", "-f", file);
+    await castle.kubectl("-n", "notes", "wait", "pvc/photos", "--for=jsonpath={.status.phase}=Bound");
+    await configure(NEVER, "");
+    await up();
+    await runJob("unprotected");
+    await expect
+      .poll(() => readAlert("BackupLacksClaims"), SLOW)
+      .toMatch(/neither includes nor excludes notes\/photos\n.*castle up/);
+    await configure(NEVER, `${PING}, volumes: { exclude: [notes/photos] }`);
+    await up();
+    await runJob("excluded");
+    await expect.poll(titles, SLOW).toContain("t-alerts: BackupLacksClaims resolved");
   });
 
   it("keep a backup whose ping fails, and report the ping and a wrong token", async () => {

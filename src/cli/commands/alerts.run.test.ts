@@ -54,6 +54,7 @@ it("prints a rule file", async () => {
   const { stdout } = await run(`backup: { ${SCHEDULE}, maxAgeHours: 50 }`, "rules");
   expect(parse(stdout).groups[0].rules).toMatchObject([
     { alert: "BackupFailed" },
+    { alert: "BackupLacksClaims" },
     { alert: "BackupLate", expr: expect.stringContaining("50 * 3600") },
   ]);
 });

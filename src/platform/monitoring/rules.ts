@@ -194,22 +194,28 @@ function buildDiskAlerts(castle: Castle): readonly AlertRule[] {
   ];
 }
 
-// As labels of the alert, each new failure would resolve the previous one.
-const withFailure = (text: string, otherwise: string) =>
-  `{{ with query "castle_backup_failure_info" }}{{ with first . }}${text}{{ end }}{{ else }}${otherwise}{{ end }}`;
+// As labels of the alert, each new reason would resolve the previous one.
+const withLabels = (metric: string, text: string, otherwise = "") =>
+  `{{ with query "${metric}" }}{{ with first . }}${text}{{ end }}{{ else }}${otherwise}{{ end }}`;
 
 function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
   if (backup?.schedule === undefined) return [];
   const since =
     "max(castle_backup_last_success_timestamp_seconds != 0 or castle_backup_installed_timestamp_seconds)";
   const description = "To find the cause, run: castle health";
+  const [failure, unprotected] = ["castle_backup_failure_info", "castle_backup_unprotected_info"];
   return [
     warning("BackupFailed", "max(castle_backup_failed) == 1", "1m", {
-      summary: `The last scheduled backup failed${withFailure(": {{ .Labels.reason }}", "")}`,
-      description: withFailure(
+      summary: `The last scheduled backup failed${withLabels(failure, ": {{ .Labels.reason }}")}`,
+      description: withLabels(
+        failure,
         `To read its log, run: castle kubectl -- -n ${STORAGE_NAMESPACE} logs job/{{ .Labels.job_name }}`,
         description,
       ),
+    }),
+    warning("BackupLacksClaims", `max(${unprotected})`, "1m", {
+      summary: `The last scheduled backup lacks data${withLabels(unprotected, ": {{ .Labels.reason }}")}`,
+      description: `Add each claim to backup.volumes.include or exclude, and run castle up. ${description}`,
     }),
     warning(
       "BackupLate",

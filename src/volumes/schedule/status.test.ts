@@ -48,6 +48,17 @@ it("serves the reason of a failure as a label, escaped and shortened", async () 
   expect(formatMetrics(await read([]))).not.toContain("failure_info");
 });
 
+it("serves the claims that the last successful backup left unprotected, also after a failure", async () => {
+  const reason = "backup.volumes neither includes nor excludes photos/library";
+  const jobs = [job("a", "Complete", 10), job("b", "Failed", 20)];
+  const serve = async (result: object) =>
+    formatMetrics(await read(jobs, [pod("a", 9, { message: JSON.stringify(result) })]));
+  expect(await serve({ state: "withheld", reason })).toContain(
+    `\ncastle_backup_unprotected_info{reason="${reason}"} 1\n`,
+  );
+  expect(await serve({ state: "failed", reason: "HTTP 404" })).not.toContain("unprotected");
+});
+
 it("ignores a failure before the last success, and the Jobs of a deleted CronJob", async () => {
   const status = await read([
     job("a", "Failed", 10),

@@ -1,9 +1,11 @@
+import { pingResultShape } from "../../backup/ping.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
 import { isOwnedBy } from "../../kubernetes/model/meta.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../kubernetes/model/read.ts";
 import { CronJobs, Jobs } from "../../kubernetes/model/workload.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { parseJson } from "../../support/json.ts";
 import { STORAGE_NAMESPACE } from "../layout.ts";
 
 /** The name of the CronJob, its Secret and its account. */
@@ -29,6 +31,8 @@ export interface ScheduleStatus {
   readonly succeeded: Date | undefined;
   /** Only if no Job has succeeded since. */
   readonly failure: { readonly job: string; readonly reason: string } | undefined;
+  /** Names the claims that the last successful Job neither backed up nor was to leave out. Known while its pod exists. */
+  readonly unprotected?: string;
 }
 
 /**
@@ -49,9 +53,11 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
     )
     .toSorted((one, other) => other.at.getTime() - one.at.getTime());
   const { lastSuccessfulTime } = cronJob.status;
+  const complete = conditions.find(({ type }) => type === "Complete");
+  const outcome = complete && (await readReason(api, complete.job, signal));
+  const ping = pingResultShape.safeParse(parseJson(outcome ?? "")).data;
   const succeeded =
-    conditions.find(({ type }) => type === "Complete")?.at ??
-    (lastSuccessfulTime === undefined ? undefined : new Date(lastSuccessfulTime));
+    complete?.at ?? (lastSuccessfulTime === undefined ? undefined : new Date(lastSuccessfulTime));
   const failed = conditions.find(
     ({ type, at }) => type === "Failed" && (succeeded === undefined || at > succeeded),
   );
@@ -64,6 +70,7 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
       job: failed.job,
       reason: (await readReason(api, failed.job, signal)) ?? failed.message ?? "",
     },
+    ...(ping?.state === "withheld" && { unprotected: ping.reason }),
   };
 }
 
@@ -92,17 +99,18 @@ export function findScheduleChange(
 /** In the text format of Prometheus. */
 export function formatMetrics(status: ScheduleStatus | undefined): string {
   if (status === undefined) return "";
-  const { installed, succeeded, failure } = status;
-  const info = failure && `{job_name="${failure.job}",reason="${formatReason(failure.reason)}"}`;
-  const gauges = Object.entries({
-    castle_backup_installed_timestamp_seconds: installed.getTime() / 1000,
-    castle_backup_last_success_timestamp_seconds: (succeeded?.getTime() ?? 0) / 1000,
-    castle_backup_failed: failure === undefined ? 0 : 1,
+  const { installed, succeeded, failure, unprotected } = status;
+  return Object.entries({
+    castle_backup_installed_timestamp_seconds: ` ${installed.getTime() / 1000}`,
+    castle_backup_last_success_timestamp_seconds: ` ${(succeeded?.getTime() ?? 0) / 1000}`,
+    castle_backup_failed: failure === undefined ? " 0" : " 1",
+    castle_backup_failure_info:
+      failure && `{job_name="${failure.job}",reason="${formatReason(failure.reason)}"} 1`,
+    castle_backup_unprotected_info: unprotected && `{reason="${formatReason(unprotected)}"} 1`,
   })
-    .map(([name, value]) => `# TYPE ${name} gauge\n${name} ${value}\n`)
+    .filter(([, sample]) => sample !== undefined)
+    .map(([name, sample]) => `# TYPE ${name} gauge\n${name}${sample}\n`)
     .join("");
-  const name = "castle_backup_failure_info";
-  return info === undefined ? gauges : `${gauges}# TYPE ${name} gauge\n${name}${info} 1\n`;
 }
 
 /** A label's value, short enough for every receiver. */
