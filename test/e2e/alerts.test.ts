@@ -127,6 +127,9 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
           "stop the alerts of monitoring.receivers.ntfy and monitoring.heartbeat",
         ),
       });
+    // Without monitoring, the node would have restarted with another configuration.
+    await configure(NEVER, PING);
+    await castle.run("plan");
     await configure(NEVER, "");
     expect((await castle.try("up")).stderr).toContain("This would stop the alerts of backup.ping");
     await configure(NEVER, PING);

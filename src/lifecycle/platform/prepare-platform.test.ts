@@ -11,7 +11,7 @@ import { parseSpec } from "../../spec/parse.ts";
 import { Secret } from "../../support/secret.ts";
 import { createRackInfrastructure } from "../infrastructure/rack.ts";
 import { castleHome } from "../home.ts";
-import { preparePlatform } from "./prepare-platform.ts";
+import { confirmLossesEarly, preparePlatform } from "./prepare-platform.ts";
 import { renderForRepository, renderManifests } from "./gitops/manifests.ts";
 import { openRepository } from "./gitops/git-access.ts";
 import { publishManifests } from "./gitops/publish-manifests.ts";
@@ -262,6 +262,14 @@ describe("a checkout that lacks alerts of the repository", () => {
 
   it("finds them in the folder that Flux reads, if gitops.path has changed", async () => {
     expect(await listStopped(await withFlux(withPath(await checkOut(), "other")))).toHaveLength(3);
+  });
+
+  it("is refused before nodes change, unless the repository does not respond or a warning suffices", async () => {
+    await expect(confirmLossesEarly(await withFlux(await checkOut()))).rejects.toThrow("stop the alerts");
+    events = [];
+    for (const run of [await runOn(`${remote.url}-gone`), await checkOut(`${HEARTBEAT}, ${NTFY}`)])
+      await confirmLossesEarly(await withFlux(run));
+    expect(events).toEqual([]);
   });
 
   it("removes them after a confirmation", async () => {

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import type { Repository } from "../../gitops/repository.ts";
 import { RegistryClient } from "../../image/registry-client.ts";
 import { runStep } from "../../journal/step.ts";
@@ -18,6 +19,7 @@ import { type Findings, type PlatformManifests, renderForRepository } from "./gi
 import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
+import { type PlatformPlan, planPlatform } from "./gitops/plan.ts";
 import { describeNewPath } from "./gitops/previous-path.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
 import { describeStoppedAlerts } from "./gitops/stopped-alerts.ts";
@@ -80,7 +82,20 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
   });
 }
 
-function listLosses({ castle }: CastleRun, { previous, stoppedAlerts }: Findings) {
+/**
+ * Asks the questions of `preparePlatform` before an outdated checkout restarts nodes. Its other failures are left to it,
+ * because the change of the nodes may be their fix.
+ * @throws CastleError lifecycle/needs-yes
+ */
+export async function confirmLossesEarly(run: CastleRun): Promise<void> {
+  const { platform, store } = run;
+  if (platform === undefined || platform.overwrite || (await store.get("kubeconfig")) === undefined) return;
+  const plan = await planPlatform(run, platform).catch(ignoreFailure);
+  const questions = plan && listLosses(run, plan).filter((loss) => loss?.onlyWarns !== true);
+  await confirmLosses(run, questions ?? []);
+}
+
+function listLosses({ castle }: CastleRun, { previous, stoppedAlerts = [] }: Findings | PlatformPlan) {
   // Scripts add a cluster to a repository without --yes, and the folder of unknown origin is then another cluster's.
   const onlyWarns = previous?.ownerUnknown === true;
   return [

@@ -5,6 +5,7 @@ import type { MachineStartup } from "../infrastructure/machine-startup.ts";
 import { updateEmptyMachine } from "../infrastructure/machines.ts";
 import { markIfAbsent, omitAbsent } from "../infrastructure/physical/absent-nodes.ts";
 import { PowerControl } from "../infrastructure/power-control.ts";
+import { confirmLossesEarly } from "../platform/prepare-platform.ts";
 import { FoundControlPlanes } from "./bootstrap.ts";
 import { type ConfigureContext, configureNode } from "./configure-node.ts";
 import { getNodeConfig } from "./identity.ts";
@@ -22,6 +23,7 @@ export class NodeConfiguration {
   /** Undefined until all machines exist. */
   #isCreated: ((node: string) => boolean) | undefined;
   #joinQueue: JoinQueue | undefined;
+  #confirmed: Promise<void> | undefined;
 
   /** @param machines resolves once all machines exist. Each node is configured as soon as its own machine runs. */
   constructor(run: CastleRun, startup: MachineStartup, machines: Promise<(node: string) => boolean>) {
@@ -76,7 +78,8 @@ export class NodeConfiguration {
     // Its machines were off when this run began.
     if (!isChecked) await assertClusterMatches(run);
     const beforeDrain = () => saveKubeconfig(run, clients);
-    return rollChanges({ run, clients, configs: configs.nodes, beforeDrain }, nodes);
+    const beforeChanges = () => (this.#confirmed ??= confirmLossesEarly(this.#run));
+    return rollChanges({ run, clients, configs: configs.nodes, beforeDrain, beforeChanges }, nodes);
   }
 
   async #configureRole(identity: OpenIdentity, role: Role, before?: Promise<unknown>): Promise<RoleResult> {

@@ -15,6 +15,8 @@ export interface RollContext extends ChangeContext {
   readonly configs: CastleConfigs["nodes"];
   /** Milliseconds; 30 000 by default. */
   readonly quietPeriod?: number;
+  /** May refuse before the first node is changed. */
+  readonly beforeChanges?: () => Promise<void>;
 }
 
 /** Numbers of nodes. */
@@ -42,7 +44,7 @@ export async function rollChanges(
     }),
   );
   const due = found.flatMap(({ node, restarts, config }) => (restarts || config !== undefined ? [node] : []));
-  if (due.length > 0) await run.recheckVersions?.();
+  if (due.length > 0) await Promise.all([run.recheckVersions?.(), context.beforeChanges?.()]);
   const outdated = new Set(await orderNodes(context, due));
   for (const node of outdated) {
     const change = await plan(node);
