@@ -96,30 +96,17 @@ describe.skipIf(!canRunLab)("a cluster with monitoring", () => {
   });
 
   it("has every scrape target up", async () => {
-    let down: readonly unknown[] = [];
-    await until(
-      "every target is up",
-      4,
-      async () => {
-        down = (await query("up == 0")).map(({ metric }) => [metric["job"], metric["node"]]);
-        const jobs = new Set((await query("count by (job) (up)")).map(({ metric }) => metric["job"]));
-        return (
-          down.length === 0 &&
-          [
-            "etcd",
-            "traefik",
-            "exporter",
-            "cert-manager",
-            "kustomize-controller",
-            "controller",
-            "speaker",
-          ].every((job) => jobs.has(job))
-        );
-      },
-      () => down,
-    );
-    const jobs = await query("count by (job) (up)");
-    expect(Object.fromEntries(jobs.map(({ metric, value }) => [metric["job"], value[1]]))).toMatchObject({
+    const countTargets = async () => ({
+      down: (await query("up == 0")).map(({ metric }) => [metric["job"], metric["node"]]),
+      ...Object.fromEntries(
+        (await query("count by (job) (up)")).map(({ metric, value }) => [metric["job"], value[1]]),
+      ),
+    });
+    // Prometheus spreads the first scrapes of a job's targets over one interval.
+    await expect.poll(countTargets, { interval: 2_000, timeout: 4 * MINUTE_MS }).toMatchObject({
+      down: [],
+      "cert-manager": expect.any(String),
+      "kustomize-controller": "1",
       apiserver: "3",
       containers: "5",
       controller: "1",
@@ -195,7 +182,7 @@ describe.skipIf(!canRunLab)("a cluster with monitoring", () => {
   });
 
   it("alerts on a ghost, a stopped or stalled Flux, a site that is down and an expiring certificate", async () => {
-    // Flux first: it would mend the others.
+    // Flux first: it would fix the others.
     await castle.kubectl("-n", "flux-system", "scale", "deployment/kustomize-controller", "--replicas=0");
     await castle.kubectl("-n", "cert-manager", "scale", "deployment/cert-manager", "--replicas=0");
     const wrong = JSON.stringify({ stringData: { password: "wrong" } });
