@@ -68,6 +68,13 @@ describe.skipIf(!canRunLab)("a cluster with monitoring", () => {
     return answerShape.parse(JSON.parse(await castle.kubectl("get", "--raw", path))).data.result;
   }
 
+  const countTargets = async () => ({
+    down: (await query("up == 0")).map(({ metric }) => [metric["job"], metric["node"]]),
+    ...Object.fromEntries(
+      (await query("count by (job) (up)")).map(({ metric, value }) => [metric["job"], value[1]]),
+    ),
+  });
+
   const firing = async () =>
     (await query('ALERTS{alertstate="firing"}')).map(({ metric }) => metric["alertname"] ?? "").sort();
 
@@ -96,12 +103,6 @@ describe.skipIf(!canRunLab)("a cluster with monitoring", () => {
   });
 
   it("has every scrape target up", async () => {
-    const countTargets = async () => ({
-      down: (await query("up == 0")).map(({ metric }) => [metric["job"], metric["node"]]),
-      ...Object.fromEntries(
-        (await query("count by (job) (up)")).map(({ metric, value }) => [metric["job"], value[1]]),
-      ),
-    });
     // Prometheus spreads the first scrapes of a job's targets over one interval.
     await expect.poll(countTargets, { interval: 2_000, timeout: 4 * MINUTE_MS }).toMatchObject({
       down: [],
