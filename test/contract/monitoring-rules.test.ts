@@ -44,6 +44,7 @@ const flux = 'castle_flux_ready{kind="Kustomization",namespace="flux-system",nam
 const controller = (name: string) => `up{job="${name}",instance="x"}`;
 const source = 'castle_source_up{source="etcd"}';
 const disk = (metric: string) => `node_filesystem_${metric}_bytes{job="node",mountpoint="/var/mnt/castle"}`;
+const unprotected = "castle_backup_unprotected";
 const installed = "castle_backup_installed_timestamp_seconds";
 const succeeded = "castle_backup_last_success_timestamp_seconds";
 
@@ -138,7 +139,9 @@ const faults: Readonly<Record<string, { readonly series: Series; readonly fires:
   "a data disk fills": { series: { [disk("avail")]: 14 }, fires: ["DataDiskFilling"] },
   "a data disk is full": { series: { [disk("avail")]: 0 }, fires: ["DataDiskFilling", "DataDiskFull"] },
   "a backup has failed": { series: { castle_backup_failed: 1 }, fires: ["BackupFailed"] },
-  "a claim is not protected": { series: { castle_backup_unprotected_info: 1 }, fires: ["BackupLacksClaims"] },
+  "a claim is not protected": { series: { [unprotected]: 1 }, fires: ["BackupLacksClaims"] },
+  "it is unknown since then": { series: { [unprotected]: "1x8 stale" }, fires: ["BackupLacksClaims"] },
+  "a later backup has that claim": { series: { [unprotected]: "1x8 0x52" }, fires: [] },
   "the last backup is two days old": { series: { [succeeded]: -2 * DAY_S }, fires: ["BackupLate"] },
   "no backup has ever succeeded": { series: { [succeeded]: 0 }, fires: ["BackupLate"] },
   "the schedule is new": { series: { [succeeded]: 0, [installed]: -60 }, fires: [] },

@@ -56,7 +56,11 @@ it("serves the claims that the last successful backup left unprotected, also aft
   expect(await serve({ state: "withheld", reason })).toContain(
     `\ncastle_backup_unprotected_info{reason="${reason}"} 1\n`,
   );
-  expect(await serve({ state: "failed", reason: "HTTP 404" })).not.toContain("unprotected");
+  expect(await serve({ state: "failed", reason: "HTTP 404" })).not.toContain("unprotected_info");
+  expect(await serve({ state: "withheld", reason })).toContain("\ncastle_backup_unprotected 1\n");
+  expect(await serve({ state: "accepted" })).toContain("\ncastle_backup_unprotected 0\n");
+  // Without the pod, it is unknown.
+  expect(formatMetrics(await read(jobs))).not.toContain("unprotected");
 });
 
 it("ignores a failure before the last success, and the Jobs of a deleted CronJob", async () => {

@@ -31,8 +31,8 @@ export interface ScheduleStatus {
   readonly succeeded: Date | undefined;
   /** Only if no Job has succeeded since. */
   readonly failure: { readonly job: string; readonly reason: string } | undefined;
-  /** Names the claims that the last successful Job neither backed up nor was to leave out. Known while its pod exists. */
-  readonly unprotected?: string;
+  /** Names the claims that the last successful Job neither backed up nor was to leave out. Absent once its pod is gone. */
+  readonly unprotected?: { readonly reason: string | undefined };
 }
 
 /**
@@ -70,7 +70,9 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
       job: failed.job,
       reason: (await readReason(api, failed.job, signal)) ?? failed.message ?? "",
     },
-    ...(ping?.state === "withheld" && { unprotected: ping.reason }),
+    ...(outcome !== undefined && {
+      unprotected: { reason: ping?.state === "withheld" ? ping.reason : undefined },
+    }),
   };
 }
 
@@ -106,7 +108,8 @@ export function formatMetrics(status: ScheduleStatus | undefined): string {
     castle_backup_failed: failure === undefined ? " 0" : " 1",
     castle_backup_failure_info:
       failure && `{job_name="${failure.job}",reason="${formatReason(failure.reason)}"} 1`,
-    castle_backup_unprotected_info: unprotected && `{reason="${formatReason(unprotected)}"} 1`,
+    castle_backup_unprotected: unprotected && (unprotected.reason === undefined ? " 0" : " 1"),
+    castle_backup_unprotected_info: unprotected?.reason && `{reason="${formatReason(unprotected.reason)}"} 1`,
   })
     .filter(([, sample]) => sample !== undefined)
     .map(([name, sample]) => `# TYPE ${name} gauge\n${name}${sample}\n`)
