@@ -139,6 +139,11 @@ const faults: Readonly<Record<string, { readonly series: Series; readonly fires:
   "a data disk fills": { series: { [disk("avail")]: 14 }, fires: ["DataDiskFilling"] },
   "a data disk is full": { series: { [disk("avail")]: 0 }, fires: ["DataDiskFilling", "DataDiskFull"] },
   "a backup has failed": { series: { castle_backup_failed: 1 }, fires: ["BackupFailed"] },
+  "the API is down since that failure": {
+    series: { castle_backup_failed: "1x8 stale" },
+    fires: ["BackupFailed"],
+  },
+  "a later backup has succeeded": { series: { castle_backup_failed: "1x8 0x52" }, fires: [] },
   "a claim is not protected": { series: { [unprotected]: 1 }, fires: ["BackupLacksClaims"] },
   "it is unknown since then": { series: { [unprotected]: "1x8 stale" }, fires: ["BackupLacksClaims"] },
   "a later backup has that claim": { series: { [unprotected]: "1x8 0x52" }, fires: [] },

@@ -204,10 +204,11 @@ function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
     "max(castle_backup_last_success_timestamp_seconds != 0 or castle_backup_installed_timestamp_seconds)";
   const description = "To find the cause, run: castle health";
   const [failure, unprotected] = ["castle_backup_failure_info", "castle_backup_unprotected_info"];
-  // The metric is absent while the API is down, and after the backup's pod is deleted.
-  const lastKnown = `last_over_time(max(castle_backup_unprotected)[${Math.ceil(backup.maxAgeHours)}h:1m])`;
+  // The metrics are absent while the API is down, and one of them also after the backup's pod is deleted.
+  const isSet = (metric: string) =>
+    `last_over_time(max(${metric})[${Math.ceil(backup.maxAgeHours)}h:1m]) == 1`;
   return [
-    warning("BackupFailed", "max(castle_backup_failed) == 1", "1m", {
+    warning("BackupFailed", isSet("castle_backup_failed"), "1m", {
       summary: `The last scheduled backup failed${withLabels(failure, ": {{ .Labels.reason }}")}`,
       description: withLabels(
         failure,
@@ -215,7 +216,7 @@ function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
         description,
       ),
     }),
-    warning("BackupLacksClaims", `${lastKnown} == 1`, "1m", {
+    warning("BackupLacksClaims", isSet("castle_backup_unprotected"), "1m", {
       summary: `The last scheduled backup lacks data${withLabels(unprotected, ": {{ .Labels.reason }}")}`,
       description: `Add each claim to backup.volumes.include or exclude, and run castle up. ${description}`,
     }),

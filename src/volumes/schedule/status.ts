@@ -1,7 +1,7 @@
 import { pingResultShape } from "../../backup/ping.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
 import { isOwnedBy } from "../../kubernetes/model/meta.ts";
-import { Pods } from "../../kubernetes/model/pod.ts";
+import { type Pod, Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../kubernetes/model/read.ts";
 import { CronJobs, Jobs } from "../../kubernetes/model/workload.ts";
 import type { Castle } from "../../spec/castle.ts";
@@ -54,7 +54,8 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
     .toSorted((one, other) => other.at.getTime() - one.at.getTime());
   const { lastSuccessfulTime } = cronJob.status;
   const complete = conditions.find(({ type }) => type === "Complete");
-  const outcome = complete && (await readReason(api, complete.job, signal));
+  const pods = conditions.length === 0 ? [] : await list(api, Pods, { ...SCHEDULED, signal });
+  const outcome = complete && findReason(pods, complete.job);
   const ping = pingResultShape.safeParse(parseJson(outcome ?? "")).data;
   const succeeded =
     complete?.at ?? (lastSuccessfulTime === undefined ? undefined : new Date(lastSuccessfulTime));
@@ -68,7 +69,7 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
     succeeded,
     failure: failed && {
       job: failed.job,
-      reason: (await readReason(api, failed.job, signal)) ?? failed.message ?? "",
+      reason: findReason(pods, failed.job) ?? failed.message ?? "",
     },
     ...(outcome !== undefined && {
       unprotected: { reason: ping?.state === "withheld" ? ping.reason : undefined },
@@ -77,8 +78,8 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
 }
 
 /** The termination message of the Job's last pod. */
-async function readReason(api: Api, job: string, signal: AbortSignal): Promise<string | undefined> {
-  const [last] = (await list(api, Pods, { ...SCHEDULED, signal }))
+function findReason(pods: readonly Pod[], job: string): string | undefined {
+  const [last] = pods
     .filter((pod) => pod.metadata.ownerReferences.some(({ name }) => name === job))
     .flatMap((pod) => pod.status.containerStatuses.flatMap(({ state }) => state.terminated ?? []))
     .toSorted((one, other) => (other.finishedAt ?? "").localeCompare(one.finishedAt ?? ""));
