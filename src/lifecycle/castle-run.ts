@@ -46,8 +46,8 @@ export interface CastleRun {
   readonly verb?: string;
   /** The effects that were checked and agreed to. Undefined: a temporary cluster, which has nothing to lose. */
   readonly effects?: readonly Effect[];
-  /** Refuses an untested release on a node that did not respond when the plan was made. */
-  readonly recheckVersions?: () => Promise<void>;
+  /** Before a running node is changed: refuses an untested release that the plan could not see, or a weaker backup schedule. */
+  readonly recheck?: () => Promise<void>;
   /** Checks further effects that the operation has found to be necessary, asks for them, and adds them to the plan. */
   readonly extendPlan?: (effects: readonly Effect[]) => Promise<void>;
   /** Shows a change that completes "This will …", and returns whether the user agrees. Absent: nobody can. */

@@ -130,7 +130,8 @@ describe.skipIf(!canRunLab)("the alerts of a cluster", () => {
     // Without monitoring, the node would have restarted with another configuration.
     await configure(NEVER, PING);
     await castle.run("plan");
-    await configure(NEVER, "");
+    const labels = "talos: { patches: [{ machine: { nodeLabels: { rack: old } } }] }";
+    await configure(NEVER, "", `${MONITORING}${labels}\n`);
     expect((await castle.try("up")).stderr).toContain("This would stop the alerts of backup.ping");
     await configure(NEVER, PING);
     await castle.run("plan");

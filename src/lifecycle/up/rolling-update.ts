@@ -44,7 +44,11 @@ export async function rollChanges(
     }),
   );
   const due = found.flatMap(({ node, restarts, config }) => (restarts || config !== undefined ? [node] : []));
-  if (due.length > 0) await Promise.all([run.recheckVersions?.(), context.beforeChanges?.()]);
+  if (due.length > 0) {
+    // In turn, because both may ask.
+    await context.beforeChanges?.();
+    await run.recheck?.();
+  }
   const outdated = new Set(await orderNodes(context, due));
   for (const node of outdated) {
     const change = await plan(node);

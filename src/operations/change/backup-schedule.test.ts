@@ -1,10 +1,14 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { afterAll, expect, it, vi } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
-import { fortress } from "../../../test/fixtures/talos/castle.ts";
+import { memoryStore } from "../../../test/fixtures/memory-store.ts";
+import { StubApi } from "../../../test/fixtures/stub-api.ts";
+import { fortress, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
+import { createRackInfrastructure } from "../../lifecycle/infrastructure/rack.ts";
 import { Secret } from "../../support/secret.ts";
-import { resolveAccess } from "./backup-schedule.ts";
+import { FILES } from "../../volumes/schedule/settings.ts";
+import { confirmScheduleEarly, resolveAccess } from "./backup-schedule.ts";
 import type { CastleContext } from "../../context/context.ts";
 
 const server = createServer(({ headers: { authorization = "" }, method }, response) => {
@@ -54,5 +58,50 @@ it.each([
   await expect(resolveAccess(context, emptyStore)).rejects.toMatchObject({
     code: "backup/schedule",
     message: expect.stringContaining(reason),
+  });
+});
+
+describe("before a running node is changed", () => {
+  const backup = { to: "s3://backups", schedule: "@daily", maxAgeHours: 26, keep: 14 };
+  const installed = { place: backup.to, s3: stored, retention: { count: 14 }, recipient: "age1" };
+
+  async function confirm(
+    section: typeof backup | undefined,
+    access: typeof stored | undefined,
+    status = 200,
+  ) {
+    const data = { [FILES.settings]: Buffer.from(JSON.stringify(installed)).toString("base64") };
+    const api = await StubApi.open(() => ({ status, body: { metadata: { name: "backup" }, data } }));
+    onTestFinished(() => api.close());
+    const secrets = memoryStore();
+    await secrets.put({ kubeconfig: api.kubeconfig, "backup-credentials": await store.get() });
+    const { hypervisor } = fortressOnRack;
+    if (hypervisor.kind !== "proxmox") throw new Error("expected a rack");
+    const rack = createRackInfrastructure(fortressOnRack, hypervisor, () => new Secret(""));
+    const run = {
+      castle: { ...fortressOnRack, ...(section && { backup: section }) },
+      store: secrets,
+      infrastructure: { ...rack, api: async () => [{ host: "127.0.0.1", port: api.port }] as const },
+      signal: new AbortController().signal,
+    };
+    return confirmScheduleEarly(run, access);
+  }
+
+  it.each([
+    ["stop the scheduled backups to s3://backups", undefined, undefined],
+    ["keep the last 3 backups instead of the last 14", { ...backup, keep: 3 }, stored],
+  ])("an outdated checkout does not %s", async (what, section, access) => {
+    await expect(confirm(section, access)).rejects.toMatchObject({
+      code: "lifecycle/needs-yes",
+      message: expect.stringContaining(what),
+    });
+  });
+
+  it.each([
+    ["the schedule is unchanged", backup, stored, 200],
+    ["only the key in the environment differs", backup, { ...stored, accessKey: "other" }, 200],
+    ["the API fails", { ...backup, keep: 3 }, stored, 500],
+  ])("nothing is asked if %s", async (_, section, access, status) => {
+    await expect(confirm(section, access, status)).resolves.toBeUndefined();
   });
 });

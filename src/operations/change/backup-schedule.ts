@@ -22,6 +22,7 @@ import {
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { hasEffect } from "../../lifecycle/effects.ts";
 import {
+  queryRunningCluster,
   requireApi,
   withApiRetry,
   withClusterAccess,
@@ -36,6 +37,8 @@ import { backsUpVolumes } from "../../volumes/claims/copies.ts";
 import { ensureVolumesKey } from "../../volumes/repository.ts";
 import { readStoredAccess, type S3Access } from "../../volumes/schedule/settings.ts";
 import { isIdentityLasting, resolveRecipients } from "../backup/recipients.ts";
+
+type ScheduleRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal" | "confirm">;
 
 const STEP = { id: "backup-schedule", title: "Backup schedule" };
 const S3_TIMEOUT_MS = 10_000;
@@ -62,6 +65,22 @@ export async function updateScheduleAfter(
   await (required === undefined ? warnOnFailure(run.report, update) : update);
 }
 
+/**
+ * Asks the questions of `updateScheduleAfter` before an outdated checkout restarts nodes. It asks nothing if the API is
+ * down, because the change of the nodes may be the fix.
+ * @throws CastleError lifecycle/needs-yes
+ */
+export async function confirmScheduleEarly(run: ScheduleRun, access: S3Access | undefined): Promise<void> {
+  if (!(await knowsSchedule(run))) return;
+  const before = await queryRunningCluster(run, (api, signal) => readProtection(run.store, api, signal));
+  await confirmWeakening(run, before, access);
+}
+
+/** A store from before the schedule was set up knows nothing of it, and leaves it running. */
+async function knowsSchedule({ castle, store }: ScheduleRun): Promise<boolean> {
+  return castle.backup?.schedule !== undefined || (await store.get("backup-credentials")) !== undefined;
+}
+
 async function updateSchedule(
   context: CastleContext,
   run: CastleRun,
@@ -73,8 +92,7 @@ async function updateSchedule(
     report,
     effects = [],
   } = run;
-  // A store from before the schedule was set up knows nothing of it, and leaves it running.
-  if (backup?.schedule === undefined && (await store.get("backup-credentials")) === undefined) return;
+  if (!(await knowsSchedule(run))) return;
   const { castle, text: spec } = hasEffect(effects, "edit-spec", "upgrade")
     ? await readAgain(context)
     : context;
@@ -85,12 +103,7 @@ async function updateSchedule(
     const saved = hasEffect(effects, "restore-etcd") ? await readSavedProtection(store) : undefined;
     const before = saved ?? (await withApiRetry(run, () => readProtection(store, api, run.signal)));
     if (backup?.schedule === undefined) {
-      if (before !== undefined)
-        await requireAgreement(
-          run,
-          `stop the scheduled backups to ${before.place}, and their alerts`,
-          STALE_HINT,
-        );
+      await confirmWeakening(run, before, undefined);
       if (await withApiRetry(run, () => removeSchedule(run, api)))
         report({ type: "skipped", ...STEP, reason: "removed; existing backups are kept" });
       return;
@@ -127,6 +140,33 @@ async function describeBackups(context: CastleContext, access: S3Access, identit
 }
 
 /**
+ * Asks for the changes that the stored key would not avoid.
+ * @param access undefined if castle.yaml has no schedule
+ * @throws CastleError lifecycle/needs-yes
+ */
+async function confirmWeakening(
+  run: ScheduleRun,
+  before: Protection | undefined,
+  access: S3Access | undefined,
+): Promise<void> {
+  if (before === undefined) return;
+  if (access === undefined)
+    return requireAgreement(
+      run,
+      `stop the scheduled backups to ${before.place}, and their alerts`,
+      STALE_HINT,
+    );
+  const what = await describeChanges(run, before, access);
+  if (what === "") return;
+  const stored = (await readStoredAccess(run.store)) ?? access;
+  if ((await describeChanges(run, before, stored)) !== "") await requireAgreement(run, what, STALE_HINT);
+}
+
+async function describeChanges(run: ScheduleRun, before: Protection, access: S3Access): Promise<string> {
+  return describeWeakening(before, await planProtection(run, access)).join(", and ");
+}
+
+/**
  * Without the user's agreement, a key from the environment is ignored, and any other change stops the run.
  * @throws CastleError lifecycle/needs-yes
  */
@@ -136,21 +176,15 @@ async function agreeOnAccess(
   access: S3Access,
 ): Promise<S3Access> {
   if (before === undefined) return access;
-  const listChanges = async (one: S3Access) => describeWeakening(before, await planProtection(run, one));
-  const what = (await listChanges(access)).join(", and ");
-  if (what === "") return access;
-  const stored = await readStoredAccess(run.store);
-  if (stored === undefined || (await listChanges(stored)).length > 0) {
-    await requireAgreement(run, what, STALE_HINT);
-    return access;
-  }
-  if ((await run.confirm?.(what)) === true) return access;
+  await confirmWeakening(run, before, access);
+  const what = await describeChanges(run, before, access);
+  if (what === "" || (await run.confirm?.(what)) === true) return access;
   run.report({
     type: "warning",
     message: "Scheduled backups keep their stored key and server, and ignore those in the environment",
     hint: `castle up --yes would ${what}`,
   });
-  return stored;
+  return (await readStoredAccess(run.store)) ?? access;
 }
 
 /** Only a rotation removes a recipient: this machine may have generated its identity a moment ago. */

@@ -11,7 +11,7 @@ import { saveOwnKeys } from "../../lifecycle/platform/sops-secret.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { readGivenKeys } from "../../secrets/own-keys.ts";
 import { createAgreement, subtractEffects } from "./agreement.ts";
-import { checkScheduleAccess, updateScheduleAfter } from "./backup-schedule.ts";
+import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "./backup-schedule.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
 import { assertPlannable } from "./guards.ts";
@@ -139,7 +139,10 @@ export async function runChange<P extends ChangePlan, T>(
       ...locked,
       effects,
       extendPlan,
-      recheckVersions,
+      recheck: async () => {
+        await recheckVersions();
+        if (schedule !== undefined) await confirmScheduleEarly(locked, schedule.access);
+      },
       recovery: { ...recovery, hold: lostClaims.holdDeferred },
     };
     await saveOwnKeys(run, keys);
