@@ -41,13 +41,13 @@ async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes
       now: () => new Date(),
       signal,
     });
-    for (const { claim, excluded } of volumes?.foreign ?? []) {
+    for (const { claim, excluded, reason = "backup.volumes does not select it" } of volumes?.foreign ?? []) {
       if (excluded !== true && claim !== "unclaimed")
-        report({ type: "warning", message: `${claim} is not protected: backup.volumes does not select it` });
+        report({ type: "warning", message: `${claim} is not protected: ${reason}` });
     }
-    const reason = describeUnprotected(volumes);
+    const lack = describeUnprotected(volumes);
     // The metrics report it, so it is recorded without `backup.ping` too.
-    if (reason !== undefined) await record({ state: "withheld", reason });
+    if (lack !== undefined) await record({ state: "withheld", reason: lack });
     if (volumes === undefined || volumes.missing.length === 0) return { volumes };
     await fail(describeIncomplete(name, volumes));
   } catch (error) {
