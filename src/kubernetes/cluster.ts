@@ -16,6 +16,8 @@ export interface ClusterNode {
   readonly kubeletVersion: string;
   /** The Kubernetes reason why it is not ready. */
   readonly reason: string | undefined;
+  /** When its kubelet last posted this status, by the node's clock. */
+  readonly posted?: Date;
 }
 
 export interface Cluster {
@@ -86,5 +88,6 @@ function clusterNode(node: Node): ClusterNode {
     controlPlane: metadata.labels["node-role.kubernetes.io/control-plane"] !== undefined,
     kubeletVersion: status.nodeInfo.kubeletVersion,
     reason: ready?.status === "True" ? undefined : ready?.message,
+    ...(ready?.lastHeartbeatTime !== undefined && { posted: new Date(ready.lastHeartbeatTime) }),
   };
 }

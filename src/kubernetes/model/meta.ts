@@ -44,6 +44,7 @@ export const conditionShape = z.object({
   reason: optionalText,
   message: optionalText,
   observedGeneration: z.number().optional(),
+  lastHeartbeatTime: timestamp,
   lastTransitionTime: timestamp,
   lastUpdateTime: timestamp,
 });

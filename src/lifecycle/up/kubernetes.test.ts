@@ -13,17 +13,21 @@ const STARTED = 1_800_000_000;
  * Two control planes whose kubelets have started, and Nodes that are all Ready.
  * @param addresses of the Nodes, by name
  * @param hasReported whether a Node's lease is from after that start, at the nth request for the leases
+ * @param hasPosted the same for its status
  */
 async function openCluster(
   addresses: Record<string, string>,
   hasReported: (name: string, request: number) => boolean,
+  hasPosted = hasReported,
 ) {
-  let requests = 0;
+  const counts = new Map<string, number>();
   const api = await StubApi.open((_method, path) => {
-    if (path !== "/api/v1/nodes") requests += 1;
+    const requests = (counts.get(path) ?? 0) + 1;
+    counts.set(path, requests);
     const items = Object.entries(addresses).map(([name, address]) => {
-      const renewed = new Date((STARTED + (hasReported(name, requests) ? 1 : -30)) * 1000);
-      const conditions = [{ type: "Ready", status: "True" }];
+      const renewed = new Date((STARTED + (hasReported(name, requests) ? 5 * requests : -30)) * 1000);
+      const posted = new Date((STARTED - (hasPosted(name, requests) ? 0 : 30)) * 1000);
+      const conditions = [{ type: "Ready", status: "True", lastHeartbeatTime: posted.toISOString() }];
       return path === "/api/v1/nodes"
         ? {
             metadata: { name },
@@ -35,7 +39,9 @@ async function openCluster(
     return { body: { items } };
   });
   onTestFinished(() => api.close());
-  const events = [{ msg: "Starting service", state: "Starting", ts: { seconds: STARTED, nanos: 0 } }];
+  const events = [
+    { msg: "Starting service", state: "Starting", ts: { seconds: STARTED, nanos: 500_000_000 } },
+  ];
   const services = [{ id: "kubelet", state: "Running", events: { events } }];
   const { run, clients, reports } = await raised(() => ({
     machine: { ServiceList: respondWith(() => ({ services })) },
@@ -53,9 +59,30 @@ it("a node that was Ready before a power cut is awaited until its kubelet renews
   const { wait, reports } = await openCluster(
     NODES,
     (name, request) => name === "fortress-cp-1" || request > 3,
+    () => true,
   );
   expect(await wait()).toEqual({ detail: "2 nodes" });
   expect(reports.map((report) => report.type === "progress" && report.done)).toEqual([1, 1, 1, 2]);
+});
+
+it("a renewed lease does not count while the Node's status is from before the kubelet's start", async () => {
+  const { wait, reports } = await openCluster(
+    NODES,
+    () => true,
+    (name, request) => name === "fortress-cp-1" || request > 2,
+  );
+  await wait();
+  expect(reports.map((report) => report.type === "progress" && report.done)).toEqual([1, 1, 2]);
+});
+
+it("a kubelet that keeps renewing its lease without posting a status agrees with the old one", async () => {
+  const { wait, reports } = await openCluster(
+    NODES,
+    () => true,
+    () => false,
+  );
+  await wait();
+  expect(reports.map((report) => report.type === "progress" && report.done)).toEqual([0, 0, 0, 0, 2]);
 });
 
 it("a kubelet that reports under another name ends the wait of a command that keeps the names", async () => {

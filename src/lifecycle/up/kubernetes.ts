@@ -63,6 +63,12 @@ export async function fetchKubeconfig(run: CastleRun, clients: NodeClients): Pro
 const CONTAINERD_HALF_STARTED = "unknown service runtime.v1.RuntimeService";
 
 /**
+ * A kubelet renews its lease before it posts its first status, which is often NotReady. It compares the status every
+ * 10 s, and Kubernetes 1.32.0 to 1.32.2 post nothing if it is unchanged, so the lease is trusted after this long.
+ */
+const STATUS_DELAY_MS = 20_000;
+
+/**
  * Waits until every node of the spec is Ready in Kubernetes, and its kubelet has reported that since it was started:
  * after a power cut, and in a cluster from a backup, the nodes appear Ready long before they are.
  * @param keepsNames the command configures no node, so one with another name would be awaited in vain
@@ -87,6 +93,14 @@ export async function allNodesReady(
     if (since !== undefined) started.set(node.name, since);
     return since !== undefined && (reported ?? 0) > since;
   };
+  const firstRenewed = new Map<string, number>();
+  const hasPosted = ({ name }: CastleNode, posted: Date | undefined, renewed = new Date(0)) => {
+    const first = firstRenewed.get(name) ?? renewed.getTime();
+    firstRenewed.set(name, first);
+    // The time of a status is rounded down to seconds.
+    const isNew = (posted?.getTime() ?? 0) + 1_000 > (started.get(name)?.getTime() ?? 0);
+    return isNew || renewed.getTime() - first >= STATUS_DELAY_MS;
+  };
   const check = async () => {
     const answers = await Promise.all([cluster.nodes(signal), cluster.reports(signal)]).catch(
       ignoreSilentApi,
@@ -96,7 +110,13 @@ export async function allNodesReady(
     const states = await Promise.all(
       castle.nodes.map(async (node) => {
         const unready = whyNotReady(node, nodes);
-        if (unready === undefined && (await isAwake(node, reports.get(node.name)))) return undefined;
+        const [renewed, found] = [reports.get(node.name), nodes.find(({ name }) => name === node.name)];
+        if (
+          unready === undefined &&
+          (await isAwake(node, renewed)) &&
+          hasPosted(node, found?.posted, renewed)
+        )
+          return undefined;
         const others = nodes.filter(({ name, address }) => address === node.address && name !== node.name);
         for (const { name } of keepsNames ? others : [])
           if (await isAwake(node, reports.get(name))) throw renamedError(node, name);
