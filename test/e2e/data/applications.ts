@@ -129,11 +129,18 @@ export class Applications {
   }
 
   /** Asks the servers, because a restored etcd has the status from the time of the backup. */
-  #waitForDatabase(): Promise<void> {
-    return vi.waitFor(async () => {
+  async #waitForDatabase(): Promise<void> {
+    const ready = vi.waitFor(async () => {
       expect(await this.query("select status from pg_stat_wal_receiver", "replica")).toEqual(["streaming"]);
       expect(await this.#kubectl("-n", "db", "get", "cluster/pg")).toContain("Cluster in healthy state");
     }, DATABASE_READY);
+    await ready.catch(async (error: unknown) => {
+      // A twin is gone by the time that the test's diagnostics are collected.
+      const logs = ["logs", "-lcnpg.io/podRole=instance", "--prefix", "--tail=100"];
+      for (const words of [["get", "clusters,pods,pvc", "-o=wide", "--show-labels"], logs])
+        console.log(await this.#kubectl("-n", "db", ...words).catch(String));
+      throw error;
+    });
   }
 
   async #waitForWrites(): Promise<void> {
