@@ -78,3 +78,33 @@ it("a certificate that was Ready only in an earlier generation is pending", () =
   });
   expect(states).toEqual(["pending", "valid"]);
 });
+
+// cert-manager updates Ready before it replaces the failed Issuing condition.
+it.each([
+  ["another issuer", "pending", { issuer: "limited.lan" }],
+  ["other hosts", "pending", { hosts: ["old.lan"] }],
+  ["a new request", "pending", { reason: "Pending" }],
+  ["the same order", "failed", {}],
+])("after an edit, an earlier failure with %s counts as %s", (_, state, given) => {
+  const last = { issuer: "ca.lan", hosts: ["shop.lan"], reason: "Failed", ...given };
+  const { metadata, ...rest } = certificate({
+    lastFailureTime: "2026-01-02T03:00:00Z",
+    conditions: [
+      { type: "Ready", status: "False", observedGeneration: 2 },
+      { type: "Issuing", status: "False", message: "429 rateLimited", observedGeneration: 1 },
+    ],
+  });
+  const found = describeCertificates({
+    ...none,
+    certificates: [{ ...rest, metadata: { ...metadata, generation: 2 } }],
+    requests: [
+      {
+        metadata: owned("shop-1", "shop"),
+        spec: { issuerRef: { name: last.issuer, kind: "ClusterIssuer" } },
+        status: { conditions: [{ type: "Ready", status: "False", reason: last.reason }] },
+      },
+    ],
+    orders: [{ metadata: owned("shop-1-1", "shop-1"), spec: { dnsNames: last.hosts } }],
+  });
+  expect(found).toMatchObject([{ state }]);
+});

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   type Certificate,
   CertificateRequests,
@@ -75,23 +76,41 @@ export function describeCertificates(objects: CertManagerObjects): readonly Cert
       secret: spec.secretName,
       issuer: spec.issuerRef.name,
       ...(status.notAfter === undefined ? {} : { notAfter: status.notAfter }),
-      ...judge(certificate, wait),
+      ...judge(certificate, wait, hasFailedAsSpecified(certificate, request, order)),
     };
   });
 }
 
+/** Whether the last request has failed, and has the certificate's current issuer and hosts. */
+function hasFailedAsSpecified(
+  { spec }: Certificate,
+  request: ObjectOf<typeof CertificateRequests> | undefined,
+  order: ObjectOf<typeof Orders> | undefined,
+): boolean {
+  return (
+    ["Failed", "Denied"].includes(findCondition(request, "Ready")?.reason ?? "") &&
+    isDeepStrictEqual(request?.spec.issuerRef, spec.issuerRef) &&
+    isDeepStrictEqual(new Set((order?.spec ?? spec).dnsNames), new Set(spec.dnsNames))
+  );
+}
+
+/** @param isFailureCurrent cert-manager keeps its backoff after an edit that needs no other order */
 function judge(
   certificate: Certificate,
   wait: string | undefined,
+  isFailureCurrent: boolean,
 ): Pick<CertificateProgress, "error" | "message" | "nextTry" | "state"> {
   const { metadata, status } = certificate;
   const ready = findCondition(certificate, "Ready");
-  if (ready?.observedGeneration !== undefined && ready.observedGeneration < metadata.generation) {
-    return { state: "pending", message: "cert-manager has not seen the change yet" };
-  }
   const isReady = ready?.status === "True";
   const issuing = findCondition(certificate, "Issuing");
   const failed = status.lastFailureTime !== undefined && issuing?.status !== "True";
+  const isOutdated = (condition: typeof ready) =>
+    (condition?.observedGeneration ?? Infinity) < metadata.generation;
+  // Separate controllers update the two conditions.
+  if (isOutdated(ready) || (failed && !isReady && isOutdated(issuing) && !isFailureCurrent)) {
+    return { state: "pending", message: "cert-manager has not seen the change yet" };
+  }
   if (failed) {
     const nextTry = retryTime(status.lastFailureTime ?? "", status.failedIssuanceAttempts);
     const error = issuing?.message ?? wait ?? "cert-manager gives no reason";

@@ -19,12 +19,15 @@ export const Certificates = defineKind(API_VERSION, "Certificate", {
 export type Certificate = ObjectOf<typeof Certificates>;
 
 const conditioned = { status: z.object({ conditions }).prefault({}) };
-export const CertificateRequests = defineKind(API_VERSION, "CertificateRequest", conditioned);
+export const CertificateRequests = defineKind(API_VERSION, "CertificateRequest", {
+  spec: z.object({ issuerRef }).prefault({}),
+  ...conditioned,
+});
 export const Issuers = defineKind(API_VERSION, "Issuer", conditioned);
 export const ClusterIssuers = defineKind(API_VERSION, "ClusterIssuer", conditioned, CLUSTER_WIDE);
 
 const acmeFields = {
-  spec: z.object({ dnsName: text, issuerRef }).prefault({}),
+  spec: z.object({ dnsName: text, dnsNames: listOf(z.string()), issuerRef }).prefault({}),
   status: z.object({ state: text, reason: text }).prefault({}),
 };
 export const Orders = defineKind(`acme.${API_VERSION}`, "Order", acmeFields);
