@@ -1,6 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { castle } from "../../test/fixtures/cli-context.ts";
 import { type DocumentKind, documentShape } from "./documents.ts";
@@ -82,6 +83,17 @@ describe("-o json prints one document of its kind", { timeout }, () => {
     expect(await document("CastleGone", "down")).toMatchObject({ machines: [], exit: 0 });
   });
 });
+
+test.each(["kubeconfig", "events"])(
+  "castle %s writes no file without a cluster",
+  { timeout },
+  async (verb) => {
+    await castle({ cwd }, verb);
+    // A write that the command did not wait for would finish later.
+    await delay(100);
+    expect(readdirSync(cwd)).toEqual(["castle.yaml"]);
+  },
+);
 
 describe("-o json prints an Error document with the exit code", { timeout }, () => {
   test.each([

@@ -37,11 +37,8 @@ export async function prepareAccessFile(
   { lan = false, store = openSecretStore(context), infrastructure, isChecked }: AccessOptions = {},
 ): Promise<AccessFile> {
   const { castle, folder } = context;
-  const [home, stored] = await Promise.all([
-    castleHome(folder, castle.name),
-    requireSecret({ castle, store }, kind),
-  ]);
-  const path = home[kind];
+  const stored = await requireSecret({ castle, store }, kind);
+  const path = (await castleHome(folder, castle.name))[kind];
   if (lan) return { path, content: stored };
   const reachable = infrastructure ?? (await requireInfrastructure(context));
   const content =

@@ -3,7 +3,7 @@ import { findInfrastructure } from "../../context/infrastructure.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { readJournal } from "../../journal/journal.ts";
-import { castleHome } from "../../lifecycle/home.ts";
+import { homeOf } from "../../lifecycle/home.ts";
 import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import {
   type CastleEvent,
@@ -29,10 +29,8 @@ export const listEvents = createCommand(async (context, { file, output, follow, 
   if (follow) assertNoJsonWithFollow(output);
   const castleContext = await loadCastle(context, file);
   const { castle, folder, signal, process } = castleContext;
-  const [clients, home] = await Promise.all([
-    openNodeClients(castleContext),
-    castleHome(folder, castle.name),
-  ]);
+  const home = homeOf(folder, castle.name);
+  const clients = await openNodeClients(castleContext);
   try {
     const pasts = await Promise.all(
       castle.nodes.map(async (node) => ({

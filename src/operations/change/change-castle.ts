@@ -114,13 +114,9 @@ export async function changeCastleUrgently<T>(
     if (signal.aborted || (limits === undefined && !isHypervisorUnusable(error))) throw error;
     const reason =
       late.signal.aborted || !(error instanceof Error) ? "it was not available in time" : error.message;
-    const [home, infrastructure] = await Promise.all([
-      castleHome(folder, castle.name),
-      requireInfrastructure(context),
-    ]);
     const run = createRun(context, {
-      home,
-      infrastructure,
+      infrastructure: await requireInfrastructure(context),
+      home: await castleHome(folder, castle.name),
       programs: UNUSED_PROGRAMS,
       store: openSecretStore(context, report),
     });
