@@ -152,6 +152,10 @@ export const documents = {
           values: values.optional(),
           labelsAndTaints: values.optional().meta({ description: "Changes to its Node object" }),
           restarts: z.boolean().optional().meta({ description: "With reconfigure: the node restarts" }),
+          restartedComponents: z
+            .array(z.string())
+            .optional()
+            .meta({ description: "The components of Kubernetes that restart although the node does not" }),
           deferred: z
             .string()
             .optional()

@@ -30,6 +30,31 @@ export async function bootsOf(castle: CastleCommand, nodes: readonly Node[]): Pr
   );
 }
 
+/** A value that each restart changes, for the kubelets and the pods of the control plane, by COMPONENT-NODE. */
+export async function readComponentStarts(
+  castle: CastleCommand,
+  nodes: readonly Node[],
+): Promise<ReadonlyMap<string, string>> {
+  const output =
+    'jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[*].containerID}{"\\n"}{end}';
+  const pods = await castle.kubectl(
+    "-n",
+    "kube-system",
+    "get",
+    "pods",
+    "-l",
+    "tier=control-plane",
+    "-o",
+    output,
+  );
+  const starts = new Map([...pods.matchAll(/^(\S+) (.*)$/gm)].map(([, pod = "", id = ""]) => [pod, id]));
+  for (const { name } of nodes) {
+    const metrics = await castle.kubectl("get", "--raw", `/api/v1/nodes/${name}/proxy/metrics`);
+    starts.set(`kubelet-${name}`, z.string().parse(/^process_start_time_seconds (.+)$/m.exec(metrics)?.[1]));
+  }
+  return starts;
+}
+
 async function initOf(castle: CastleCommand, vmid: number) {
   const file = join(runcRoot(castle.name), String(vmid), "state.json");
   return record.parse(JSON.parse(await readFile(file, "utf8")));

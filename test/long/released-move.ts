@@ -7,7 +7,7 @@ import { platformImages } from "../../src/platform/components.ts";
 import { testChartFromGit } from "../e2e/apps/web-chart.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
-import { bootsOf, nodesOf, systemsOf } from "../e2e/cluster.ts";
+import { bootsOf, nodesOf, readComponentStarts, systemsOf } from "../e2e/cluster.ts";
 import { stopAfterFailure } from "../e2e/one-castle.ts";
 import { countOrders, type PageVisit, visit } from "../e2e/page-visit.ts";
 import { isResetByMove, watchAddressMoves } from "../fixtures/open-loop/address-moves.ts";
@@ -38,6 +38,7 @@ export function testMoveFrom(
   let blog: BlogCastle;
   let release: Released;
   let page: PageVisit;
+  let announcedRestarts: readonly string[];
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-released");
@@ -79,6 +80,9 @@ export function testMoveFrom(
     const { nodes } = documents.CastlePlan.parse(JSON.parse(stdout));
     expect(nodes).toHaveLength(3);
     expect(nodes.filter(({ change, restarts }) => change !== "none" && restarts !== false)).toEqual([]);
+    announcedRestarts = nodes.flatMap(({ name, restartedComponents = [] }) =>
+      restartedComponents.map((component) => `${component}-${name}`),
+    );
   });
 
   it("moves to the current platform by castle up: no restart, no new certificate, no outage", async () => {
@@ -89,6 +93,7 @@ export function testMoveFrom(
       spec: await readFile(join(castle.folder, "castle.yaml"), "utf8"),
     });
     const before = await look();
+    const starts = await readComponentStarts(castle, nodes);
     expect(before.orders).toBeGreaterThan(0);
     expect(await listOutdatedImages()).toHaveLength(OUTDATED_IMAGES[origin]);
     const listMoves = await watchAddressMoves(lanNamespace(castle.name), blog.ingress);
@@ -107,6 +112,16 @@ export function testMoveFrom(
     const unexplained = answers.filter((answer) => answer.outcome !== "200" && !isResetByMove(answer, moves));
     expect(unexplained, `the address moved at ${moves.join(", ")}`).toEqual([]);
     expect(await look()).toEqual(before);
+    const listRestarts = async () =>
+      [...(await readComponentStarts(castle, nodes))]
+        .filter(([component, start]) => start !== starts.get(component))
+        .map(([component]) => component);
+    console.log(
+      `announced: ${announcedRestarts.join(", ")}; restarted: ${(await listRestarts()).join(", ")}`,
+    );
+    await expect
+      .poll(async () => new Set(await listRestarts()), EVENTUALLY)
+      .toEqual(new Set(announcedRestarts));
     expect(await visit(castle, blog.ingress)).toEqual(page);
     await castle.kubectl("-n", "site-blog", "wait", "certificates", "--all", "--for=condition=Ready");
     expect(await castle.kubectl("get", "deployments", "-A", "-o", "name")).not.toContain("acme");

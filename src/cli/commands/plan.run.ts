@@ -245,6 +245,9 @@ function nodeLines(node: NodePlan): readonly string[] {
             ? `  ~ ${name} would be reconfigured, ${describeRestart(restarts)}:`
             : `  ! ${name} would keep its configuration: ${deferred}`,
           ...values.map((value) => `      ${describeChange({ values: [value] })}`),
+          ...(node.restartedComponents === undefined
+            ? []
+            : [`      the node keeps running, but Talos restarts ${node.restartedComponents.join(", ")}`]),
         ];
       case "foreign":
         return [`  ✗ ${name} would be rejected: ${reason ?? "it belongs to another cluster"}`];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareConfigs, needsReboot } from "./config-diff.ts";
+import { compareConfigs, listRestartedComponents, needsReboot } from "./config-diff.ts";
 
 const findDifferingPaths = (one: string, other: string) => compareConfigs(one, other).map(({ path }) => path);
 
@@ -87,6 +87,25 @@ test.each([
   ["FutureConfig/one", "v1.14.1", true],
 ])("%s on %s needs a reboot: %s", (path, talos, expected) => {
   expect(needsReboot(path, talos)).toBe(expected);
+});
+
+const CONTROL_PLANE = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+
+test.each([
+  ["machine.nodeLabels.wing", []],
+  ["cluster.proxy.mode", []],
+  ["KubeNodeConfig.labels.wing", []],
+  ["machine.kubelet.extraConfig.maxPods", ["kubelet"]],
+  ["KubeletConfig.config.maxPods", ["kubelet"]],
+  ["cluster.apiServer.extraArgs.v", ["kube-apiserver"]],
+  ["KubeAdmissionControlConfig/PodSecurity", ["kube-apiserver"]],
+  ["cluster.controllerManager.extraArgs.v", ["kube-controller-manager"]],
+  ["KubeSchedulerConfig.extraArgs.v", ["kube-scheduler"]],
+  ["cluster.apiServer.certSANs", CONTROL_PLANE],
+  ["cluster.acceptedCAs", ["kubelet", ...CONTROL_PLANE]],
+])("%s restarts %j, and on a worker at most the kubelet", (path, components) => {
+  expect(listRestartedComponents([path], "controlplane")).toEqual(components);
+  expect(listRestartedComponents([path], "worker")).toEqual(components.filter((name) => name === "kubelet"));
 });
 
 test("hides the values of encrypted patches in settings that are public otherwise", () => {

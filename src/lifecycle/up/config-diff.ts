@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import type { CastleNode } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { indexDocuments } from "../../talos/config-edits.ts";
@@ -108,4 +109,38 @@ const REGISTRY_ACCESS = /^(machine\.registries|Registry(Auth|TLS)Config)\b/;
 export function needsReboot(path: string, talos: string): boolean {
   if (APPLIED_LIVE.some((pattern) => pattern.test(path))) return false;
   return !REGISTRY_ACCESS.test(path) || minorOf(talos) < 14;
+}
+
+/** Talos writes the version of these certificates and keys into each static pod of the control plane. */
+const CONTROL_PLANE_SECRETS = [
+  /^cluster\.(acceptedCAs|aggregatorCA|apiServer\.certSANs|ca|controlPlane|serviceAccount|\w+EncryptionSecret)\b/,
+  /^Kube(AggregatorCA|APIServerCA|Cluster|EtcdEncryption|ServiceAccount)Config\b|^KubeAPIServerConfig\.certExtraSANs\b/,
+];
+
+/** The settings that Talos applies by restarting a component of Kubernetes. */
+const RESTARTED_FOR = {
+  kubelet: [
+    /^machine\.(kubelet|network\.hostname)\b|^cluster\.(acceptedCAs|ca|token)\b/,
+    /^(Hostname|KubeAPIServerCA|KubeCredentialProvider|Kubelet)Config\b|^KubeNodeConfig\.nodeIP\b/,
+  ],
+  "kube-apiserver": [
+    /^cluster\.apiServer\b|^Kube(AdmissionControl|APIServer|AuditPolicy|Authentication|Authorizer)Config\b/,
+    ...CONTROL_PLANE_SECRETS,
+  ],
+  "kube-controller-manager": [
+    /^cluster\.controllerManager\b|^KubeControllerManagerConfig\b/,
+    ...CONTROL_PLANE_SECRETS,
+  ],
+  "kube-scheduler": [/^cluster\.scheduler\b|^KubeSchedulerConfig\b/, ...CONTROL_PLANE_SECRETS],
+};
+
+/** The components that restart when a running node applies these settings. */
+export function listRestartedComponents(
+  paths: readonly string[],
+  role: CastleNode["role"],
+): readonly string[] {
+  return Object.entries(RESTARTED_FOR)
+    .filter(([component]) => component === "kubelet" || role === "controlplane")
+    .filter(([, patterns]) => patterns.some((pattern) => paths.some((path) => pattern.test(path))))
+    .map(([component]) => component);
 }

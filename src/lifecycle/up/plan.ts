@@ -19,6 +19,7 @@ import { explainMaintenance, findMaintenance } from "../infrastructure/maintenan
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import { resolveZones } from "../infrastructure/zones.ts";
 import { planNewPlatform, planPlatform, type PlatformPlan } from "../platform/gitops/plan.ts";
+import { listRestartedComponents } from "./config-diff.ts";
 import { getNodeConfig } from "./identity.ts";
 import { planLabelsAndTaints } from "./labels-and-taints.ts";
 import { planNodeChange } from "./node-change.ts";
@@ -47,6 +48,8 @@ export interface NodePlan {
   readonly values?: readonly ValueChange[];
   /** With `reconfigure`: whether the node restarts, for its configuration or for its machine. */
   readonly restarts?: boolean;
+  /** The components of Kubernetes that restart although the node does not. */
+  readonly restartedComponents?: readonly string[];
   /** Why `up` leaves the configuration as it is. */
   readonly deferred?: string;
   readonly reason?: string;
@@ -252,14 +255,17 @@ async function planNode(
       ]);
       const { machine, differences, restarts, deferred } = change;
       const values = differences.map(({ path, from, to }) => ({ name: path, from, to }));
+      const paths = differences.map(({ path }) => path);
+      const restartedComponents = restarts || deferred ? [] : listRestartedComponents(paths, node.role);
       const talos = { running: change.talos, wanted: castle.talos.version };
       const kubernetes = { running: kubeletVersion(active ?? ""), wanted: kubeletVersion(wanted.reveal()) };
       return {
         name,
         change: differences.length === 0 ? "none" : "reconfigure",
-        differences: differences.map(({ path }) => path),
+        differences: paths,
         machine,
         ...(values.length === 0 ? {} : { values, restarts }),
+        ...(restartedComponents.length === 0 ? {} : { restartedComponents }),
         ...(deferred === undefined ? {} : { deferred }),
         ...(talos.running === talos.wanted ? {} : { talos }),
         ...(kubernetes.running === kubernetes.wanted ? {} : { kubernetes }),
