@@ -11,7 +11,7 @@ import { ghostDocuments } from "./documents/ghosts.ts";
 import { labDocuments } from "./documents/lab.ts";
 import { nodeChangeDocuments } from "./documents/moves.ts";
 import { hostsInMaintenance, operateDocuments } from "./documents/operate.ts";
-import { changePlan, CHANGE_KINDS, valueFields } from "./documents/plan.ts";
+import { changePlan, CHANGE_KINDS, machineChange, nodePlan, valueFields } from "./documents/plan.ts";
 import { platformDocuments, platformPlan, platformRaised, platformStatus } from "./documents/platform.ts";
 import { publishDocuments } from "./documents/publish.ts";
 import { secretDocuments } from "./documents/secrets.ts";
@@ -31,18 +31,6 @@ const role = z.enum(["controlplane", "worker"]);
 const pool = z.string().meta({ description: "controlPlanes, workers, or a key of nodes.pools" });
 const warning = z.object({ id: z.string().optional(), message: z.string(), hint: z.string().optional() });
 const path = z.string().meta({ description: "Absolute path of a file" });
-
-const values = z
-  .array(z.object({ name: z.string(), from: z.string(), to: z.string() }))
-  .meta({ description: "Each setting that differs, with its old and new value" });
-
-const change = z.object({
-  address: z.string().meta({ description: "The Terraform resource address" }),
-  title: z.string(),
-  attributes: z.array(z.string()).meta({ description: "The provider's attributes that differ" }),
-  values,
-  restarts: z.boolean().meta({ description: "The change restarts the machine" }),
-});
 
 const partSet = z.enum(["machines", "vms", "cilium", "storage", "platform", ...ADD_ONS]);
 
@@ -131,11 +119,11 @@ export const documents = {
       ground: z.enum(["lab", "rack"]),
       labMissing: z.boolean().meta({ description: "The lab is not running: castle up would start it first" }),
       machines: z.object({
-        creates: z.array(change),
-        updates: z.array(change),
-        replaces: z.array(change),
-        destroys: z.array(change),
-        adopts: z.array(change),
+        creates: z.array(machineChange),
+        updates: z.array(machineChange),
+        replaces: z.array(machineChange),
+        destroys: z.array(machineChange),
+        adopts: z.array(machineChange),
         foreignDevices: z
           .array(z.object({ node: z.string(), key: z.string(), value: z.string() }))
           .meta({ description: "Devices that castle did not add and leaves alone, as Proxmox options" }),
@@ -144,27 +132,7 @@ export const documents = {
       faults: z.array(z.object({ message: z.string(), hint: z.string() })).meta({
         description: "Hypervisor problems that would stop castle up, with the commands that fix them",
       }),
-      nodes: z.array(
-        z.object({
-          name: z.string(),
-          change: z.enum(["configure", "reconfigure", "none", "foreign", "unknown"]),
-          differences: z.array(z.string()).meta({ description: "Paths in the machine configuration" }),
-          values: values.optional(),
-          labelsAndTaints: values.optional().meta({ description: "Changes to its Node object" }),
-          restarts: z.boolean().optional().meta({ description: "With reconfigure: the node restarts" }),
-          restartedComponents: z
-            .array(z.string())
-            .optional()
-            .meta({ description: "The components of Kubernetes that restart although the node does not" }),
-          deferred: z
-            .string()
-            .optional()
-            .meta({ description: "Why castle up does not apply the differences" }),
-          reason: z.string().optional(),
-          talos: z.object({ running: z.string(), wanted: z.string() }).optional(),
-          kubernetes: z.object({ running: z.string(), wanted: z.string() }).optional(),
-        }),
-      ),
+      nodes: z.array(nodePlan),
       podNetwork: z
         .array(z.string())
         .optional()
