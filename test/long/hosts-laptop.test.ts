@@ -113,10 +113,13 @@ describe("the installed package, for an ordinary user with only Node and git", (
     expect(mirror.requests.filter(({ path }) => !/\.mod$|sha256sum/i.test(path))).toEqual([]);
   });
 
-  test("plans a rack with its platform", async () => {
-    const { stdout } = await castle(3, "plan", "--install-tools");
+  test("plans a rack with its platform, although the Image Factory is unreachable", async () => {
+    const { stdout, stderr } = await castle(3, "plan", "--install-tools");
     expect(stdout.match(/fortress-(cp|worker)-\d.* would be created/g)).toHaveLength(5);
     expect(stdout).not.toContain("✗");
+    // The hosts download their image from the factory, so the mirror cannot answer for it.
+    expect(mirror.tunnels.splice(0)).toEqual(["factory.talos.dev:443"]);
+    expect(stderr).toContain("unreachable from this machine; the hosts will request it");
   });
 
   test("renders it, with the same manifests as Go gets", async () => {
@@ -163,7 +166,7 @@ describe("the installed package, for an ordinary user with only Node and git", (
     expect(await registry.client.digest("fortress/blog", digest)).toBe(digest);
   });
 
-  test("has used only the mirror, and lacks only kubectl", async () => {
+  test("has downloaded only from the mirror, and lacks only kubectl", async () => {
     expect((await castle(0, "parts", "pull")).stdout).toContain("Pulled kubectl.");
     expect(mirror.tunnels).toEqual([]);
   });
