@@ -4,12 +4,17 @@ import type { FileChanges } from "./repository.ts";
 
 /** One file, link or submodule in a Git tree. */
 export interface TreeEntry {
-  /** From the root of the repository, with slashes. */
+  /** From the root of the listed tree, with slashes. */
   readonly path: string;
   /** Git's six digits: 100644 a file, 100755 an executable one, 120000 a link, 160000 a submodule. */
   readonly mode: string;
   /** Git's id of the content. */
   readonly id: string;
+}
+
+export interface SizedEntry extends TreeEntry {
+  /** Bytes; 0 for submodules. */
+  readonly size: number;
 }
 
 /** Whether it is executable makes no difference to castle; a link or a submodule does. */
@@ -19,14 +24,19 @@ export function isFile({ mode }: TreeEntry): boolean {
 
 /** Parses the output of `git ls-tree -r -z`: "MODE TYPE ID\tPATH\0". */
 export function parseTree(output: Buffer): readonly TreeEntry[] {
+  return parseSizedTree(output).map(({ path, mode, id }) => ({ path, mode, id }));
+}
+
+/** The same with `--long`, which adds the padded size after the ID. */
+export function parseSizedTree(output: Buffer): readonly SizedEntry[] {
   return output
     .toString("utf8")
     .split("\0")
     .filter((line) => line !== "")
     .map((line) => {
       const tab = line.indexOf("\t");
-      const [mode = "", , id = ""] = line.slice(0, tab).split(" ");
-      return { path: line.slice(tab + 1), mode, id };
+      const [mode = "", , id = "", size = "-"] = line.slice(0, tab).split(/ +/);
+      return { path: line.slice(tab + 1), mode, id, size: size === "-" ? 0 : Number(size) };
     });
 }
 

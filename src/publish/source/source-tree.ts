@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join, posix } from "node:path";
 import { Git } from "../../gitops/git.ts";
+import { parseSizedTree, type SizedEntry } from "../../gitops/tree-entry.ts";
 import { exists } from "../../support/exists.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { formatPaths, type SourceFault } from "./source-fault.ts";
@@ -13,7 +14,7 @@ export interface SourceTree {
   /** Path in the site with a trailing slash; empty for the site itself. */
   readonly at: string;
   /** Without submodules, which are separate. */
-  readonly entries: readonly CommitEntry[];
+  readonly entries: readonly SizedEntry[];
 }
 
 interface SourceTrees {
@@ -128,17 +129,6 @@ async function checkPushed({ git }: SourceRepository, commit: string, place: str
   ];
 }
 
-/** An entry of a commit in the site's folder. */
-interface CommitEntry {
-  /** Relative to the site's folder. */
-  readonly path: string;
-  /** Mode in Git: 100644, 100755 executable, 120000 link, 160000 submodule. */
-  readonly mode: string;
-  readonly id: string;
-  /** Bytes; 0 for submodules. */
-  readonly size: number;
-}
-
 const SUBMODULE = "160000";
 export const LINK = "120000";
 
@@ -147,18 +137,9 @@ async function listCommitEntries(
   repository: SourceRepository,
   commit: string,
   prefix: string,
-): Promise<CommitEntry[]> {
+): Promise<readonly SizedEntry[]> {
   const tree = prefix === "" ? commit : `${commit}:${prefix.replace(/\/$/, "")}`;
-  const output = await runGit(repository, ["ls-tree", "-r", "-z", "-l", "--full-tree", tree]);
-  return output
-    .toString("utf8")
-    .split("\0")
-    .filter((line) => line !== "")
-    .map((line) => {
-      const tab = line.indexOf("\t");
-      const [mode = "", , id = "", size = "0"] = line.slice(0, tab).split(/ +/);
-      return { path: line.slice(tab + 1), mode, id, size: size === "-" ? 0 : Number(size) };
-    });
+  return parseSizedTree(await runGit(repository, ["ls-tree", "-r", "-z", "-l", "--full-tree", tree]));
 }
 
 /** Bytes for one call of Git. */
@@ -167,9 +148,9 @@ const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 /** Reads the content of entries in order and in batches, because a site's pictures may not fit into memory. */
 export async function* readCommitContents(
   repository: SourceRepository,
-  entries: readonly CommitEntry[],
-): AsyncGenerator<readonly [CommitEntry, Buffer]> {
-  let batch: CommitEntry[] = [];
+  entries: readonly SizedEntry[],
+): AsyncGenerator<readonly [SizedEntry, Buffer]> {
+  let batch: SizedEntry[] = [];
   let size = 0;
   for (const entry of entries) {
     batch.push(entry);
@@ -185,8 +166,8 @@ export async function* readCommitContents(
 /** Output of `git cat-file --batch`: "ID TYPE SIZE", a line feed, the content, a line feed. */
 async function* readBatch(
   repository: SourceRepository,
-  entries: readonly CommitEntry[],
-): AsyncGenerator<readonly [CommitEntry, Buffer]> {
+  entries: readonly SizedEntry[],
+): AsyncGenerator<readonly [SizedEntry, Buffer]> {
   if (entries.length === 0) return;
   const input = entries.map(({ id }) => `${id}\n`).join("");
   const output = await runGit(repository, ["cat-file", "--batch"], { input, timeout: 120_000 });
@@ -246,6 +227,6 @@ export async function checkLargeFiles(
 }
 
 /** Minimum bytes of a pointer file: version, hash and size. */
-function isPossiblePointer({ size, mode }: CommitEntry): boolean {
+function isPossiblePointer({ size, mode }: SizedEntry): boolean {
   return mode !== LINK && size >= 120 && size <= MAX_POINTER_BYTES;
 }
