@@ -1,45 +1,24 @@
 import { imageVolumes, talosImage } from "../../src/machines/proxmox/image.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
+import { fortress, fortressNode } from "../fixtures/talos/castle.ts";
 
 function node(role: CastleNode["role"], index: number): CastleNode {
   return {
+    ...fortressNode(role, index),
     name: role === "controlplane" ? `fortress-cp-${index}` : `fortress-worker-${index}`,
-    role,
-    address: `192.168.1.${(role === "controlplane" ? 210 : 213) + index}`,
     mac: `BC:24:11:00:0${role === "controlplane" ? 0 : 1}:0${index}`,
     vmid: (role === "controlplane" ? 8100 : 8103) + index,
     host: `pve${((index - 1) % 3) + 1}`,
     cores: role === "controlplane" ? 2 : 4,
     memory: role === "controlplane" ? 4096 : 8192,
     disk: role === "controlplane" ? 20 : 50,
-    pool: role === "worker" ? "workers" : "controlPlanes",
-    workloads: role === "worker",
-    disks: [],
-    nics: [],
-    pci: [],
-    usb: [],
-    labels: {},
-    taints: [],
-    extensions: [],
-    patches: [],
   };
 }
 
 /** Five machines on three hosts. */
 export function testCastle(change: Partial<Castle> = {}): Castle {
   return {
-    name: "fortress",
-    network: {
-      cidr: "192.168.1.0/24",
-      prefix: 24,
-      gateway: "192.168.1.1",
-      vip: "192.168.1.210",
-      dns: ["192.168.1.1"],
-      ntp: [],
-      cni: "flannel",
-      kubeProxy: true,
-      coreDns: true,
-    },
+    ...fortress,
     nodes: [
       ...[1, 2, 3].map((index) => node("controlplane", index)),
       ...[1, 2].map((index) => node("worker", index)),
@@ -52,8 +31,6 @@ export function testCastle(change: Partial<Castle> = {}): Castle {
       imageDatastore: "local",
       bridge: "vmbr0",
     },
-    talos: { version: "v1.11.5", patches: [], extensions: [], kernelArgs: [] },
-    kubernetes: { version: "v1.34.4" },
     ...change,
   };
 }
