@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { CastleNode } from "../../spec/castle.ts";
+import type { Role } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { indexDocuments } from "../../talos/config-edits.ts";
@@ -135,10 +135,7 @@ const RESTARTED_FOR = {
 };
 
 /** The components that restart when a running node applies these settings. */
-export function listRestartedComponents(
-  paths: readonly string[],
-  role: CastleNode["role"],
-): readonly string[] {
+export function listRestartedComponents(paths: readonly string[], role: Role): readonly string[] {
   return Object.entries(RESTARTED_FOR)
     .filter(([component]) => component === "kubelet" || role === "controlplane")
     .filter(([, patterns]) => patterns.some((pattern) => paths.some((path) => pattern.test(path))))
