@@ -2,6 +2,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { DashboardRun } from "../dashboard/document.ts";
 import { describeRuns, dropNewestRuns, listUnfinished, type UnfinishedRun } from "../dashboard/runs.ts";
+import { ignoreFailure } from "../errors/failure.ts";
 import { type JournalLine, readJournal } from "../journal/journal.ts";
 import { homeOf } from "../lifecycle/home.ts";
 import { findInterrupted, readLedger } from "../lifecycle/infrastructure/ledger/ledger.ts";
@@ -34,7 +35,7 @@ export function createRunReader(): (
     const yesterday = new Date(now().getTime() - DAY_MS).toISOString();
     const key = [state, ...alive, yesterday.slice(0, "2026-12-21T12:00".length)].join(" ");
     if (last?.key !== key) {
-      const interrupted = findInterrupted(await readLedger(home), castle);
+      const interrupted = findInterrupted((await readLedger(home).catch(ignoreFailure)) ?? {}, castle);
       const runs = describeRuns(lines, {
         nodes: castle.nodes.map(({ name }) => name),
         isAlive: (run) => alive.has(identifyRun(run)),

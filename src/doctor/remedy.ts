@@ -1,6 +1,7 @@
 import { Kustomizations } from "../flux/model.ts";
 import { objectShape } from "../kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../platform/app-names.ts";
+import { quoteForShell } from "../support/quote.ts";
 import type { DoctorInput } from "./disease.ts";
 import { findFluxOwner } from "./manifests/flux-objects.ts";
 import { parseObject } from "./manifests/live-objects.ts";
@@ -54,11 +55,6 @@ export function addGitHint(input: RemedyInput, manifest: Manifest, fix: string):
 export function openCommand(origin: string): string {
   const colon = origin.lastIndexOf(":");
   return `\${EDITOR:-vi} +${origin.slice(colon + 1)} ${quoteForShell(origin.slice(0, colon))}`;
-}
-
-/** Quotes a word only if necessary. */
-function quoteForShell(word: string): string {
-  return /^[\w./@%+=:,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 interface GitOrigin {

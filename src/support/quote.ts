@@ -59,3 +59,8 @@ function mask(line: string, patterns: readonly RegExp[], length: number): string
   const masked = patterns.reduce((rest, pattern) => rest.replaceAll(pattern, `$1${STARS}`), line);
   return masked.length <= length ? masked : `${masked.slice(0, length / 2 - 1)}…${masked.slice(-length / 2)}`;
 }
+
+/** Quotes a word only if necessary. */
+export function quoteForShell(word: string): string {
+  return /^[\w./@%+=:,-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
+}

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../../errors/castle-error.ts";
-import { parseJson } from "../../support/json.ts";
+import { readRecord, unreadableRecordError } from "../../secrets/record.ts";
 import { Secret } from "../../support/secret.ts";
 import {
   type Authority,
@@ -42,8 +42,10 @@ const rotationShape = z.object({
   next: authorityShape,
 });
 
+/** @throws CastleError lifecycle/unfinished if the record cannot be read */
 export async function readCaRotation({ store }: Pick<CastleRun, "store">): Promise<CaRotation | undefined> {
-  const { data } = rotationShape.safeParse(parseJson((await store.get("ca-rotation"))?.reveal() ?? ""));
+  const data = await readRecord(store, "ca-rotation", rotationShape);
+  if (data === "unreadable") throw unreadableRecordError("ca-rotation", "the rotation of a CA");
   const bundle = data && (await store.get("talos-secrets"));
   // `rebuild --new-cluster-secrets` abandons a rotation.
   return bundle !== undefined && clusterIdentity(bundle).id === data?.cluster ? data : undefined;

@@ -34,6 +34,7 @@ import { resolveRecipients } from "../backup/recipients.ts";
 
 /** These change who reads the backups and how they are written, so other rotations wait for them. */
 const BLOCKING = ["age-identity", "s3"];
+const blockingShape = z.object({ old: z.unknown().nonoptional(), next: z.unknown().optional() });
 
 export async function openBackupPlace(context: CastleContext, store: SecretStore): Promise<BackupPlace> {
   return { storage: openBackupStorage(await addStoredAccess(context, store)), castle: context.castle.name };
@@ -51,8 +52,7 @@ export async function assertBackupsReady(
 ): Promise<Protection | undefined> {
   const { store } = run;
   for (const other of BLOCKING.filter((name) => name !== credential)) {
-    if ((await readProgress(store, other, z.object({ next: z.unknown().nonoptional() }))) === undefined)
-      continue;
+    if ((await readProgress(store, other, blockingShape))?.next === undefined) continue;
     throw new CastleError("lifecycle/unfinished", {
       message: `The rotation of ${other} was interrupted on cluster ${run.castle.name}`,
       hint: `castle rotate ${other}`,

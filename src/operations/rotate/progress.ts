@@ -2,20 +2,25 @@ import type { z } from "zod";
 import { type Report, runStep } from "../../journal/step.ts";
 import { KubernetesApi } from "../../kubernetes/api.ts";
 import { PROGRESS_PREFIX, type SecretStore, type SecretValues } from "../../secrets/store.ts";
-import { parseJson } from "../../support/json.ts";
+import { readRecord, unreadableRecordError } from "../../secrets/record.ts";
 import { Secret } from "../../support/secret.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { requireApi, withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 type Store = Pick<SecretStore, "get" | "put" | "sync">;
 
-/** What an interrupted rotation has saved. The secret store has it, so that any machine can resume. */
+/**
+ * What an interrupted rotation has saved. The secret store has it, so that any machine can resume.
+ * @throws CastleError lifecycle/unfinished if it cannot be read
+ */
 export async function readProgress<T>(
   store: Pick<Store, "get">,
   credential: string,
   shape: z.ZodType<T>,
 ): Promise<T | undefined> {
-  return shape.safeParse(parseJson((await store.get(`${PROGRESS_PREFIX}${credential}`))?.reveal() ?? ""))
-    .data;
+  const name = `${PROGRESS_PREFIX}${credential}` as const;
+  const progress = await readRecord(store, name, shape);
+  if (progress === "unreadable") throw unreadableRecordError(name, `the rotation of ${credential}`);
+  return progress;
 }
 
 /**

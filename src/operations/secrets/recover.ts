@@ -7,9 +7,11 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { type FileStore, readVersions } from "../../secrets/encrypted-file.ts";
 import { assertNoConflicts, type Conflict, mergeVersions, nameCopy } from "../../secrets/merge.ts";
 import { RECIPIENTS } from "../../secrets/recipients.ts";
+import { FINISHED, isRecordName } from "../../secrets/record.ts";
 import { formerName, isSecretName, type SecretValues } from "../../secrets/store.ts";
 import {
   addFormerIdentities,
+  createEntry,
   EMPTY,
   getSecret,
   isSameCluster,
@@ -216,8 +218,12 @@ export async function planRollback(
   from?: string,
 ) {
   const current = await readCurrentVersion(context);
-  const earlier = selectVersion(await readSavedVersions(context, current, from), id);
-  assertSameCluster(current, earlier);
+  const saved = selectVersion(await readSavedVersions(context, current, from), id);
+  assertSameCluster(current, saved);
+  // A version from before an operation has no record of it.
+  const absent = names.filter((name) => isRecordName(name) && Object.hasOwn(current.entries, name));
+  const finished = Object.fromEntries(absent.map((name) => [name, createEntry(FINISHED, [])]));
+  const earlier = { ...saved, entries: { ...finished, ...saved.entries } };
   const wanted = names.map((name) => {
     const entry = [name, `value-${name}`].find((one) => Object.hasOwn(earlier.entries, one));
     if (entry !== undefined) return entry;
@@ -232,7 +238,7 @@ export async function planRollback(
   const bundle = entries.includes("talos-secrets") ? getSecret(current, "talos-secrets") : undefined;
   const archived = bundle && {
     [formerName(bundle)]: bundle,
-    "ca-rotation": getSecret(earlier, "ca-rotation") ?? new Secret("{}"),
+    "ca-rotation": getSecret(earlier, "ca-rotation") ?? new Secret(FINISHED),
   };
   return { entries, values: { ...archived, ...selectValues(earlier, entries) } };
 }

@@ -1,8 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
+import { CastleError } from "../../../errors/castle-error.ts";
 import type { Castle, CastleNode, Role } from "../../../spec/castle.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { parseJson } from "../../../support/json.ts";
+import { quoteForShell } from "../../../support/quote.ts";
 import type { CastleHome } from "../../home.ts";
 import { API_PORT, apiAddress, apiEndpoint } from "../../../spec/control-planes.ts";
 
@@ -251,13 +253,22 @@ const fileShape = z.object({
 });
 
 /**
- * Reads the cluster's ledger. It is a cache like everything in the cluster's home: a missing or unreadable file counts
- * as empty, and etcd, discovery and Kubernetes are queried instead.
+ * Reads the cluster's ledger. A missing file counts as empty, and etcd, discovery and Kubernetes are queried instead.
+ * @throws CastleError lifecycle/unfinished if it cannot be read
  */
 export async function readLedger({ ledger }: Pick<CastleHome, "ledger">): Promise<Ledger> {
-  const text = await readFile(ledger, "utf8").catch(() => "");
+  const unreadableError = (cause: string, fix: string) =>
+    new CastleError("lifecycle/unfinished", {
+      message: `${ledger} cannot be read (${cause}), so the removal of a node may be unfinished`,
+      hint: `${fix}. To go on without the file: mv ${quoteForShell(ledger)} ${quoteForShell(`${ledger}.old`)}; castle events then shows the last operation, and castle ghosts what it has left`,
+    });
+  const text = await readFile(ledger, "utf8").catch(({ code = "" }: NodeJS.ErrnoException) => {
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw unreadableError(code, "run castle as the user who created the cluster");
+  });
+  if (text === undefined) return EMPTY_LEDGER;
   const parsed = fileShape.safeParse(parseJson(text));
-  if (!parsed.success) return EMPTY_LEDGER;
+  if (!parsed.success) throw unreadableError("not a ledger", "update castle if a newer one has written it");
   const { version: _version, ...found } = parsed.data;
   return found;
 }

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { parseJson } from "../../../support/json.ts";
+import { FINISHED, readRecord, unreadableRecordError } from "../../../secrets/record.ts";
 import { Secret } from "../../../support/secret.ts";
 import { CastleError } from "../../../errors/castle-error.ts";
 import type { CastleRun } from "../../castle-run.ts";
@@ -54,6 +54,14 @@ const noteShape = z.object({
   volumes: z.boolean().optional(),
 });
 
+/** Assumes that nothing is restored yet, so that only a restore or a rebuild goes on, and replaces the record. */
+const UNREADABLE_RESTORE: InterruptedRestore = {
+  verb: "restore",
+  backup: "BACKUP",
+  etcd: true,
+  volumes: true,
+};
+
 /**
  * The interrupted restore; undefined: there is none. It is recorded in the secret store and not in the ledger, because
  * it has to be known on every machine that can create the cluster, and after `castle down`.
@@ -61,8 +69,8 @@ const noteShape = z.object({
 export async function readInterruptedRestore({
   store,
 }: Pick<CastleRun, "store">): Promise<InterruptedRestore | undefined> {
-  const note = await store.get("begun-restore");
-  const { data } = noteShape.safeParse(parseJson(note?.reveal() ?? ""));
+  const data = await readRecord(store, "begun-restore", noteShape);
+  if (data === "unreadable") return UNREADABLE_RESTORE;
   return data === undefined ? undefined : { verb: "restore", ...data };
 }
 
@@ -84,7 +92,7 @@ export async function markRestoreProgress(
   part: "etcd" | "volumes",
 ): Promise<void> {
   const interrupted = await readInterruptedRestore(run);
-  if (interrupted === undefined) return;
+  if (interrupted === undefined || interrupted === UNREADABLE_RESTORE) return;
   const { verb: _, backup, ...pending } = interrupted;
   await markRestoreStarted(run, backup, { ...pending, [part]: undefined });
 }
@@ -94,7 +102,7 @@ export async function markRestoreProgress(
  */
 export async function markRestoreFinished({ store }: Pick<CastleRun, "store">): Promise<void> {
   if ((await readInterruptedRestore({ store })) !== undefined)
-    await store.put({ "begun-restore": new Secret("{}") });
+    await store.put({ "begun-restore": new Secret(FINISHED) });
 }
 
 const HALF_REMOVED = "a node is partially removed";
@@ -117,6 +125,8 @@ export async function assertNothingUnfinished(
   ];
   const unfinished = interrupted.find((one) => one !== undefined && !isOurs(one));
   if (unfinished === undefined) return;
+  if (unfinished === UNREADABLE_RESTORE)
+    throw unreadableRecordError("begun-restore", "a restore", `. Or repeat it: ${resumeCommand(unfinished)}`);
   throw new CastleError("lifecycle/unfinished", {
     message: `castle ${unfinished.verb} was interrupted on cluster ${castle.name}: ${UNFINISHED_REASONS[unfinished.verb]}`,
     hint: resumeCommand(unfinished),

@@ -24,8 +24,11 @@ const ENTRIES = ["gitops-credentials", "gitops-read-token"] as const;
 
 const entriesShape = z.record(z.string(), z.string());
 /** Entries of the store. `old` stays after the rotation, so that castle can tell whether it has been revoked. */
-const progressShape = z.object({ old: entriesShape, next: entriesShape.optional() });
-const labProgressShape = z.object({ labToken: z.string() });
+const serverShape = z.object({ old: entriesShape, next: entriesShape.optional() });
+const labShape = z.object({ labToken: z.string() });
+// A cluster that has changed its Git server may have a record of the other kind, which no longer applies.
+const progressShape = serverShape.or(labShape.transform(() => undefined));
+const labProgressShape = labShape.or(serverShape.transform(() => undefined));
 
 type Entries = z.infer<typeof entriesShape>;
 
