@@ -101,12 +101,26 @@ function openProgress(
   return {
     stop: () => progress.stop(),
     pause: progress.pause,
-    report: (event) =>
+    report: dropRepeatedWarnings((event) =>
       progress.report(
         event.type === "warning" && event.hint !== undefined
           ? { ...event, hint: addFileFlag(event.hint) }
           : event,
       ),
+    ),
+  };
+}
+
+/** Several steps of a command may find the same problem. */
+function dropRepeatedWarnings(report: Report): Report {
+  const seen = new Set<string>();
+  return (event) => {
+    if (event.type === "warning") {
+      const text = `${event.message}\n${event.hint}`;
+      if (seen.has(text)) return;
+      seen.add(text);
+    }
+    report(event);
   };
 }
 
@@ -193,13 +207,13 @@ export function collectWarnings(report: Report): {
   const warnings: Warning[] = [];
   return {
     warnings,
-    report: (event) => {
+    report: dropRepeatedWarnings((event) => {
       if (event.type === "warning") {
         const { message, hint } = event;
         warnings.push({ message, ...(hint === undefined ? {} : { hint }) });
       }
       report(event);
-    },
+    }),
   };
 }
 

@@ -16,6 +16,7 @@ import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
 import type { ClaimState } from "../volumes/claim-text.ts";
 import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
+import { assertAccepted, locateFolder, locateUsualFolder } from "./backup-folder.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 import { isSelectable, nameHypervisor } from "../backup/origin.ts";
 import { isFromFuture } from "../backup/retention.ts";
@@ -24,7 +25,12 @@ import { isFromFuture } from "../backup/retention.ts";
 export function openBackupStorage(context: CastleContext, place?: string): BackupStorage {
   const { castle, cwd, folder } = context;
   if (place !== undefined) return openStorageAt(context, place, cwd);
-  return openStorageAt(context, castle.backup?.to ?? `${castle.name}.backups`, folder);
+  if (castle.backup?.to?.startsWith("s3://") === true)
+    return openStorageAt(context, castle.backup.to, folder);
+  // A mistake in castle.yaml stops only new backups.
+  const { path, problem } = locateUsualFolder(context);
+  if (problem !== undefined) context.report({ type: "warning", ...problem });
+  return createFolderStorage(path);
 }
 
 /** Without a key in the environment, the backups are listed with that of the schedule. */
@@ -65,10 +71,21 @@ interface FoundBackup extends BackupLocation {
 /** Finds a backup by the path or S3 address of its file, which needs no spec. @throws CastleError backup/place */
 export async function findBackupFile(context: HostContext, backup: string): Promise<FoundBackup | undefined> {
   const { cwd } = context;
-  const isInS3 = backup.startsWith("s3://");
-  const path = isInS3 ? backup : resolve(cwd, backup);
-  if (!isInS3 && (backup === "newest" || !(await exists(path)))) return undefined;
-  return { storage: openStorageAt(context, dirname(path), cwd), name: basename(path), argument: path };
+  if (backup === "newest") return undefined;
+  const found = (path: string) => ({
+    storage: openStorageAt(context, dirname(path), cwd),
+    name: basename(path),
+    argument: path,
+  });
+  if (backup.startsWith("s3://")) return found(backup);
+  if (await exists(resolve(cwd, backup))) {
+    const { problem, isRefused } = locateFolder(context, dirname(backup), cwd);
+    if (problem !== undefined && isRefused !== true) context.report({ type: "warning", ...problem });
+    return found(resolve(cwd, backup));
+  }
+  const file = locateFolder(context, backup, cwd);
+  assertAccepted(file);
+  return (await exists(file.path)) ? found(file.path) : undefined;
 }
 
 /**
@@ -127,12 +144,18 @@ export async function readBackup({ storage, name }: BackupLocation): Promise<Buf
   });
 }
 
+/** @throws CastleError backup/place */
 export function openStorageAt(
-  { env, now, signal }: HostContext,
+  { env, now, report, signal }: HostContext,
   place: string,
   folder: string,
 ): BackupStorage {
-  if (!place.startsWith("s3://")) return createFolderStorage(resolve(folder, place));
+  if (!place.startsWith("s3://")) {
+    const found = locateFolder({ env }, place, folder);
+    assertAccepted(found);
+    if (found.problem !== undefined) report({ type: "warning", ...found.problem });
+    return createFolderStorage(found.path);
+  }
   const region = readVariable(env, "AWS_REGION") ?? readVariable(env, "AWS_DEFAULT_REGION") ?? "us-east-1";
   const endpoint =
     readVariable(env, "AWS_ENDPOINT_URL_S3") ??

@@ -20,6 +20,7 @@ import type { Castle } from "../spec/castle.ts";
 import { abortAfter } from "../support/abort-after.ts";
 import { exists } from "../support/exists.ts";
 import { interruptible } from "../support/interruptible.ts";
+import { locateUsualFolder } from "./backup-folder.ts";
 import { type CastleContext, resolvePaths } from "./context.ts";
 
 /** Milliseconds. A repair must not wait for the backup location, which may be down for the same reason. */
@@ -53,6 +54,7 @@ export async function openBackupHistory(
   const usual = join(folder, `${castle.name}.backups`);
   const location = place ?? castle.backup?.to ?? ((await exists(usual)) ? usual : undefined);
   if (location === undefined) return undefined;
+  if (place === undefined && locateUsualFolder(context).isRefused === true) return undefined;
   const { addStoredAccess, openBackupStorage } = await import("./backups.ts");
   const withoutKey = { ...context, env: { ...context.env, AWS_ACCESS_KEY_ID: undefined } };
   const stored = await addStoredAccess(withoutKey, {

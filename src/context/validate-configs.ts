@@ -17,6 +17,7 @@ import { writeFileAtomic } from "../support/write-file.ts";
 import { labEnvironment, type NodeEnvironment, RACK_ENVIRONMENT } from "../talos/node-environment.ts";
 import { findShapeFaults } from "../talos/patch-shapes.ts";
 import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../talos/validate.ts";
+import { locateUsualFolder } from "./backup-folder.ts";
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
 import { assertUnlocked, listLocked } from "../spec/locked-files.ts";
@@ -124,6 +125,15 @@ export function assertNoMistakes(context: SpecSource): void {
       return { ...locateSetting(context, source?.origin, source?.keys ?? path), message, hint };
     });
   throwFaults(faults);
+}
+
+/** @returns a warning if its folder has backups @throws CastleError spec/invalid if `backup.to` is not a usable location */
+export function validateBackupLocation(context: CastleContext): readonly SpecWarning[] {
+  const { problem, isRefused } = locateUsualFolder(context);
+  if (problem === undefined) return [];
+  if (isRefused === true)
+    throwFaults([{ ...locateSetting(context, undefined, ["backup", "to"]), ...problem }]);
+  return [{ id: "backup-location", ...problem }];
 }
 
 async function runValidator(context: CastleContext, talosctl: string): Promise<void> {

@@ -16,7 +16,7 @@ const claims = z
 
 export const backupSection = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
-    "Where castle backup writes its files: a folder, relative to castle.yaml, or s3://BUCKET/PREFIX. Default: NAME.backups.",
+    "Where castle backup writes its files: a folder, relative to castle.yaml or starting with `~/`, or s3://BUCKET/PREFIX. Default: NAME.backups.",
   ),
   schedule: text(/\S/, 'a cron schedule in quotes, such as "0 3 * * *"').describe(
     'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3. Default: never.',

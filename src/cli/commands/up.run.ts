@@ -1,3 +1,4 @@
+import { locateUsualFolder } from "../../context/backup-folder.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { ensurePrerequisites } from "../../context/prerequisites.ts";
 import { assertSecretsUsable } from "../../context/secret-store.ts";
@@ -110,10 +111,12 @@ export async function runUp<P extends ChangePlan>(
   }
 }
 
-function warnOfSpec({ castle, now, report }: CastleContext): void {
+function warnOfSpec(context: CastleContext): void {
+  const { castle, now, report } = context;
+  const { problem = [] } = locateUsualFolder(context);
   const versions = { Talos: [castle.talos.version], Kubernetes: [castle.kubernetes.version] };
   const ended = findEndedSupport(versions, now()).map(describeEndedSupport);
-  for (const { message, hint } of [...specWarnings(castle), ...ended])
+  for (const { message, hint } of [specWarnings(castle), ended, problem].flat())
     report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
 }
 

@@ -1,5 +1,9 @@
 import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
-import { validateConfigsIfPossible, assertVersionsUsable } from "../../context/validate-configs.ts";
+import {
+  validateBackupLocation,
+  validateConfigsIfPossible,
+  assertVersionsUsable,
+} from "../../context/validate-configs.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { listPhysical } from "../../spec/metal.ts";
@@ -27,7 +31,11 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   const { castle } = castleContext;
   assertVersionsUsable(castleContext);
   assertValuesSet(castle);
-  const specWarnings = [...warnings(castle), ...(await validateConfigsIfPossible(castleContext))];
+  const specWarnings = [
+    ...warnings(castle),
+    ...validateBackupLocation(castleContext),
+    ...(await validateConfigsIfPossible(castleContext)),
+  ];
   const nodes = castle.nodes.map(({ name, role, pool, address, host, vmid, mac, nics }) => ({
     name,
     role,

@@ -1,7 +1,7 @@
-import { resolve } from "node:path";
 import { backupFileName } from "../../backup/file-name.ts";
 import { sendPing, warnOfPing } from "../../backup/ping.ts";
 import type { Retention } from "../../backup/retention.ts";
+import { assertAccepted, locateUsualFolder } from "../../context/backup-folder.ts";
 import { type BackupLocation, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { requireInfrastructure } from "../../context/infrastructure.ts";
@@ -100,6 +100,7 @@ export async function planBackup(
 }
 
 function openTarget(context: CastleContext, options: BackupOptions) {
+  if (options.to === undefined) assertAccepted(locateUsualFolder(context));
   const storage = openBackupStorage(context, options.to);
   const isUsual = options.to === undefined || describeUsualPlace(context) === storage.description;
   return {
@@ -110,9 +111,9 @@ function openTarget(context: CastleContext, options: BackupOptions) {
 }
 
 /** Needs no S3 key. */
-function describeUsualPlace({ castle: { backup, name }, folder }: CastleContext): string {
-  const place = backup?.to ?? `${name}.backups`;
-  return place.startsWith("s3://") ? place.replace(/\/+$/, "") : resolve(folder, place);
+function describeUsualPlace(context: CastleContext): string {
+  const to = context.castle.backup?.to;
+  return to?.startsWith("s3://") === true ? to.replace(/\/+$/, "") : locateUsualFolder(context).path;
 }
 
 /** @param backup undefined for another location, such as an archive, where only flags delete backups */

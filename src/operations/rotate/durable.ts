@@ -1,5 +1,5 @@
 import { access, constants } from "node:fs/promises";
-import { dirname, relative, resolve } from "node:path";
+import { dirname, relative } from "node:path";
 import { type CastleContext, resolvePaths } from "../../context/context.ts";
 import { nameOrigin, openBackupHistory, openLocalHistory } from "../../context/secret-history.ts";
 import { openStoreFile } from "../../context/secret-store.ts";
@@ -14,6 +14,7 @@ import { isCi } from "../../support/ci.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
+import { locateUsualFolder } from "../../context/backup-folder.ts";
 import { openBackupStorage } from "../../context/backups.ts";
 
 export interface KeyLossFlags {
@@ -80,7 +81,7 @@ async function listDurable(context: CastleContext, version: Version): Promise<re
   if (history === undefined || files === undefined) return local;
   if (to.startsWith("s3://")) return [...local, history];
   // A job may have created the folder on its own disk, with the one version that it has checked out.
-  const isOutside = relative(folder, resolve(folder, to)).startsWith("..");
+  const isOutside = relative(folder, locateUsualFolder(context).path).startsWith("..");
   const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
   return isLasting ? [...local, history] : local;
 }
