@@ -26,15 +26,36 @@ export function isSameOrigin(one: Origin | undefined, other: Origin): boolean {
   return one?.cluster === other.cluster && one.hypervisor === other.hypervisor;
 }
 
+/** The cluster that reads backups. It lacks `cluster` if its secrets are unknown. */
+export type Reader = Pick<Origin, "hypervisor"> & { readonly cluster?: string | undefined };
+
 /**
  * Whether a command may select the backup without being given its name. A cluster that has moved to other hosts gets its
  * backups, and so does a lab that tries them out. No other cluster gets a lab's.
- * @param reader without `cluster` if its secrets are unknown
  */
-export function isSelectable(
-  origin: Origin | undefined,
-  reader: Pick<Origin, "hypervisor"> & { readonly cluster?: string | undefined },
-): boolean {
+export function isSelectable(origin: Origin | undefined, reader: Reader): boolean {
   if (origin === undefined || origin.hypervisor === reader.hypervisor) return true;
   return (!isLab(origin) || isLab(reader)) && origin.cluster === (reader.cluster ?? origin.cluster);
+}
+
+/** 0: the reader itself. 1: its ID on other hosts. 2: another ID on its hosts, as before new secrets. 3: neither. */
+export function measureDistance({ cluster, hypervisor }: Origin, reader: Reader): number {
+  return (cluster === (reader.cluster ?? cluster) ? 0 : 2) + (hypervisor === reader.hypervisor ? 0 : 1);
+}
+
+/**
+ * Puts the backups of the nearest origin first, with those whose origin is not recorded. The others follow, because
+ * they may have a claim's only copy.
+ */
+export function sortByOrigin<T extends { readonly origin?: Origin | undefined }>(
+  backups: readonly T[],
+  reader: Reader,
+): readonly T[] {
+  const nearest = Math.min(...backups.map(({ origin }) => (origin ? measureDistance(origin, reader) : 3)));
+  const rank = ({ origin }: T) => (origin === undefined ? nearest : measureDistance(origin, reader));
+  return backups.toSorted((one, other) => rank(one) - rank(other));
+}
+
+export function describeOrigin({ cluster, hypervisor }: Origin): string {
+  return `cluster ID ${cluster.slice(0, 8)} on ${hypervisor === "none" ? "physical machines" : hypervisor}`;
 }

@@ -14,11 +14,19 @@ import type { SecretStore } from "../secrets/store.ts";
 import { exists } from "../support/exists.ts";
 import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
+import { clusterIdentity } from "../talos/cluster-identity.ts";
 import type { ClaimState } from "../volumes/claim-text.ts";
 import { readStoredAccess, type S3Access } from "../volumes/schedule/settings.ts";
 import { assertAccepted, locateFolder, locateUsualFolder } from "./backup-folder.ts";
 import type { CastleContext, HostContext } from "./context.ts";
-import { isSelectable, nameHypervisor } from "../backup/origin.ts";
+import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
+import {
+  describeOrigin,
+  isSelectable,
+  measureDistance,
+  nameHypervisor,
+  sortByOrigin,
+} from "../backup/origin.ts";
 import { isFromFuture } from "../backup/retention.ts";
 
 /** The given place, else that of the spec, else NAME.backups next to the spec. @throws CastleError backup/place */
@@ -106,9 +114,10 @@ export async function findBackup(
   });
   if (backup !== "newest") return found(backup);
   const stored = await readBackups(storage, castle.name, 0);
-  const [newest] = selectBackups(context, stored);
-  if (stored[0] !== newest) {
-    const message = `${stored[0]?.name} does not count as the newest backup: it is from a lab, or dated in the future`;
+  const selectable = selectBackups(context, stored);
+  const [newest] = preferOwnBackups(context, selectable, await readClusterId(context));
+  if (stored[0] !== undefined && !selectable.includes(stored[0])) {
+    const message = `${stored[0].name} does not count as the newest backup: it is from a lab, or dated in the future`;
     context.report({ type: "warning", message, hint: "to use it, specify its name" });
   }
   if (newest !== undefined) return found(newest.name);
@@ -120,6 +129,7 @@ export async function findBackup(
 
 /**
  * Leaves out the backups that only their name selects: other clusters', and those that are dated in the future.
+ * Of the rest, the cluster's own come first.
  * @param cluster this cluster's ID, if it is known
  */
 export function selectBackups(
@@ -129,9 +139,41 @@ export function selectBackups(
 ): readonly StoredBackup[] {
   const reader = { hypervisor: nameHypervisor(castle), cluster };
   const selectable = backups.filter(({ origin }) => isSelectable(origin, reader));
-  // Then it is this machine's clock that is wrong.
-  if (selectable.every((backup) => isFromFuture(backup, now()))) return selectable;
-  return selectable.filter((backup) => !isFromFuture(backup, now()));
+  const past = selectable.filter((backup) => !isFromFuture(backup, now()));
+  // If all are in the future, it is this machine's clock that is wrong.
+  return sortByOrigin(past.length === 0 ? selectable : past, reader);
+}
+
+/** Puts the cluster's own backups first. Warns if that passes over a newer one, or if it has none of its own. */
+export function preferOwnBackups(
+  { castle, report }: Pick<CastleContext, "castle" | "report">,
+  backups: readonly StoredBackup[],
+  cluster: string | undefined,
+): readonly StoredBackup[] {
+  const reader = { hypervisor: nameHypervisor(castle), cluster };
+  const byDate = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+  const sorted = sortByOrigin(byDate, reader);
+  const [[newest], [chosen]] = [byDate, sorted];
+  if (newest?.origin !== undefined && newest !== chosen) {
+    const message = `${newest.name} is newer than ${chosen?.name}, but is passed over: it is from another origin, ${describeOrigin(newest.origin)}`;
+    report({ type: "warning", message, hint: "to use it, specify its name" });
+  }
+  if (chosen?.origin !== undefined && measureDistance(chosen.origin, reader) > 0) {
+    const message = `The newest backup, ${chosen.name}, is from another origin, ${describeOrigin(chosen.origin)}`;
+    const hint = "this is expected after a move or new cluster secrets; castle backup list shows the origins";
+    report({ type: "warning", message, hint });
+  }
+  return sorted;
+}
+
+/** Undefined if the secrets are missing or cannot be read. Never creates an age identity. */
+async function readClusterId(context: CastleContext): Promise<string | undefined> {
+  const read = async () => {
+    await loadUserIdentity(context, "The secret store");
+    const bundle = await (context.urgentStore ?? openSecretStore(context)).get("talos-secrets");
+    return bundle && clusterIdentity(bundle).id;
+  };
+  return read().catch(ignoreFailure);
 }
 
 /** @throws CastleError backup/not-found */
@@ -204,7 +246,9 @@ const LIST_TIMEOUT_MS = 4_000;
 /** @param claims those that the cluster has now */
 export function summarizeBackups(listing: BackupListing, claims: readonly ClaimState[]): BackupsExamination {
   if ("silent" in listing) return listing;
-  const { place, backups } = listing;
+  const { place } = listing;
+  // Those that are newer than the first are another cluster's.
+  const backups = listing.backups.filter(({ taken }) => taken <= (listing.backups[0]?.taken ?? taken));
   const proofs = backups.flatMap(({ proof }) => (proof === undefined ? [] : Date.parse(proof.at)));
   const proved = backups.find(({ proof }) => proof !== undefined);
   const lacking = [
@@ -242,12 +286,12 @@ type BackupListing =
   | { readonly place: string; readonly backups: readonly StoredBackup[] }
   | { readonly silent: string };
 
-/** Reads the volumes of the newest backup and of the newest verified one, wherever they were in the storage's list. */
+/** Reads the volumes of the wanted backups. */
 function addVolumes(
   storage: BackupStorage,
   backups: readonly StoredBackup[],
+  wanted: ReadonlySet<StoredBackup | undefined>,
 ): Promise<readonly StoredBackup[]> {
-  const wanted = new Set([backups[0], backups.find(({ proof }) => proof !== undefined)]);
   const complete = async (backup: StoredBackup) => {
     if (!wanted.has(backup) || backup.volumes !== undefined) return backup;
     const text = await storage.read(volumesFileName(backup.name));
@@ -256,22 +300,23 @@ function addVolumes(
   return Promise.all(backups.map(complete));
 }
 
-/** @param detailed as in `readBackups` */
+/** In the order of `preferOwnBackups`. @param detailed how many of them get their `volumes`; by default, all */
 export async function listWithinTimeout(
   context: CastleContext,
   detailed?: number,
   { withVerified = false } = {},
 ): Promise<BackupListing> {
+  const cluster = await readClusterId(context);
   const timeout = AbortSignal.timeout(LIST_TIMEOUT_MS);
   const silent = { silent: `the backup storage did not respond within ${LIST_TIMEOUT_MS / 1000} s` };
   const list = async (): Promise<BackupListing> => {
     const signal = AbortSignal.any([context.signal, timeout]);
     const storage = openBackupStorage({ ...context, signal });
-    const backups = selectBackups(context, await readBackups(storage, context.castle.name, detailed));
-    return {
-      place: storage.description,
-      backups: withVerified ? await addVolumes(storage, backups) : backups,
-    };
+    const stored = await readBackups(storage, context.castle.name, detailed);
+    const backups = preferOwnBackups(context, selectBackups(context, stored), cluster);
+    const verified = withVerified ? backups.find(({ proof }) => proof !== undefined) : undefined;
+    const wanted = new Set([...backups.slice(0, detailed ?? 0), verified]);
+    return { place: storage.description, backups: await addVolumes(storage, backups, wanted) };
   };
   return Promise.race([list(), delay(LIST_TIMEOUT_MS, silent, { ref: false })]).catch((error: unknown) => {
     if (error instanceof CastleError && !context.signal.aborted) return { silent: error.message };
