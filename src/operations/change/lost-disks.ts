@@ -7,6 +7,7 @@ import {
   addStoredAccess,
   listWithinTimeout,
   openBackupStorage,
+  preferOwnBackups,
   selectBackups,
 } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -46,7 +47,7 @@ export async function warnOfLostDisks(
   });
 }
 
-/** The backups that may supply this cluster's volumes, with their lists. */
+/** The backups that may supply this cluster's volumes, with their lists, its own first. */
 export async function listOwnBackups(
   context: CastleContext,
   storage: BackupStorage,
@@ -59,12 +60,9 @@ export async function listOwnBackups(
   const backups =
     identity === undefined ? stored : await completeBackups(storage, stored, { identity, saves: false });
   const bundle = await openSecretStore(context).get("talos-secrets");
-  const own = new Set(
-    [bundle && clusterIdentity(bundle).id, ...formerClusters].flatMap((id) =>
-      selectBackups(context, backups, id),
-    ),
-  );
-  return backups.filter((backup) => own.has(backup));
+  const cluster = bundle && clusterIdentity(bundle).id;
+  const own = new Set([cluster, ...formerClusters].flatMap((id) => selectBackups(context, backups, id)));
+  return preferOwnBackups(context, [...own], cluster);
 }
 
 /** The volumes of data disks that these backups have read last, by claim, unless a later one has found them deleted. */

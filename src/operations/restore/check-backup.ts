@@ -31,7 +31,7 @@ export async function checkBackup(
     const [bundle, stored, backups] = [
       contents.secrets.get("talos-secrets"),
       await store.get("talos-secrets"),
-      selectBackups(context, await readBackups(location.storage, castle.name, 0)),
+      selectBackups(context, await readBackups(location.storage, castle.name, 0), contents.manifest.cluster),
     ];
     if (bundle === undefined) {
       throw new CastleError("backup/damaged", {
