@@ -204,6 +204,7 @@ const regularSuites: readonly Suite[] = [
     tests: ["test/contract/saved-claims", "test/e2e/data*"],
     covers: [
       "src/{volumes,agent,lifecycle/{backup,volumes},operations/restore}/**",
+      "src/operations/change/{backup-copies,*-claims,*-restores,claim-recovery}.ts",
       "src/operations/rehearsal/twin-volumes*",
       "test/fixtures/data/**",
     ],

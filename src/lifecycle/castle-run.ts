@@ -1,3 +1,4 @@
+import type { SavedClaim } from "../backup/contents.ts";
 import type { CastleError } from "../errors/castle-error.ts";
 import type { RegistryClient } from "../image/registry-client.ts";
 import type { Report } from "../journal/step.ts";
@@ -6,7 +7,8 @@ import type { MachineRun } from "../machines/provider.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { Secret } from "../support/secret.ts";
-import type { Copies } from "../volumes/claims/copies.ts";
+import type { OpenCopies } from "../volumes/claims/copies.ts";
+import type { Copy } from "../volumes/claims/volume-content.ts";
 import type { RecoveryHold } from "../volumes/holds.ts";
 import type { VolumeRestore } from "../volumes/restore-plan.ts";
 import type { Effect } from "./effects.ts";
@@ -122,11 +124,18 @@ export interface PlatformInputs {
 
 /** How `up` finds the data of the claims that have a recovery hold, and where it reports. */
 export interface ClaimRecovery {
-  /** @param backup a path or an address; by default the newest. Undefined: there is none. @throws CastleError backup/… */
-  readonly openCopies: (backup?: string) => Promise<Copies | undefined>;
+  readonly openCopies: OpenCopies;
+  /** The names of those claims of a new etcd that need a hold. */
+  readonly selectWaiting: (claims: readonly SavedClaim[]) => Promise<readonly string[]>;
+  /** Adds the restores that the plan has not foreseen to it. @throws CastleError lifecycle/needs-yes */
+  readonly planHolds: (holds: readonly RecoveryHold[]) => Promise<void>;
+  /** The snapshot that the plan restores to this claim. @throws CastleError backup/… if the backups cannot be read */
+  readonly findCopy: (claim: string) => Promise<Copy | undefined>;
   /** Places the holds that could not be placed before the API responded. */
   readonly hold?: (api: KubernetesApi) => Promise<unknown>;
   readonly results: VolumeRestore[];
+  /** The claims that were restored, or did not need it. */
+  readonly checked: Set<string>;
   /** These claims keep their holds. The command fails after its other work. */
   readonly failures: { readonly holds: readonly RecoveryHold[]; readonly error: CastleError }[];
 }

@@ -38,7 +38,26 @@ const VOLUME_ACTIONS = {
   "lose-volume-copy": "delete one copy of the volumes",
   "overwrite-volume": "overwrite the volumes",
   "write-volume": "copy the volumes",
+  "orphan-volume": "leave these volumes without their claims, which the backup lacks:",
+  "check-volume": "keep pods waiting until castle has checked the volumes",
 } as const;
+
+/** A claim gets the data of one snapshot before its pods start. Nothing else lets castle write a backup to a volume. */
+export interface RestoreEffect {
+  readonly kind: "restore-volume";
+  readonly claim: string;
+  readonly snapshot: string;
+  /** When the snapshot was taken, ISO 8601. */
+  readonly taken: string;
+  /** The path or address of the backup with which the snapshot was opened. */
+  readonly backup: string;
+  /** The data may have survived. If the volume has files, it keeps them. */
+  readonly ifEmpty?: true;
+  /** The command ends before that; `castle up` restores it. */
+  readonly deferred?: true;
+  /** Describes the writer of the snapshot, if that is another cluster or hypervisor. */
+  readonly origin?: string;
+}
 
 /** One thing that a command does. Guards, the question, and `--dry-run` work from these alone. */
 export type Effect =
@@ -60,6 +79,7 @@ export type Effect =
       readonly key?: string;
     }
   | { readonly kind: "replace-value"; readonly name: string }
+  | RestoreEffect
   | { readonly kind: "lose-user-volume"; readonly node: string; readonly volume: string }
   | {
       readonly kind: keyof typeof VOLUME_ACTIONS;
@@ -67,6 +87,8 @@ export type Effect =
       readonly claim: string;
       /** The PersistentVolume, if it is known. */
       readonly volume?: string | undefined;
+      /** Only this folder of the volume, which another claim uses too. */
+      readonly folder?: string;
     };
 
 export type EffectKind = Effect["kind"];
@@ -127,7 +149,8 @@ function losesData({ kind }: Effect): boolean {
 
 /** Whether it is marked in a plan, and printed as a warning with --yes. */
 export function needsWarning(effect: Effect): boolean {
-  return losesData(effect) || hasEffect([effect], "replace-value", "assume-placeholders");
+  if (effect.kind === "restore-volume") return effect.origin !== undefined;
+  return losesData(effect) || hasEffect([effect], "replace-value", "assume-placeholders", "orphan-volume");
 }
 
 /** Whether the user has to agree to it. */
@@ -156,6 +179,37 @@ export function assertPlanned(
   });
 }
 
+export function findRestore(effects: readonly Effect[], claim: string): RestoreEffect | undefined {
+  return effects.find((one): one is RestoreEffect => one.kind === "restore-volume" && one.claim === claim);
+}
+
+/** Whether the plan replaces all data of the claim. */
+export function isOverwritten(effects: readonly Effect[], claim: string): boolean {
+  return effects.some(
+    (one) => one.kind === "overwrite-volume" && one.claim === claim && one.folder === undefined,
+  );
+}
+
+/**
+ * The code that writes a backup to a volume calls this first.
+ * @throws CastleError lifecycle/unplanned
+ */
+export function assertRestorePlanned(
+  { effects = [] }: { readonly effects?: readonly Effect[] | undefined },
+  {
+    claim,
+    snapshot,
+    hasData,
+  }: { readonly claim: string; readonly snapshot: string; readonly hasData: boolean },
+): void {
+  const isPlanned = findRestore(effects, claim)?.snapshot === snapshot;
+  if (isPlanned && (!hasData || isOverwritten(effects, claim))) return;
+  throw new CastleError("lifecycle/unplanned", {
+    message: `The plan did not include ${isPlanned ? "overwriting" : `restoring the snapshot ${snapshot.slice(0, 8)} to`} ${claim}, so castle stopped`,
+    hint: "run the same command again, which makes a new plan",
+  });
+}
+
 /** One phrase for each action, which completes "This will …". */
 export function describeEffects(effects: readonly Effect[]): readonly string[] {
   const actions = new Map<string, string[]>();
@@ -165,7 +219,11 @@ export function describeEffects(effects: readonly Effect[]): readonly string[] {
 }
 
 function splitEffect(effect: Effect): readonly [action: string, ...objects: string[]] {
-  if ("claim" in effect) return [VOLUME_ACTIONS[effect.kind], nameVolume(effect)];
+  if (effect.kind === "restore-volume") return [describeRestore(effect), effect.claim];
+  if ("claim" in effect) {
+    const part = effect.folder === undefined ? "" : ` (only its folder ${effect.folder})`;
+    return [VOLUME_ACTIONS[effect.kind], nameVolume(effect) + part];
+  }
   if (effect.kind === "replace-value") return ["replace the stored value of", effect.name];
   if (!("node" in effect)) return [CLUSTER_ACTIONS[effect.kind]];
   const { node } = effect;
@@ -179,6 +237,11 @@ function splitEffect(effect: Effect): readonly [action: string, ...objects: stri
   if (effect.kind === "lose-user-volume")
     return ["lose the volumes that are encrypted with lockToState or a TPM:", `${effect.volume} on ${node}`];
   return [NODE_ACTIONS[effect.kind], node];
+}
+
+function describeRestore({ taken, ifEmpty, deferred, origin }: RestoreEffect): string {
+  const backup = `the backup of ${taken}${origin === undefined ? "" : ` from another origin, ${origin},`}`;
+  return `${deferred ? "let castle up restore" : "restore"} ${backup} to these volumes${ifEmpty ? " if they are empty" : ""}:`;
 }
 
 /** For example "pvc-1 (blog/data)". */

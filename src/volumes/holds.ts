@@ -13,6 +13,7 @@ import { interruptible } from "../support/interruptible.ts";
 import { parseJson } from "../support/json.ts";
 import { poll } from "../support/poll.ts";
 import { sha256 } from "../support/sha256.ts";
+import { nameSaved, readDefinitions } from "./claims/definitions.ts";
 import { wakeControllers } from "./consumers.ts";
 import { type Claim, formatClaim, parseClaim, STORAGE_NAMESPACE, TEMPORARY_LABEL } from "./layout.ts";
 import { DELETABLE } from "./persistent-volumes.ts";
@@ -36,8 +37,12 @@ const recoveryShape = z.object({
   backup: z.string().optional(),
   /** The claim in that backup, if the user has named it. */
   source: z.string().optional(),
-  /** The user has agreed to replace the volume's data. */
+  /** The snapshot that a plan has chosen. */
+  snapshot: z.string().optional(),
+  /** The user has asked to replace the volume's data. A later run needs their agreement again. */
   overwrites: z.boolean().optional(),
+  /** The backup's data may have begun to take the place of the former data. */
+  isSwapping: z.boolean().optional(),
   /** The volume's nodes are new or wiped. */
   isLost: z.boolean().optional(),
   /** The PersistentVolume that the claim has to give up. */
@@ -71,13 +76,33 @@ const EFFECT_TIMEOUT_MS = 30_000;
 export async function listHolds(api: KubernetesApi, signal: AbortSignal): Promise<readonly Hold[]> {
   // Kubernetes serves them from 1.30 on.
   const policies = (await listIfServed(api, Policies, { labelSelector: LABEL, signal })) ?? [];
-  return policies.flatMap(({ metadata: { annotations } }) => {
+  const holds: Hold[] = [];
+  for (const { name, annotations } of policies.map(({ metadata }) => metadata)) {
     const claim = parseClaim(annotations[CLAIM] ?? "");
-    const recovery = recoveryShape.safeParse(parseJson(annotations[RECOVERY] ?? "")).data;
-    return claim === undefined
-      ? []
-      : [{ claim, command: annotations[COMMAND] ?? "", ...(recovery && { recovery }) }];
-  });
+    if (claim === undefined) continue;
+    const recovery = name.startsWith("castle-recovery-")
+      ? (recoveryShape.safeParse(parseJson(annotations[RECOVERY] ?? "")).data ??
+        (await reconstructRecovery(api, claim, signal)))
+      : undefined;
+    holds.push({ claim, command: annotations[COMMAND] ?? "", ...(recovery && { recovery }) });
+  }
+  return holds;
+}
+
+/** For a hold whose record cannot be read. The volume keeps its data, and gets the newest backup's if it has none. */
+async function reconstructRecovery(api: KubernetesApi, claim: Claim, signal: AbortSignal): Promise<Recovery> {
+  const saved = (await readDefinitions(api, signal)).find((one) => nameSaved(one) === formatClaim(claim));
+  return { saved: saved ?? savedClaimShape.parse({ claim: { metadata: claim, spec: {} }, namespace: {} }) };
+}
+
+/** Replaces what a later run reads from the hold. */
+export async function updateRecovery(
+  api: KubernetesApi,
+  hold: RecoveryHold,
+  signal: AbortSignal,
+): Promise<void> {
+  const annotations = { [RECOVERY]: JSON.stringify(hold.recovery) };
+  await patchObject(api, Policies, { name: holdName(hold), signal }, { metadata: { annotations } });
 }
 
 export async function listRecoveries(
@@ -121,12 +146,14 @@ export async function releaseHolds(
   onAdmitted?: () => Promise<void>,
 ): Promise<void> {
   if (holds.length === 0) return;
-  for (const hold of holds) {
-    const key = { name: holdName(hold), signal };
+  for (const { recovery, ...hold } of holds) {
     // If this run is killed, the next one must not overwrite what the pods write from now on.
-    const annotations = { [RECOVERY]: JSON.stringify({ ...hold.recovery, overwrites: false }) };
-    if (hold.recovery?.overwrites === true)
-      await patchObject(api, Policies, key, { metadata: { annotations } });
+    if (recovery?.overwrites === true)
+      await updateRecovery(
+        api,
+        { ...hold, recovery: { saved: recovery.saved, pods: recovery.pods } },
+        signal,
+      );
   }
   for (const hold of holds) await remove(api, Bindings, { name: holdName(hold), signal });
   await waitForEffect(api, holds, false, signal);

@@ -117,7 +117,7 @@ function isLocatedByLabels(spec: VolumeObject["spec"], nodes: readonly string[])
 }
 
 /** Its data is on whichever node its pods run on. */
-function isUnpinned(spec: VolumeObject["spec"]): boolean {
+export function isUnpinned(spec: VolumeObject["spec"]): boolean {
   return "hostPath" in spec && spec.nodeAffinity === undefined;
 }
 

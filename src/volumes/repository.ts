@@ -145,12 +145,20 @@ export async function assertRepositoryOpens(
   repository: VolumeRepository,
   snapshots: readonly string[],
 ): Promise<void> {
-  const { storage, castle, key } = repository;
   if (!(await isInitialized(repository))) throw missingRepositoryError(repository);
-  const read = (path: string) => storage.read(`${castle}.volumes/${path}`);
-  if (!(await readKeyFiles(repository)).some(({ opens }) => opens(key))) throw wrongKeyError(repository);
+  if (!(await readKeyFiles(repository)).some(({ opens }) => opens(repository.key)))
+    throw wrongKeyError(repository);
+  await assertSnapshotsExist(repository, snapshots);
+}
+
+/** @throws CastleError backup/damaged, backup/place */
+export async function assertSnapshotsExist(
+  repository: VolumeRepository,
+  snapshots: readonly string[],
+): Promise<void> {
+  const { storage, castle } = repository;
   for (const id of snapshots) {
-    if (sha256((await read(`snapshots/${id}`)) ?? "") !== id) {
+    if (sha256((await storage.read(`${castle}.volumes/snapshots/${id}`)) ?? "") !== id) {
       throw damagedRepositoryError(repository, `snapshot ${id.slice(0, 8)} is missing or was changed`);
     }
   }

@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import type { SavedClaim } from "../../src/backup/contents.ts";
 import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { CastleError } from "../../src/errors/castle-error.ts";
 import { Namespaces, ServiceAccounts } from "../../src/kubernetes/model/core.ts";
@@ -9,8 +10,11 @@ import { createObject, patchObject } from "../../src/kubernetes/model/write.ts";
 import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
 import { recoverClaims } from "../../src/lifecycle/volumes/recover-claims.ts";
 import { recreateClaims, saveClaims } from "../../src/lifecycle/volumes/saved-claims.ts";
-import { LostClaims } from "../../src/operations/change/lost-claims.ts";
+import { decideRestores, listRestoreEffects } from "../../src/operations/change/decide-restores.ts";
+import { holdClaims, listHeldClaims } from "../../src/operations/change/hold-claims.ts";
 import { Secret } from "../../src/support/secret.ts";
+import { sha256 } from "../../src/support/sha256.ts";
+import type { OpenCopies } from "../../src/volumes/claims/copies.ts";
 import { detachDefinition, nameSaved, readDefinitions } from "../../src/volumes/claims/definitions.ts";
 import { withBackupLease } from "../../src/volumes/claims/lease.ts";
 import { surveyBackup } from "../../src/volumes/claims/survey-backup.ts";
@@ -28,15 +32,31 @@ const castle = { nodes: [], backup: { volumes: { include: ["*/*"], exclude: ["fa
 const unreachable = () => Promise.reject(new CastleError("backup/place", { message: "S3 is down" }));
 
 function createRun(openCopies: () => Promise<unknown>, overrides = {}) {
+  const selectWaiting = async (claims: readonly SavedClaim[]) => {
+    const candidates = claims.map((saved) => ({
+      claim: nameSaved(saved),
+      saved,
+      waits: "if-unknown" as const,
+    }));
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only the names of the copies matter
+    const open = openCopies as OpenCopies;
+    return listHeldClaims(listRestoreEffects(await decideRestores(open, castle.backup.volumes, candidates)));
+  };
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- no machine is involved
   return {
     castle,
     store,
     signal,
     report: () => undefined,
-    recovery: { openCopies },
+    recovery: { openCopies, selectWaiting },
     ...overrides,
   } as unknown as CastleRun;
+}
+
+/** A copy in a repository whose snapshot is an empty file. */
+function createCopy(claim: string) {
+  const repository = { castle: "home", storage: { read: () => Promise.resolve(Buffer.of()) } };
+  return { claim, snapshot: sha256(""), taken: "2027-01-01T00:00:00Z", files: 1, bytes: 1, repository };
 }
 
 async function addClaim({ api }: ApiServer, name: string, source: object) {
@@ -97,7 +117,7 @@ describe.skipIf(!canRunLab)("claims, from one real API server to the next", () =
     backup = {
       definitions,
       taken: "2027-01-01T00:00:00Z",
-      copies: definitions.map((one) => ({ claim: nameSaved(one) })),
+      copies: definitions.map((one) => createCopy(nameSaved(one))),
     };
   }, 120_000);
   afterAll(() => Promise.all([old.close(), next.close()]), 30_000);
@@ -167,7 +187,7 @@ describe.skipIf(!canRunLab)("an outdated checkout, or a node that is away", () =
   };
   const nodes = [{ name: "attic" }, { name: "cellar" }];
   const backup = {
-    copies: [{ claim: "family/notes" }],
+    copies: [createCopy("family/notes")],
     taken: "2027-01-01T00:00:00Z",
     location: "/backups/first",
   };
@@ -180,7 +200,8 @@ describe.skipIf(!canRunLab)("an outdated checkout, or a node that is away", () =
       (await readDefinitions(api, signal)).map((saved) => ({ saved })),
       signal,
     );
-    const recovery = { openCopies, results: [], failures: [] };
+    const [planHolds, findCopy] = [() => Promise.resolve(), () => Promise.resolve(undefined)];
+    const recovery = { planHolds, findCopy, results: [], checked: new Set(), failures: [] };
     await recoverClaims(
       createRun(openCopies, { timeout: 1, recovery, ...overrides }),
       api,
@@ -234,13 +255,33 @@ describe.skipIf(!canRunLab)("an outdated checkout, or a node that is away", () =
   });
 
   it("names the backup in a replaced node's holds, for a checkout that knows of none", async () => {
-    const lost = new LostClaims(
-      createRun(openCopies, { castle: { ...castle, nodes }, store: memoryStore() }),
+    const planned = { backup: backup.location, snapshot: "1f" };
+    const effects = [
+      { kind: "delete-machine", node: "attic" },
+      { kind: "restore-volume", claim: "family/notes", taken: backup.taken, ...planned },
+    ] as const;
+    await holdClaims(createRun(unreachable, { castle: { nodes } }), server.api, effects, { drains: true });
+    expect(await listRecoveries(server.api, signal)).toMatchObject([{ recovery: planned }]);
+  });
+
+  it("does not take a hold whose record is unreadable for one that can be released", async () => {
+    const { api } = server;
+    const definitions = await readDefinitions(api, signal);
+    await placeRecoveries(
+      api,
+      definitions.map((saved) => ({ saved, overwrites: true })),
+      signal,
     );
-    await lost.hold([{ kind: "delete-machine", node: "attic" }]);
-    await lost.holdDeferred(server.api);
-    expect(await listRecoveries(server.api, signal)).toMatchObject([
-      { recovery: { backup: backup.location } },
+    const name = `castle-recovery-${sha256("family/notes").slice(0, 16)}`;
+    await api.call({
+      method: "PATCH",
+      contentType: "application/merge-patch+json",
+      path: `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`,
+      body: { metadata: { annotations: { "castle.dev/recovery": "{" } } },
+      signal,
+    });
+    expect((await listRecoveries(api, signal)).map(({ recovery }) => recovery)).toEqual([
+      { saved: definitions[0] },
     ]);
   });
 });

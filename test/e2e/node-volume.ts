@@ -12,7 +12,7 @@ export class NodeVolume {
   }
 
   /** @returns the first line */
-  async deploy(node: string): Promise<string> {
+  async deploy(node: string, { path = `/var/${this.#name}`, isPinned = true } = {}): Promise<string> {
     const [castle, name] = [this.#castle, this.#name];
     const version = await castle.kubectl(
       "get",
@@ -25,8 +25,8 @@ export class NodeVolume {
     const volume = {
       ...claim,
       capacity: { storage: "1Gi" },
-      hostPath: { path: `/var/${name}` },
-      nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [pin] }] } },
+      hostPath: { path },
+      ...(isPinned && { nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [pin] }] } } }),
     };
     const container = {
       name,
@@ -39,6 +39,7 @@ export class NodeVolume {
       metadata: { labels: { name } },
       spec: {
         containers: [container],
+        nodeSelector: { [pin.key]: node },
         terminationGracePeriodSeconds: 1,
         tolerations: [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }],
         volumes: [{ name, persistentVolumeClaim: { claimName: name } }],

@@ -79,11 +79,13 @@ export async function describePlan(
     }
     const run = await omitMissingImages(opened);
     const step = { id: "plan", title: "Configuration compared with hypervisor and nodes" };
-    const { plan } = await runStep(report, step, async () => {
+    const { plan, volumes } = await runStep(report, step, async () => {
+      const review = await reviewUp(castleContext, { ...opened, ignoredBudgets: ignoreBudgets });
       const {
         refusals: [refusal],
         differences = [],
-      } = await reviewUp(castleContext, { ...opened, ignoredBudgets: ignoreBudgets });
+      } = review;
+      const volumes = review.effects.filter((effect) => "claim" in effect);
       // Until the rotation has finished, the nodes cannot be compared with the stored CAs.
       if (refusal?.code === "lifecycle/unfinished") await assertNoCaRotation(run);
       const compared = await planCastle(run).catch((error: unknown) => {
@@ -92,9 +94,11 @@ export async function describePlan(
       });
       const remarked = [...(compared.machines.notes ?? []), ...(dryRun === true ? [] : differences)];
       const plan = addRefusal({ ...compared, machines: { ...compared.machines, notes: remarked } }, refusal);
-      return { plan, detail: hasChanges(plan) ? "differs" : "no changes" };
+      return { plan, volumes, detail: hasChanges(plan) || volumes.length > 0 ? "differs" : "no changes" };
     });
-    return formatPlan(run.castle, plan, false, remarks);
+    const volumeLines = dryRun === true ? [] : formatShownPlan({ effects: volumes, refusals: [], notes: [] });
+    const valueLines = [...volumeLines, ...remarks.valueLines];
+    return formatPlan(run.castle, plan, false, { unchecked, valueLines, changesVolumes: volumes.length > 0 });
   });
 }
 
@@ -116,11 +120,17 @@ function addRefusal(plan: CastlePlan, refusal: CastleError | undefined): CastleP
   return { ...plan, machines: { ...machines, refusal: reason, clean: false } };
 }
 
+interface Remarks {
+  readonly unchecked: readonly SpecWarning[];
+  readonly valueLines: readonly string[];
+  readonly changesVolumes?: boolean;
+}
+
 function formatPlan(
   castle: Castle,
   plan: CastlePlan,
   labMissing: boolean,
-  { unchecked, valueLines }: { unchecked: readonly SpecWarning[]; valueLines: readonly string[] },
+  { unchecked, valueLines, changesVolumes }: Remarks,
 ): ResultOf<"CastlePlan"> {
   const { machines, faults, nodes, platform, backupSchedule, podNetwork = [], bootstrap = [] } = plan;
   const { creates, updates, replaces, destroys, adopts, refusal, foreignDevices = [] } = machines;
@@ -128,7 +138,7 @@ function formatPlan(
   const standIns = lab === undefined ? [] : listLabDifferences(castle);
   const specWarnings = [...warnings(castle), ...unchecked];
   const specNotes = [...(machines.notes ?? []), ...notes(castle)];
-  const differs = labMissing || hasChanges(plan);
+  const differs = [labMissing, changesVolumes, hasChanges(plan)].includes(true);
   return {
     kind: "CastlePlan",
     data: {

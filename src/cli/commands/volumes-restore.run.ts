@@ -1,39 +1,47 @@
+import { posix } from "node:path";
 import type { HeldVolume } from "../../backup/contents.ts";
-import { openStoredBackup } from "../../backup/rotated-secrets.ts";
-import { type BackupLocation, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
+import { findFullerCopy } from "../../backup/copies.ts";
+import { addStoredAccess, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { loadUserIdentity } from "../../context/secret-store.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertHasStorage } from "../../context/volumes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { find } from "../../kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { type Effect, isOverwritten } from "../../lifecycle/effects.ts";
+import { cancelRestore, planCancellation } from "../../lifecycle/volumes/cancel-restore.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { type ClaimRequest, planClaimRestore, restoreClaim } from "../../lifecycle/volumes/restore-claim.ts";
+import { toRestoreEffect } from "../../lifecycle/volumes/restore-effects.ts";
 import { planOneRestore, restoreOneVolume } from "../../lifecycle/volumes/restore-volumes.ts";
+import { createCopyReader, listOwnCopies } from "../../operations/change/backup-copies.ts";
 import { changeVolumes } from "../../operations/change/change-volumes.ts";
-import { listOwnBackups } from "../../operations/change/lost-disks.ts";
+import type { ChangeFlags } from "../../operations/change/run-change.ts";
 import { formatBytes } from "../../support/format.ts";
-import type { Copy } from "../../volumes/claims/volume-content.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
 import { isSameClaim, resolveClaim } from "../../volumes/names.ts";
 import { listVolumes, type Overview } from "../../volumes/overview.ts";
 import { parseHeldClaim } from "../../volumes/restore-plan.ts";
-import { findFullerCopies, openRestoreSource } from "../../volumes/restore-source.ts";
+import { assertSnapshotsExist } from "../../volumes/repository.ts";
 import { listStoppablePods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
-import { collectWarnings, createCommand } from "../output.ts";
+import { collectWarnings, createCommand, type ResultOf } from "../output.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, YesFlags, Pick<ClaimRequest, "as" | "class"> {
   readonly from?: string;
   readonly dryRun: boolean;
+  readonly cancel: boolean;
 }
 
 /** @throws CastleError volume/…, backup/… */
 export const restoreVolume = createCommand(
-  async (context, { file, from, dryRun, yes, ...target }: RestoreFlags, name: string) => {
+  async (context, { file, from, dryRun, yes, cancel, ...target }: RestoreFlags, name: string) => {
     const loaded = await loadCastle(context, file);
+    if (cancel && (from ?? target.as ?? target.class) !== undefined)
+      throw new CastleError("command/usage", { message: "--cancel takes none of --from, --as, and --class" });
+    if (cancel) return cancelVolumeRestore(loaded, { dryRun, yes }, name);
     const { report, warnings } = collectWarnings(loaded.report);
     const castleContext = { ...loaded, report };
     let opening: ReturnType<typeof openSource> | undefined;
@@ -52,34 +60,26 @@ export const restoreVolume = createCommand(
           const method = (await isFolderRestore(access, overview, request))
             ? planFolder(loaded, overview, request)
             : await planThroughClaim(access, request);
-          const { claim, claims, place, replaced } = method;
+          const { claim, claims, place, replaced, effects } = method;
           const pods = [...new Set((await listStoppablePods(access, claims)).map(({ pod }) => pod))];
-          const state = `the backup${claim === backup.source.claim ? "" : ` of ${backup.source.claim}`} taken at ${backup.taken} (${formatBytes(backup.source.bytes)})`;
-          const names = claims.map(formatClaim).join(", ");
+          const { source } = backup;
+          const state = `the backup${claim === source.claim ? "" : ` of ${source.claim}`} taken at ${source.taken} (${formatBytes(source.bytes)})`;
+          const names = claims.map(formatClaim).filter((one) => isOverwritten(effects, one));
           const what = [
             replaced
-              ? `replace the data of ${names} on ${place} with ${state}`
+              ? `replace the data of ${names.join(", ")} on ${place} with ${state}`
               : `restore ${claim} to ${place} from ${state}`,
             ...(pods.length === 0 ? [] : [`restart ${pods.join(", ")}`]),
           ].join(", and ");
-          const effects = claims.map(
-            (one) =>
-              ({ kind: replaced ? "overwrite-volume" : "write-volume", claim: formatClaim(one) }) as const,
-          );
-          return { ...backup, ...method, pods, state, what, effects, question: replaced ? what : undefined };
+          return { ...backup, ...method, pods, state, what, question: replaced ? what : undefined };
         },
-        apply: async (access, { location, repository, source, taken, write }, run) => {
-          const { podEndpoint } = await openVolumeRepository(run, location.storage, repository.key);
-          written = await write(
-            access,
-            { ...source, taken, repository: { ...repository, podEndpoint } },
-            run,
-          );
+        apply: async (access, { write }, run) => {
+          written = await write(access, run);
         },
       },
     );
-    const { claim, location, taken, replaced, pods, state, what } = plan;
-    const [{ bytes }, node] = [plan.source, written ?? plan.node];
+    const { claim, replaced, pods, state, what } = plan;
+    const [{ bytes, backup, taken }, node] = [plan.source, written ?? plan.node];
     return {
       kind: "VolumeRestored",
       data: {
@@ -88,7 +88,7 @@ export const restoreVolume = createCommand(
         dryRun,
         bytes,
         node,
-        backup: location.name,
+        backup,
         taken,
         replaced,
         pods,
@@ -99,15 +99,46 @@ export const restoreVolume = createCommand(
   },
 );
 
+async function cancelVolumeRestore(
+  context: CastleContext,
+  flags: ChangeFlags,
+  name: string,
+): Promise<ResultOf<"VolumeRestoreCanceled">> {
+  const { plan } = await changeVolumes(context, flags, {
+    verb: "volumes restore",
+    isForAnyClass: true,
+    plan: async (access, overview) => {
+      const planned = await planCancellation(access, overview, name);
+      const effects = planned.holds.map(
+        (hold): Effect => ({ kind: "check-volume", claim: formatClaim(hold.claim) }),
+      );
+      return { ...planned, effects, isEmpty: planned.holds.length === 0 && planned.folder === undefined };
+    },
+    apply: (access, planned, run) => cancelRestore(access, run, planned),
+  });
+  const [claim, { dryRun }, { isEmpty, isLate }] = [formatClaim(plan.claim), flags, plan];
+  const outcome = isLate
+    ? "It was interrupted in its last step, so the volume may already have the backup's data"
+    : "The backup is not written to its volume";
+  return {
+    kind: "VolumeRestoreCanceled",
+    data: { castle: context.castle.name, claim, dryRun, canceled: !isEmpty, mayBeReplaced: isLate },
+    text: isEmpty
+      ? `${claim} has no unfinished restore`
+      : `${dryRun ? `This would cancel the restore of ${claim}` : `The restore of ${claim} is canceled`}. ${outcome}`,
+  };
+}
+
 interface Method {
   readonly claim: string;
-  /** All claims whose data changes. */
+  /** All claims whose pods stop. */
   readonly claims: readonly Claim[];
+  readonly effects: readonly Effect[];
   readonly node: string;
   readonly place: string;
   readonly replaced: boolean;
   /** @returns the node on which it was written */
-  readonly write: (access: VolumeAccess, copy: Copy, run: CastleRun) => Promise<string>;
+  readonly write: (access: VolumeAccess, run: CastleRun) => Promise<string>;
 }
 
 /** A folder of a data disk needs no claim, and its pods keep running during the transfer. */
@@ -134,16 +165,18 @@ function planFolder(
   const restore = planOneRestore(overview, held);
   const { claim, node } = restore;
   const command = `castle volumes restore ${held.claim} --from ${backup}`;
-  const write: Method["write"] = (access, { repository }) =>
-    restoreOneVolume({ ...access, repository, command, disks: overview.disks }, restore).then(() => node);
-  return {
-    claim: held.claim,
-    claims: [claim],
-    node,
-    place: node,
-    replaced: restore.action === "replaced",
-    write,
+  const write: Method["write"] = async (access, run) => {
+    const repository = await openVolumeRepository(run, held.repository.storage, held.repository.key);
+    await restoreOneVolume({ ...run, ...access, repository, command, disks: overview.disks }, restore);
+    run.recovery?.results.push(restore);
+    return node;
   };
+  const replaced = restore.action === "replaced";
+  const effects: readonly Effect[] = [
+    { kind: replaced ? "overwrite-volume" : "write-volume", claim: held.claim },
+    toRestoreEffect(held.claim, held, backup, { ifEmpty: false }),
+  ];
+  return { claim: held.claim, claims: [claim], effects, node, place: node, replaced, write };
 }
 
 async function planThroughClaim(access: VolumeAccess, request: ClaimRequest): Promise<Method> {
@@ -156,7 +189,8 @@ async function planThroughClaim(access: VolumeAccess, request: ClaimRequest): Pr
     node: request.source.node,
     place: volumeName === undefined ? `a new volume of the class ${storageClassName}` : "the same storage",
     replaced: plan.replaced,
-    write: async ({ api }, copy, run) => (await restoreClaim(run, api, plan, copy)).node,
+    effects: plan.effects,
+    write: async ({ api }, run) => (await restoreClaim(run, api, plan)).node,
   };
 }
 
@@ -167,42 +201,36 @@ async function openSource(
   from: string | undefined,
   present: readonly Claim[],
 ) {
-  const location =
+  const store = openSecretStore(context);
+  const { backup: named, foreignOrigin } =
     from === undefined || from === "newest"
       ? await findNewest(context, name, present)
-      : ((await findBackupFile(context, from)) ?? { storage: openBackupStorage(context), name: from });
-  const contents = await openStoredBackup(
-    location,
-    await readBackup(location),
-    await loadUserIdentity(context, location.name),
+      : { backup: from, foreignOrigin: undefined };
+  const {
+    copies = [],
+    definitions = [],
+    location = named,
+  } = (await createCopyReader(context, store)(named)) ?? {};
+  const held = copies.flatMap((copy) =>
+    copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
   );
-  const { volumes, taken, claims } = contents.manifest;
-  const source = selectHeld(volumes?.held ?? [], name, present, location.name);
-  return {
-    backup: `${location.storage.description}/${location.name}`,
-    held: volumes?.held ?? [],
-    definitions: claims?.definitions ?? [],
-    source,
-    location,
-    taken,
-    repository: await openRestoreSource(location.storage, contents, [source]),
-  };
+  const source = selectHeld(held, name, present, posix.basename(named));
+  await assertSnapshotsExist(source.repository, [source.snapshot]);
+  const fuller = findFullerCopy(copies, source);
+  if (fuller !== undefined) context.report({ type: "warning", message: fuller.message, hint: fuller.hint });
+  return { backup: location, held, definitions, source };
 }
 
-async function findNewest(
-  context: CastleContext,
-  name: string,
-  present: readonly Claim[],
-): Promise<BackupLocation> {
-  const storage = openBackupStorage(context);
-  const backups = await listOwnBackups(context, storage);
-  const copies = backups.flatMap((backup) =>
-    (backup.volumes?.held ?? []).map((held) => ({ ...held, backup: backup.name })),
+async function findNewest(given: CastleContext, name: string, present: readonly Claim[]) {
+  const store = openSecretStore(given);
+  const storage = openBackupStorage(await addStoredAccess(given, store));
+  const newest = selectHeld(
+    (await listOwnCopies(given, store, storage)).copies,
+    name,
+    present,
+    storage.description,
   );
-  const newest = selectHeld(copies, name, present, storage.description);
-  for (const { claim, ...warning } of findFullerCopies(backups, newest.backup))
-    if (claim === newest.claim) context.report({ type: "warning", ...warning });
-  return { storage, name: newest.backup };
+  return { ...newest, backup: `${storage.description}/${newest.backup}` };
 }
 
 function selectHeld<T extends HeldVolume>(

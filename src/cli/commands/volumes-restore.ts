@@ -31,6 +31,12 @@ export const volumesRestoreCommand = buildCommand({
         placeholder: "CLASS",
         optional: true,
       },
+      cancel: {
+        kind: "boolean",
+        brief: "Give up an interrupted restore, and keep the volume's current data",
+        default: false,
+        withNegated: false,
+      },
       ...fileFlag,
       ...outputFlag,
       ...yesFlag,

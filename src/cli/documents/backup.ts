@@ -150,4 +150,13 @@ export const backupDocuments = {
       warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
     })
     .meta({ description: "castle volumes restore" }),
+  VolumeRestoreCanceled: z
+    .object({
+      castle: z.string(),
+      claim: z.string(),
+      dryRun: z.boolean().meta({ description: "Nothing was changed" }),
+      canceled: z.boolean().meta({ description: "The claim had an unfinished restore" }),
+      mayBeReplaced: z.boolean().meta({ description: "The volume may already have the backup's data" }),
+    })
+    .meta({ description: "castle volumes restore --cancel" }),
 };

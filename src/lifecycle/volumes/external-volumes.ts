@@ -53,7 +53,7 @@ export async function saveExternalVolumes(run: StoreRun, api: KubernetesApi): Pr
 
 /** Saves them for the next cluster, which has this one's UID if it is restored from a backup. */
 export async function saveVolumesBeforeWipe(
-  run: StoreRun & Pick<CastleRun, "castle" | "infrastructure" | "now" | "report">,
+  run: StoreRun & Pick<CastleRun, "castle" | "effects" | "infrastructure" | "now" | "report">,
   mayAnswer = true,
 ): Promise<void> {
   const answer = mayAnswer

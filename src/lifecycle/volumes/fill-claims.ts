@@ -7,35 +7,39 @@ import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import { Jobs } from "../../kubernetes/model/workload.ts";
 import { patchObject } from "../../kubernetes/model/write.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
+import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { CLAIM_ROLE, INSTANCE, INSTANCE_ROLE } from "../../volumes/claims/base-backup.ts";
-import { dropClaim, RESTORED, reserveVolume } from "../../volumes/claims/definitions.ts";
+import { dropClaim, reserveVolume } from "../../volumes/claims/definitions.ts";
 import { type Copy, clearContent, writeContent } from "../../volumes/claims/volume-content.ts";
-import type { RecoveryHold } from "../../volumes/holds.ts";
+import { type RecoveryHold, updateRecovery } from "../../volumes/holds.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
+import { isUnpinned } from "../../volumes/locations.ts";
+import { isSameClaim } from "../../volumes/names.ts";
 import { parseHeldClaim, type VolumeRestore } from "../../volumes/restore-plan.ts";
 import { stopPods } from "../../volumes/stop-workloads.ts";
+import { assertRestorePlanned, findRestore } from "../effects.ts";
 import type { Member, RecoverySession } from "./recover-group.ts";
+
+export interface FillSession extends RecoverySession {
+  /** Each is added as soon as it is known, so that a retry does not take restored data for data that has survived. */
+  readonly results: VolumeRestore[];
+  /** The claims that are recovered together. */
+  readonly group: readonly string[];
+}
+
 /** Restores each claim that has no data, or that the user has asked to overwrite. */
-export async function fillMembers(
-  session: RecoverySession,
-  members: readonly Member[],
-): Promise<readonly VolumeRestore[]> {
-  const results: VolumeRestore[] = [];
+export async function fillMembers(session: FillSession, members: readonly Member[]): Promise<void> {
   for (const member of members) {
     const { claim, hasData, recovery, mounted } = member;
+    if (session.results.some((one) => isSameClaim(one.claim, claim))) continue;
     const isKept = hasData && recovery.overwrites !== true;
-    const copy = await (isKept
-      ? session.findCopy(recovery).catch(ignoreFailure)
-      : session.findCopy(recovery));
-    if (copy !== undefined)
-      results.push(
-        isKept
-          ? { claim, node: mounted.node, source: copy, action: "kept" }
-          : await fill(session, member, copy),
-      );
-    else if (!hasData) warnOfEmpty(session, formatClaim(claim));
+    const finding = session.findCopy(formatClaim(claim));
+    const copy = await (isKept ? finding.catch(ignoreFailure) : finding);
+    if (copy === undefined) {
+      if (!hasData) warnOfEmpty(session, formatClaim(claim));
+    } else if (isKept) session.results.push({ claim, node: mounted.node, source: copy, action: "kept" });
+    else await fill(session, member, copy);
   }
-  return results;
 }
 
 function warnOfEmpty({ report }: RecoverySession, name: string): void {
@@ -45,18 +49,37 @@ function warnOfEmpty({ report }: RecoverySession, name: string): void {
   });
 }
 
-async function fill(
-  session: RecoverySession,
-  { claim, mounted, hasData }: Member,
-  copy: Copy,
-): Promise<VolumeRestore> {
-  const { api, signal, onSwap = () => undefined } = session;
+async function fill(session: FillSession, member: Member, copy: Copy): Promise<void> {
+  const { api, effects = [], signal } = session;
+  const { claim, mounted, hasData, recovery } = member;
+  assertRestorePlanned(session, { claim: formatClaim(claim), snapshot: copy.snapshot, hasData });
   await stopPods(session, [claim]);
-  await writeContent(session, mounted, copy, onSwap);
-  const annotations = { [RESTORED]: copy.snapshot };
-  if (copy.claim === formatClaim(claim))
-    await patchObject(api, PersistentVolumeClaims, { ...claim, signal }, { metadata: { annotations } });
-  return { claim, node: mounted.node, source: copy, action: hasData ? "replaced" : "restored" };
+  const nested = member.nested.map((one) => ({
+    ...one,
+    isRestored: session.group.includes(one.claim) && findRestore(effects, one.claim) !== undefined,
+  }));
+  const onSwap = async () => {
+    session.onSwap?.();
+    if (recovery.overwrites === true)
+      await updateRecovery(
+        api,
+        { claim, command: member.command, recovery: { ...recovery, isSwapping: true } },
+        signal,
+      );
+  };
+  await writeContent(session, mounted, { copy, nested, onSwap });
+  session.results.push({
+    claim,
+    node: mounted.node,
+    source: copy,
+    action: hasData ? "replaced" : "restored",
+  });
+  if (isUnpinned(mounted.volume.spec) && listWorkloadNodes(session.castle).length > 1)
+    session.report({
+      type: "warning",
+      message: `${formatClaim(claim)} was restored on ${mounted.node}. Its volume has no node affinity, so a pod on another node finds an empty folder`,
+      hint: `select ${mounted.node} in its workload`,
+    });
 }
 
 interface DatabaseClaims {
@@ -79,10 +102,10 @@ interface Instance {
  * survived, or else the backup, becomes the primary, and the claims without data are deleted.
  */
 export async function recoverDatabase(
-  session: RecoverySession,
+  session: FillSession,
   database: string,
   claims: DatabaseClaims,
-): Promise<readonly VolumeRestore[]> {
+): Promise<void> {
   const { holds, members, errors } = claims;
   const cluster = parseHeldClaim({ claim: database });
   const instances = listInstances(claims);
@@ -147,19 +170,19 @@ async function listOtherInstances(
 }
 
 async function restoreDatabase(
-  session: RecoverySession,
+  session: FillSession,
   cluster: Claim,
   instances: readonly Instance[],
-): Promise<readonly VolumeRestore[]> {
+): Promise<void> {
   const members = instances.flatMap((instance) => instance.members);
-  const copy = (await Promise.all(members.map(({ recovery }) => session.findCopy(recovery)))).find(
+  const copy = (await Promise.all(members.map(({ claim }) => session.findCopy(formatClaim(claim))))).find(
     (one) => one !== undefined,
   );
   const partial = members.find(
     ({ hasData, recovery }) => hasData && (recovery.overwrites !== true || copy === undefined),
   );
   if (partial !== undefined) {
-    if (members.some(({ recovery }) => session.isGivenUp(recovery))) return [];
+    if (members.some(({ recovery }) => session.isGivenUp(recovery))) return;
     throw new CastleError("volume/not-restored", {
       message: `${formatClaim(partial.claim)} has data, but no instance of its database is complete`,
       hint: `bring its other volumes back, or replace the database with its backup: castle volumes restore ${formatClaim(partial.claim)}`,
@@ -170,7 +193,7 @@ async function restoreDatabase(
   const target = instances.find(({ name }) => name === parseHeldClaim(copy).name) ?? instances[0];
   if (target?.data === undefined)
     throw new CastleError("volume/not-found", { message: "The database has no claim for its data" });
-  const result = await fill(session, target.data, copy);
+  await fill(session, target.data, copy);
   for (const member of members)
     if (member !== target.data && member.hasData) await clearContent(session, member.mounted);
   await dropInstances(
@@ -178,7 +201,6 @@ async function restoreDatabase(
     instances.filter((instance) => instance !== target),
   );
   await setPrimary(session, cluster, target.name, target.members);
-  return [result];
 }
 
 /** The operator may have adopted the claims by now. Without its status, it follows the Cluster's `bootstrap` again. */
@@ -186,12 +208,11 @@ async function startEmpty(
   session: RecoverySession,
   cluster: Claim,
   instances: readonly Instance[],
-): Promise<readonly VolumeRestore[]> {
+): Promise<void> {
   const { api, signal } = session;
   await dropInstances(session, instances);
   await patchObject(api, PostgresClusters, { ...cluster, signal }, { status: null });
   warnOfEmpty(session, `The database ${formatClaim(cluster)}`);
-  return [];
 }
 
 async function dropInstances(session: RecoverySession, instances: readonly Instance[]): Promise<void> {

@@ -3,7 +3,8 @@ import { isFailure } from "../../errors/failure.ts";
 import { asSubsteps, runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { mapLimit } from "../../support/map-limit.ts";
-import { findCopy, isDeselected } from "../../volumes/claims/copies.ts";
+import { isDeselected } from "../../volumes/claims/copies.ts";
+import { overlaps } from "../../volumes/claims/overlap.ts";
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import {
   listBackupHolds,
@@ -11,12 +12,13 @@ import {
   type Recovery,
   type RecoveryHold,
   releaseHolds,
+  updateRecovery,
 } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
-import { findDatabase } from "../../volumes/selection.ts";
+import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { recoverGroup } from "./recover-group.ts";
+import { nameOwner, recoverGroup } from "./recover-group.ts";
 
 const PARALLEL_GROUPS = 6;
 
@@ -45,30 +47,38 @@ export async function recoverClaims(
     isGivenUp,
     api,
     pods,
+    findCopy: recovery.findCopy,
     report: asSubsteps(id, report),
     startAfter: installed,
     stuckClasses: new Set<string>(),
   };
-  const findCopyOf = async ({ backup, source, saved }: Recovery) => {
-    if (source === undefined && isGivenUp({ saved })) return undefined;
-    const copies = (await recovery.openCopies(backup))?.copies ?? [];
-    return source === undefined ? findCopy(copies, saved) : copies.find(({ claim }) => claim === source);
-  };
-  const recover = async (group: readonly RecoveryHold[]) => {
-    try {
-      recovery.results.push(...(await recoverGroup({ ...session, findCopy: findCopyOf }, group)));
-    } catch (error) {
+  const attempt = (group: readonly RecoveryHold[], work: () => Promise<unknown>) =>
+    work().catch((error: unknown) => {
       if (!isFailure(error)) throw error;
       recovery.failures.push({ holds: group, error });
       report({ type: "warning", message: notRestoredError(group, error).message });
-    }
-  };
+    });
+  // One after the other, because each may ask a question.
+  const planned: (readonly RecoveryHold[])[] = [];
+  for (const group of groupHolds(holds)) {
+    await attempt(group, async () => {
+      await recovery.planHolds(group);
+      const update = async (hold: RecoveryHold) =>
+        isGivenUp(hold.recovery) ? withApiRetry(run, () => abandonRestore(session, hold)) : hold;
+      planned.push(await mapLimit(group, 1, update));
+    });
+  }
+  let restored = 0;
+  const recover = (group: readonly RecoveryHold[]) =>
+    attempt(group, async () => {
+      const results = await recoverGroup(session, group);
+      recovery.results.push(...results);
+      restored += results.filter(({ action }) => action !== "kept").length;
+      for (const { claim } of group) recovery.checked.add(formatClaim(claim));
+    });
   await runStep(report, { id, title: "Claims have their data" }, async () => {
-    await withApiRetry(run, () => pods.during(() => mapLimit(groupHolds(holds), PARALLEL_GROUPS, recover)));
-    const [restored, failed] = [
-      recovery.results.filter(({ action }) => action !== "kept").length,
-      recovery.failures.length,
-    ];
+    await withApiRetry(run, () => pods.during(() => mapLimit(planned, PARALLEL_GROUPS, recover)));
+    const failed = recovery.failures.length;
     return {
       detail: `${holds.length} checked, ${restored} restored${failed === 0 ? "" : `, ${failed} failed`}`,
       incomplete: failed > 0,
@@ -76,14 +86,38 @@ export async function recoverClaims(
   });
 }
 
-/** The claims of one database belong together. Folders come first, because a driver may store its own data in one. */
-function groupHolds(holds: readonly RecoveryHold[]): readonly (readonly RecoveryHold[])[] {
-  const groups = new Map<string, RecoveryHold[]>();
+/** Takes the restore out of a hold, so that no later run writes it. The volume is still checked before its pods start. */
+export async function abandonRestore(
+  { api, report, signal }: VolumeAccess,
+  hold: RecoveryHold,
+): Promise<RecoveryHold> {
+  const { saved, pods, isSwapping, overwrites } = hold.recovery;
+  if (overwrites !== true) return hold;
+  const abandoned = { ...hold, recovery: { saved, pods, isSwapping } };
+  await updateRecovery(api, abandoned, signal);
+  const claim = formatClaim(hold.claim);
+  report({
+    type: "warning",
+    message: isSwapping
+      ? `The restore of ${claim} was interrupted in its last step, so the volume may already have the backup's data`
+      : `The restore of ${claim} is canceled`,
+  });
+  return abandoned;
+}
+
+/** The claims of one database belong together, and so do claims whose folders overlap. */
+export function groupHolds(holds: readonly RecoveryHold[]): readonly (readonly RecoveryHold[])[] {
+  const belongTogether = (
+    { recovery: { saved: one } }: RecoveryHold,
+    { recovery: { saved: other } }: RecoveryHold,
+  ) => overlaps(one, other) || nameOwner(one) === nameOwner(other);
+  let groups: readonly (readonly RecoveryHold[])[] = [];
+  // Folders come first, because a driver may store its own data in one.
   for (const hold of holds.toSorted((one, other) => rank(one) - rank(other))) {
-    const key = findDatabase(hold.recovery.saved.claim.metadata) ?? `claim ${formatClaim(hold.claim)}`;
-    groups.set(key, [...(groups.get(key) ?? []), hold]);
+    const related = groups.filter((group) => group.some((other) => belongTogether(hold, other)));
+    groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), hold]];
   }
-  return [...groups.values()];
+  return groups;
 }
 
 export function notRestoredError(
@@ -92,12 +126,21 @@ export function notRestoredError(
   reason = cause.message,
 ): CastleError {
   const claims = group.map(({ claim }) => formatClaim(claim)).toSorted();
+  const overwritten = group.find(({ recovery }) => recovery.overwrites === true);
+  const wayOut =
+    overwritten === undefined
+      ? "To go on without the backup's data, add the claim to backup.volumes.exclude"
+      : `To keep the current data instead: castle volumes restore ${formatClaim(overwritten.claim)} --cancel`;
+  const next = `castle up${overwritten === undefined ? "" : " --yes"}`;
   const fix = /^(?:backup\/|secrets\/|volume\/(?:disk-full|not-restored))/.test(cause.code)
     ? cause.hint
     : undefined;
   return new CastleError("volume/not-restored", {
     message: `The pods of ${claims.join(", ")} wait for their data. ${reason}`,
-    hint: `${fix ?? `fix the cause, or use a new volume: castle volumes restore ${claims[0]} --class CLASS`}. Then run castle up. To go on without the backup's data, add the claim to backup.volumes.exclude`,
+    hint:
+      cause.code === "lifecycle/needs-yes"
+        ? `to agree: castle up --yes. ${wayOut}`
+        : `${fix ?? `fix the cause, or use a new volume: castle volumes restore ${claims[0]} --class CLASS`}. Then run ${next}. ${wayOut}`,
     details: { claims },
     cause,
   });

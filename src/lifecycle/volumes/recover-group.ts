@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { SavedClaim } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
@@ -10,8 +11,9 @@ import { createObject } from "../../kubernetes/model/write.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
-import { createClaim, dropClaim, renewDefinition } from "../../volumes/claims/definitions.ts";
+import { createClaim, dropClaim, nameSaved, renewDefinition } from "../../volumes/claims/definitions.ts";
 import { listMounts, type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
+import { listNestedFolders, type NestedFolder, rankByFolder } from "../../volumes/claims/overlap.ts";
 import { HOST, type TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import {
   type Content,
@@ -26,12 +28,13 @@ import { runInMover } from "../../volumes/mover.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
-import type { CastleRun } from "../castle-run.ts";
+import type { CastleRun, ClaimRecovery } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { fillMembers, recoverDatabase } from "./fill-claims.ts";
-export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "timeout"> {
+import { type FillSession, fillMembers, recoverDatabase } from "./fill-claims.ts";
+
+export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "effects" | "timeout"> {
   readonly pods: TemporaryPods;
-  readonly findCopy: (recovery: Recovery) => Promise<Copy | undefined>;
+  readonly findCopy: ClaimRecovery["findCopy"];
   /** The user wants its pods to start without the backup's data. */
   readonly isGivenUp: (recovery: Recovery) => boolean;
   /** The timeout for a mount begins then. */
@@ -45,14 +48,39 @@ export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" 
 /** A held claim whose volume is mounted. */
 export interface Member extends RecoveryHold, Content {
   readonly mounted: Mounted;
+  readonly nested: readonly NestedFolder[];
 }
 
-/** Recovers one claim, or those of one database, and releases their holds. After an error, the holds stay. */
+/** The claim's database, or else the claim. */
+export function nameOwner(saved: SavedClaim): string {
+  return findDatabase(saved.claim.metadata) ?? `claim ${nameSaved(saved)}`;
+}
+
+/**
+ * Recovers claims that belong together, outer folders before those inside them, and then releases their holds. After an
+ * error, the holds stay.
+ */
 export async function recoverGroup(
   session: RecoverySession,
   holds: readonly RecoveryHold[],
 ): Promise<readonly VolumeRestore[]> {
-  const results = await withApiRetry(session, () => fillGroup(session, holds));
+  const sorted = holds.toSorted(
+    (one, other) => rankByFolder(one.recovery.saved) - rankByFolder(other.recovery.saved),
+  );
+  const results: VolumeRestore[] = [];
+  const group = holds.map(({ claim }) => formatClaim(claim));
+  // Their folders are about to move.
+  if (holds.some(({ recovery }) => recovery.overwrites === true))
+    await withApiRetry(session, () =>
+      stopPods(
+        session,
+        holds.map(({ claim }) => claim),
+      ),
+    );
+  for (const owner of new Set(sorted.map(({ recovery }) => nameOwner(recovery.saved)))) {
+    const own = sorted.filter(({ recovery }) => nameOwner(recovery.saved) === owner);
+    await withApiRetry(session, () => fillGroup({ ...session, results, group }, own));
+  }
   // Retried separately, because the pods may be writing again.
   await withApiRetry(session, () =>
     releaseHolds(session.api, holds, session.signal, () => createBarePods(session, holds)),
@@ -60,26 +88,20 @@ export async function recoverGroup(
   return results;
 }
 
-async function fillGroup(
-  session: RecoverySession,
-  holds: readonly RecoveryHold[],
-): Promise<readonly VolumeRestore[]> {
+async function fillGroup(session: FillSession, holds: readonly RecoveryHold[]): Promise<void> {
   const opened = await Promise.allSettled(holds.map((hold) => openMember(session, hold)));
   const members = opened.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
   const errors = opened.flatMap((one): unknown[] => (one.status === "rejected" ? [one.reason] : []));
   const database = holds[0] && findDatabase(holds[0].recovery.saved.claim.metadata);
   const isAbandoned = holds.some(({ recovery }) => session.isGivenUp(recovery));
-  let results: readonly VolumeRestore[] = [];
   try {
     if (errors.length > 0 && isAbandoned) errors.forEach(ignoreFailure);
-    else if (database !== undefined)
-      results = await recoverDatabase(session, database, { holds, members, errors });
+    else if (database !== undefined) await recoverDatabase(session, database, { holds, members, errors });
     else if (errors.length > 0) throw errors[0];
-    else results = await fillMembers(session, members);
+    else await fillMembers(session, members);
   } finally {
     for (const { mounted } of members) await mounted.release();
   }
-  return results;
 }
 
 async function createBarePods(
@@ -102,11 +124,10 @@ const NOT_FOUND = /code = NotFound desc = (?!(?:(?!volume).)*\bnode\b)/i;
 async function openMember(session: RecoverySession, given: RecoveryHold): Promise<Member> {
   const { api, pods, report, signal, startAfter, stuckClasses, timeout } = session;
   // Data that has survived needs no backup.
-  const copy = await session.findCopy(given.recovery).catch(ignoreFailure);
+  const copy = await session.findCopy(formatClaim(given.claim)).catch(ignoreFailure);
   const hold = await provideClaim(session, given);
   const { claim, recovery } = hold;
   const storageClass = recovery.saved.claim.spec.storageClassName ?? "";
-  if (recovery.overwrites === true) await stopPods(session, [claim]);
   report({ type: "progress", id: "recover-claims", message: `mounting ${formatClaim(claim)}` });
   let mounted: Mounted;
   try {
@@ -129,9 +150,10 @@ async function openMember(session: RecoverySession, given: RecoveryHold): Promis
     throw error;
   }
   const writer = await chooseWriter(session, mounted, copy?.source?.user);
-  const content = await inspectContent(session, writer);
-  if (!content.hasData) session.onSwap?.();
-  return { ...hold, ...content, mounted: writer };
+  const nested = await listNestedFolders(api, mounted, signal);
+  const content = await inspectContent(session, writer, nested);
+  if (!content.hasData && copy !== undefined) session.onSwap?.();
+  return { ...hold, ...content, mounted: writer, nested };
 }
 
 /** Creates the claim if it is missing, or again if it needs another volume. */

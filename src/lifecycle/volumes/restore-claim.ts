@@ -4,8 +4,10 @@ import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { type Api, list } from "../../kubernetes/model/read.ts";
 import { StorageClasses } from "../../kubernetes/model/storage.ts";
+import { known } from "../../spec/known.ts";
 import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions, renewDefinition } from "../../volumes/claims/definitions.ts";
+import { findNesting, listOverlapping } from "../../volumes/claims/overlap.ts";
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
 import { listRecoveries, placeRecoveries, type Recovery, releaseHolds } from "../../volumes/holds.ts";
@@ -15,13 +17,16 @@ import { parseHeldClaim, type VolumeRestore } from "../../volumes/restore-plan.t
 import { findDatabase } from "../../volumes/selection.ts";
 import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun } from "../castle-run.ts";
+import type { Effect } from "../effects.ts";
 import { notRestoredError } from "./recover-claims.ts";
 import { recoverGroup } from "./recover-group.ts";
+import { listOverwrites, toRestoreEffect } from "./restore-effects.ts";
 import { mergeClaims } from "./saved-claims.ts";
+
 export interface ClaimRequest {
-  readonly source: HeldVolume;
+  readonly source: Copy;
   /** All volumes of its backup. */
-  readonly held: readonly HeldVolume[];
+  readonly held: readonly Copy[];
   /** The backup's path or address, and the claims that it has saved. */
   readonly backup: string;
   readonly definitions: readonly SavedClaim[];
@@ -30,10 +35,11 @@ export interface ClaimRequest {
   readonly class?: string | undefined;
 }
 
-export interface ClaimRestore extends Pick<ClaimRequest, "held"> {
+export interface ClaimRestore {
   readonly claim: Claim;
-  /** For a database, one for each of its claims. */
+  /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
   readonly recoveries: readonly Recovery[];
+  readonly effects: readonly Effect[];
   /** The claim exists, and may have data. */
   readonly replaced: boolean;
 }
@@ -77,7 +83,13 @@ export async function planClaimRestore(
         message: `The backup has the files of the database ${database}, but not those of its claim ${nameSaved(saved)}`,
         hint: "choose another backup with --from, or remove that instance first",
       });
-    const common = { backup, source: copy.claim, overwrites: existing.length > 0, isLost: true };
+    const common = {
+      backup,
+      source: copy.claim,
+      snapshot: copy.snapshot,
+      overwrites: existing.length > 0,
+      isLost: true,
+    };
     // The class castle finds a volume by the claim's name, so it has no other one to offer.
     if (storageClass === undefined || (storageClass === STORAGE_CLASS && saved.place === "data-disk"))
       return { ...common, saved };
@@ -91,7 +103,40 @@ export async function planClaimRestore(
     if (saved.claim.spec.volumeName === undefined)
       await assertClassExists(api, saved.claim.spec.storageClassName ?? "", signal);
   }
-  return { claim, recoveries, held: request.held, replaced: existing.length > 0 };
+  const overlapping = listOverlapping(live, storageClass === undefined ? targets : [])
+    .filter((one) => targets.every((target) => nameSaved(target) !== nameSaved(one)))
+    .map((saved) => planOverlapping(request, saved, formatClaim(claim) === source.claim ? existing : []));
+  const all = [...recoveries, ...overlapping];
+  return { claim, recoveries: all, effects: listEffects(request, all), replaced: existing.length > 0 };
+}
+
+/**
+ * The files of a claim inside an overwritten one are part of its data, so the same backup supplies both. Any other claim
+ * keeps its files, and only its pods stop. So does a database, which is restored only by its own name.
+ */
+function planOverlapping(
+  { backup, held }: ClaimRequest,
+  saved: SavedClaim,
+  overwritten: readonly SavedClaim[],
+): Recovery {
+  const isInside = overwritten.some((outer) => findNesting(outer, saved) !== undefined);
+  const copy =
+    isInside && findDatabase(saved.claim.metadata) === undefined ? findCopy(held, saved) : undefined;
+  return copy === undefined
+    ? { saved }
+    : { saved, backup, source: copy.claim, snapshot: copy.snapshot, overwrites: true };
+}
+
+function listEffects({ backup, held }: ClaimRequest, recoveries: readonly Recovery[]): readonly Effect[] {
+  return [
+    ...listOverwrites(recoveries),
+    ...recoveries.flatMap(({ saved, snapshot, overwrites }): Effect[] => {
+      const [claim, copy] = [nameSaved(saved), held.find((one) => one.snapshot === snapshot)];
+      if (copy === undefined) return [{ kind: "check-volume", claim }];
+      const restore = toRestoreEffect(claim, copy, backup, { ifEmpty: false });
+      return overwrites === true ? [restore] : [{ kind: "write-volume", claim }, restore];
+    }),
+  ];
 }
 
 function parseTarget({ source, as: name = source.claim }: ClaimRequest): Claim {
@@ -146,31 +191,37 @@ export async function restoreClaim(
   run: CastleRun,
   api: KubernetesApi,
   plan: ClaimRestore,
-  copy: Copy,
 ): Promise<VolumeRestore> {
-  const { signal } = run;
+  const { recovery, signal } = run;
   const earlier = await listRecoveries(api, signal);
   const findEarlier = ({ saved }: Recovery) =>
     earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery;
+  // An overlapping claim that is waiting for its own data keeps waiting.
+  const recoveries = plan.recoveries.filter(
+    (one) => one.snapshot !== undefined || findEarlier(one) === undefined,
+  );
   const holds = await placeRecoveries(
     api,
-    plan.recoveries.map((one) => ({ ...one, pods: findEarlier(one)?.pods })),
+    recoveries.map((one) => ({
+      ...one,
+      pods: findEarlier(one)?.pods,
+      isSwapping: findEarlier(one)?.isSwapping,
+    })),
     signal,
   );
-  let isUntouched = plan.replaced && plan.recoveries.every((one) => findEarlier(one) === undefined);
+  let isUntouched = plan.replaced && recoveries.every((one) => findEarlier(one) === undefined);
   const pods = new TemporaryPods({ api, signal }, "restore");
   const onSwap = () => void (isUntouched = false);
   const session = {
     ...run,
     api,
     pods,
-    findCopy: ({ source }: Recovery) =>
-      Promise.resolve({ ...copy, ...plan.held.find(({ claim }) => claim === source) }),
+    findCopy: known(recovery).findCopy,
     isGivenUp: () => false,
     stuckClasses: new Set<string>(),
     onSwap,
   };
-  const [result] = await pods
+  const results = await pods
     .during(() => recoverGroup(session, holds))
     .catch(async (error: unknown) => {
       if (!isUntouched) throw isFailure(error) ? notRestoredError(holds, error) : error;
@@ -180,10 +231,12 @@ export async function restoreClaim(
         message: `${formatClaim(plan.claim)} keeps its data. ${error.message}`,
         hint:
           error.hint ??
-          `fix the cause, or use a new volume: castle volumes restore ${copy.claim} --class CLASS`,
+          `fix the cause, or use a new volume: castle volumes restore ${plan.recoveries[0]?.source} --class CLASS`,
         cause: error,
       });
     });
+  recovery?.results.push(...results);
+  const result = results.find(({ claim }) => isSameClaim(claim, plan.claim)) ?? results[0];
   if (result !== undefined && result.action !== "kept") return result;
   throw new CastleError("volume/in-use", {
     message: `${formatClaim(plan.claim)} was created, but its volume already has data, which was kept`,

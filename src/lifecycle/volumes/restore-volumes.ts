@@ -22,8 +22,10 @@ import {
   reinstateReplaced,
   swapIncoming,
 } from "../../volumes/swap.ts";
+import type { CastleRun } from "../castle-run.ts";
+import { assertRestorePlanned } from "../effects.ts";
 
-export interface RestoreSession extends VolumeAccess {
+export interface RestoreSession extends VolumeAccess, Pick<CastleRun, "effects"> {
   readonly repository: VolumeRepository;
   /** As they were when the restore was planned. */
   readonly disks: readonly Disk[];
@@ -124,11 +126,10 @@ async function putInPlace({ api, signal }: VolumeAccess, restore: VolumeRestore)
   await markRestored(api, restore.node, restore.source.snapshot, signal);
 }
 
-async function download(
-  { api, disks, report, repository, signal }: RestoreSession,
-  restore: VolumeRestore,
-): Promise<void> {
-  const { claim, node, source } = restore;
+async function download(session: RestoreSession, restore: VolumeRestore): Promise<void> {
+  const { api, disks, report, repository, signal } = session;
+  const { claim, node, source, action } = restore;
+  assertRestorePlanned(session, { ...source, hasData: action === "replaced" });
   const id = `volume-restore-${source.claim}`;
   const args = buildRestoreArguments(source, posix.dirname(volumePath(claim, "incoming")));
   const onProgress = (done: number, total: number) =>

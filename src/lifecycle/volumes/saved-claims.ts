@@ -12,19 +12,22 @@ import { patchObject } from "../../kubernetes/model/write.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
-import { backsUpVolumes, findCopy, isDeselected } from "../../volumes/claims/copies.ts";
+import { backsUpVolumes, type Copies } from "../../volumes/claims/copies.ts";
 import {
   createClaim,
   detachDefinition,
   nameSaved,
   readDefinitions,
 } from "../../volumes/claims/definitions.ts";
+import { listOverlapping } from "../../volumes/claims/overlap.ts";
 import { isOnDataDisk, readClusterUid } from "../../volumes/foreign.ts";
 import { listRecoveries, placeRecoveries } from "../../volumes/holds.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import { findDatabase, lacksHolds, surveyClaims } from "../../volumes/selection.ts";
 import { requireAgreement } from "../agreement.ts";
 import type { CastleRun } from "../castle-run.ts";
+import { findRestore } from "../effects.ts";
+import { toRecovery } from "./restore-effects.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these claims. */
@@ -34,7 +37,7 @@ const savedShape = z.object({
   claims: z.array(savedClaimShape),
 });
 type Saved = z.infer<typeof savedShape>;
-type StoreRun = Pick<CastleRun, "castle" | "store" | "signal">;
+type StoreRun = Pick<CastleRun, "castle" | "effects" | "store" | "signal">;
 
 /** On castle's namespace, for checkouts whose store does not know yet that this cluster has its claims. */
 const RECREATED = "castle.dev/claims-recreated";
@@ -60,14 +63,16 @@ export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date
   );
   // The backups may have more claims than this checkout selects.
   const complete = castle.backup?.volumes && wiped?.toISOString();
+  const needed = definitions.filter(
+    (one) =>
+      maySurvive(one) ||
+      selected.has(nameSaved(one)) ||
+      (wiped !== undefined && findRestore(run.effects ?? [], nameSaved(one)) !== undefined) ||
+      (complete !== undefined && isNeeded && mayHaveCopy(one)),
+  );
   const claims = mergeClaims(
     (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved),
-    definitions.filter(
-      (one) =>
-        maySurvive(one) ||
-        selected.has(nameSaved(one)) ||
-        (complete !== undefined && isNeeded && mayHaveCopy(one)),
-    ),
+    [...needed, ...listOverlapping(definitions, needed)],
   ).map(detachDefinition);
   if (claims.length === 0 && !isNeeded) return;
   const cluster = await readClusterUid(api, signal);
@@ -127,7 +132,7 @@ export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty
       );
       await placeRecoveries(
         api,
-        held.map((one) => ({ saved: one, backup: findCopy(backup?.copies ?? [], one) && backup?.location })),
+        held.map((one) => toRecovery(one, run.effects ?? [])),
         signal,
       );
       for (const one of claims) await createClaim(api, one, signal);
@@ -149,10 +154,8 @@ async function listDueClaims(
   const { castle, signal } = run;
   const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);
   if (saved.cluster === undefined && present.length > 0) return [];
-  let isUnknown = false;
   const backup = await run.recovery?.openCopies().catch(async (error: unknown) => {
     if (!isFailure(error)) throw error;
-    isUnknown = true;
     const what = `start applications without knowing which claims have their data in a backup: ${error.message}`;
     if (saved.wiped === undefined && castle.backup?.volumes !== undefined && saved.cluster !== undefined) {
       // The next run has to ask again, although it finds etcd running.
@@ -162,14 +165,29 @@ async function listDueClaims(
     return undefined;
   });
   if (backup?.cluster === cluster) return [];
-  const isComplete = backup === undefined || (saved.wiped ?? "") > backup.taken;
-  const known = isComplete ? saved.claims : mergeClaims(backup.definitions, saved.claims);
-  const hasCopy = (one: SavedClaim) =>
-    !isDeselected(castle, one) && (isUnknown || findCopy(backup?.copies ?? [], one) !== undefined);
-  return known.filter((one) => !present.includes(nameSaved(one)) && (maySurvive(one) || hasCopy(one)));
+  const known = addBackupClaims(saved, backup).filter((one) => !present.includes(nameSaved(one)));
+  const waiting = (await run.recovery?.selectWaiting(known)) ?? [];
+  return known.filter(
+    (one) =>
+      maySurvive(one) ||
+      waiting.includes(nameSaved(one)) ||
+      findRestore(run.effects ?? [], nameSaved(one)) !== undefined,
+  );
 }
 
-async function readSaved({ store }: StoreRun): Promise<Saved> {
+/** The claims that a new etcd would get if they have data somewhere. */
+export async function listAwaitedClaims(
+  run: Pick<CastleRun, "store">,
+  backup: Copies | undefined,
+): Promise<readonly SavedClaim[]> {
+  return addBackupClaims(await readSaved(run), backup);
+}
+
+function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefined): readonly SavedClaim[] {
+  return backup === undefined || wiped > backup.taken ? claims : mergeClaims(backup.definitions, claims);
+}
+
+async function readSaved({ store }: Pick<CastleRun, "store">): Promise<Saved> {
   const secret = await store.get("saved-claims");
   const saved = secret === undefined ? { claims: [] } : savedShape.safeParse(parseJson(secret.reveal())).data;
   if (saved !== undefined) return saved;

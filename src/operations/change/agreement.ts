@@ -37,7 +37,7 @@ export function createAgreement(
     } else if ((await ask?.(`This will ${what}\nContinue?`)) !== true) {
       throw new CastleError("lifecycle/needs-yes", {
         message: `This would ${what}\ncastle has not made these changes`,
-        hint: "run the same command with --yes",
+        hint: ["run the same command with --yes", ...(review.alternatives ?? [])].join("; or, "),
       });
     }
     for (const message of review.differences ?? []) shown.add(message);

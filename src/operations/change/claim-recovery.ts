@@ -1,103 +1,174 @@
-import { posix } from "node:path";
-import { openStoredBackup } from "../../backup/rotated-secrets.ts";
-import type { BackupStorage } from "../../backup/storage/storage.ts";
-import { isDescribed, type StoredBackup } from "../../backup/stored-backups.ts";
-import { addStoredAccess, findBackupFile, openBackupStorage, readBackup } from "../../context/backups.ts";
+import type { SavedClaim } from "../../backup/contents.ts";
 import type { CastleContext } from "../../context/context.ts";
-import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 import type { CastleRun, ClaimRecovery } from "../../lifecycle/castle-run.ts";
+import { type Effect, findRestore, hasEffect, isOverwritten } from "../../lifecycle/effects.ts";
+import {
+  type ClusterAccess,
+  queryRunningCluster,
+  requireApi,
+  withApiRetry,
+  withClusterAccess,
+} from "../../lifecycle/infrastructure/cluster-access.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { notRestoredError } from "../../lifecycle/volumes/recover-claims.ts";
-import { formerName, type SecretStore } from "../../secrets/store.ts";
-import { clusterIdentity } from "../../talos/cluster-identity.ts";
-import type { Copies } from "../../volumes/claims/copies.ts";
-import { openRestoreSource } from "../../volumes/restore-source.ts";
-import { listOwnBackups, mayHaveVolumeBackups } from "./lost-disks.ts";
-export function createRecovery(context: CastleContext, run: CastleRun): ClaimRecovery {
-  const opened = new Map<string | undefined, Promise<Copies | undefined>>();
-  const openCopies = (backup?: string) => {
-    const copies = opened.get(backup) ?? readCopies(context, run, backup);
-    opened.set(backup, copies);
-    return copies;
-  };
-  return { openCopies, results: [], failures: [] };
-}
+import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
+import { listRecoveries, type RecoveryHold } from "../../volumes/holds.ts";
+import { formatClaim } from "../../volumes/layout.ts";
+import { createCopyReader } from "./backup-copies.ts";
+import { decideRestores, listRestoreEffects } from "./decide-restores.ts";
+import { holdClaims, listHeldClaims } from "./hold-claims.ts";
+import { type Candidate, findCandidates, listEmptied } from "./lost-claims.ts";
+import { describeDecisions, startsEmptyEtcd } from "./plan-restores.ts";
+import type { ChangeReview } from "./review.ts";
 
-async function readCopies(
-  given: CastleContext,
+/**
+ * Carries out the restores of a plan. Claims that the plan could not see, for example because the API was down, get the
+ * same decision later.
+ * @param effects the agreed plan, which this extends
+ */
+export function createRecovery(
+  context: CastleContext,
   run: CastleRun,
-  backup: string | undefined,
-): Promise<Copies | undefined> {
-  const hasClaims =
-    given.castle.backup?.volumes !== undefined && (await run.store.get("saved-claims")) !== undefined;
-  if (backup === undefined && !hasClaims && !(await mayHaveVolumeBackups(given, run.store))) return undefined;
-  const context = await addStoredAccess(given, run.store);
-  // On another computer, the same backup has another path.
-  const storage =
-    (backup === undefined ? undefined : (await findBackupFile(context, backup))?.storage) ??
-    openBackupStorage(context);
-  const backups = await listOwnBackups(context, storage, await listFormerClusters(run.store));
-  const name = backup === undefined ? backups.find(mayHaveClaims)?.name : posix.basename(backup);
-  if (name === undefined) return backups.length === 0 ? assertNoneExpected(run, storage) : undefined;
-  const location = { storage, name };
-  const contents = await openStoredBackup(
-    location,
-    await readBackup(location),
-    await loadUserIdentity(context, name),
-  );
-  const { taken, volumes, claims } = contents.manifest;
-  const older = backups.filter((one) => one.name !== name && one.taken <= new Date(taken));
-  const held = [
-    ...(volumes?.held ?? []).map((one) => ({ ...one, taken })),
-    ...older.flatMap((one) =>
-      (one.volumes?.held ?? []).map((volume) => ({ ...volume, taken: one.taken.toISOString() })),
-    ),
-  ];
-  if (held.length === 0) return undefined;
-  const repository = await openVolumeRepository(
-    run,
-    storage,
-    (await openRestoreSource(storage, contents, [])).key,
-  );
-  return {
-    location: `${storage.description}/${name}`,
-    taken,
-    cluster: claims?.cluster,
-    definitions: claims?.definitions ?? [],
-    copies: held.map((one) => ({ ...one, repository })),
+  effects: Effect[],
+  agree: (review: ChangeReview) => Promise<void>,
+) {
+  const { castle, signal } = run;
+  const openCopies = createCopyReader(context, run.store);
+  // The plan of a restore lists every claim of its backup, whatever this checkout excludes.
+  const selection = hasEffect(effects, "restore-etcd") ? undefined : castle.backup?.volumes;
+  const decide = (candidates: readonly Candidate[]) => decideRestores(openCopies, selection, candidates);
+  const errors = new Map<string, CastleError>();
+  const placed: RecoveryHold[] = [];
+  let deferred: readonly Effect[] = [];
+
+  const planHolds = async (holds: readonly RecoveryHold[]) => {
+    const candidates = holds.map(({ claim, recovery }) => ({
+      claim: formatClaim(claim),
+      saved: recovery.saved,
+      recovery,
+    }));
+    const isPlanned = ({ claim, recovery: { overwrites } }: (typeof candidates)[number]) =>
+      findRestore(effects, claim) !== undefined && (overwrites !== true || isOverwritten(effects, claim));
+    const decisions = await decide(
+      candidates.filter((one) => !isPlanned(one)).map((one) => ({ ...one, waits: "always" })),
+    );
+    for (const { claim, error } of decisions) if (error !== undefined) errors.set(claim, error);
+    const added = listRestoreEffects(decisions);
+    await agree({ effects: added, refusals: [], ...describeDecisions(decisions, added) });
+    effects.unshift(...added);
   };
+
+  const findCopy = async (claim: string) => {
+    const { backup, snapshot } = findRestore(effects, claim) ?? {};
+    const error = errors.get(claim);
+    if (error !== undefined) throw error;
+    if (snapshot === undefined) return undefined;
+    const copy = (await openCopies(backup))?.copies.find((one) => one.snapshot === snapshot);
+    if (copy === undefined)
+      throw new CastleError("backup/not-found", {
+        message: `The snapshot ${snapshot.slice(0, 8)} of ${claim} is no longer in the backups`,
+        hint: "castle backup list",
+      });
+    return {
+      ...copy,
+      repository: await openVolumeRepository(run, copy.repository.storage, copy.repository.key),
+    };
+  };
+
+  /** Its holds name no snapshot, so `planHolds` chooses one, and asks if that is needed. */
+  const selectWaiting = async (candidates: readonly Candidate[]) =>
+    listHeldClaims(listRestoreEffects(await decide(candidates)));
+
+  const recovery: ClaimRecovery = {
+    openCopies,
+    planHolds,
+    findCopy,
+    selectWaiting: (claims: readonly SavedClaim[]) =>
+      selectWaiting(claims.map((saved) => ({ claim: nameSaved(saved), saved, waits: "if-unknown" }))),
+    // A new node is not Ready, and has no images, when the API of a stopped cluster first responds.
+    hold: async (api) => {
+      if (deferred.length === 0) return;
+      const found = await selectWaiting(await findCandidates(run, api, deferred));
+      const checks = found.map((claim): Effect => ({ kind: "check-volume", claim }));
+      await holdClaims(run, api, [...deferred, ...checks], { drains: false });
+      await noteDeleted(api);
+      deferred = [];
+    },
+    results: [],
+    checked: new Set(),
+    failures: [],
+  };
+
+  /** A list from an earlier time may name claims that no longer exist. */
+  const noteDeleted = async (api: KubernetesApi) => {
+    const held = (await listRecoveries(api, signal)).map((hold) => hold.recovery.saved);
+    const present = new Set([...held, ...(await readDefinitions(api, signal))].map(nameSaved));
+    for (const claim of listHeldClaims(effects)) if (!present.has(claim)) recovery.checked.add(claim);
+  };
+
+  /** Places the holds of these effects before any node loses its disk. @throws CastleError kubernetes/… */
+  const hold = async (added: readonly Effect[]) => {
+    if (
+      listEmptied(castle, added).length === 0 ||
+      hasEffect(effects, "restore-etcd") ||
+      startsEmptyEtcd(castle, effects)
+    )
+      return;
+    const isUnseen = hasEffect(added, "lose-unknown-volumes");
+    const responds = await queryRunningCluster(run, (api, brief) => listRecoveries(api, brief));
+    // The plan may have been made before the API responded.
+    if (responds === undefined || isUnseen || !hasEffect(added, "delete-machine", "wipe"))
+      deferred = [...deferred, ...added];
+    if (responds === undefined || listHeldClaims(added).length === 0) return;
+    const place = ({ api }: ClusterAccess) =>
+      withApiRetry(run, () => holdClaims(run, requireApi(castle.name, api), added, { drains: true }));
+    placed.push(...(await withClusterAccess(run, place)));
+  };
+
+  /** Says why pods wait after a command has failed, for example at its drain. */
+  const explain = (error: unknown): never => {
+    const names = placed
+      .map(({ claim }) => formatClaim(claim))
+      .filter((claim) => !recovery.checked.has(claim));
+    if (names.length > 0)
+      run.report({
+        type: "warning",
+        message: `New pods of ${names.join(", ")} may be waiting until castle has checked their data`,
+        hint: "finish this command, or run castle up",
+      });
+    throw error;
+  };
+
+  return { recovery, hold, explain };
 }
 
-/** A folder is also empty on another computer, or if its disk is not mounted. */
-async function assertNoneExpected({ store }: CastleRun, storage: BackupStorage): Promise<undefined> {
-  if ("s3" in storage.location || (await store.get("volumes-key")) === undefined) return undefined;
-  throw new CastleError("backup/not-found", {
-    message: `This cluster has been backed up, but ${storage.description} has none of its backups`,
-    hint: "copy them there, or restore each claim with castle volumes restore NAME --from FILE",
-  });
-}
-
-/** The IDs that the cluster had before `rebuild --new-cluster-secrets`. */
-async function listFormerClusters(store: SecretStore): Promise<readonly string[]> {
-  return [...(await readSecrets(store))].flatMap(([name, bundle]) =>
-    name === formerName(bundle) ? clusterIdentity(bundle).id : [],
-  );
-}
-
-/** @throws CastleError volume/not-restored */
-export function assertClaimsRestored({ failures }: ClaimRecovery): void {
+/** Fails unless every restore of the plan has happened, or was not needed. @throws CastleError volume/not-restored */
+export function assertClaimsRestored(
+  { failures, results, checked }: Pick<ClaimRecovery, "failures" | "results" | "checked">,
+  effects: readonly Effect[],
+): void {
   const [first] = failures;
-  if (first === undefined) return;
-  const claims = failures.flatMap(({ holds }) => holds);
-  throw notRestoredError(
-    claims,
-    first.error,
-    [...new Set(failures.map(({ error }) => error.message))].join(". "),
+  if (first !== undefined)
+    throw notRestoredError(
+      failures.flatMap(({ holds }) => holds),
+      first.error,
+      [...new Set(failures.map(({ error }) => error.message))].join(". "),
+    );
+  const written = new Set(
+    results.flatMap(({ action, source }) => (action === "kept" ? [] : source.snapshot)),
   );
-}
-
-function mayHaveClaims(backup: StoredBackup): boolean {
-  return !isDescribed(backup) || (backup.volumes?.held.length ?? 0) > 0;
+  const broken = listHeldClaims(effects).flatMap((claim) => {
+    const restore = findRestore(effects, claim);
+    if (restore === undefined || restore.deferred) return [];
+    return (restore.ifEmpty ? checked.has(claim) : written.has(restore.snapshot)) ? [] : restore;
+  });
+  if (broken[0] === undefined) return;
+  const claims = broken.map(({ claim }) => claim);
+  throw new CastleError("volume/not-restored", {
+    message: `The plan was to restore ${claims.join(", ")}, but that has not happened: ${checked.has(broken[0].claim) ? "the volume already has other files, which were kept" : "the claim was not found"}`,
+    hint: `to get the backup's data: castle volumes restore ${broken[0].claim} --from ${broken[0].backup}`,
+    details: { claims },
+  });
 }

@@ -9,10 +9,11 @@ import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { backupFileName, volumesFileName } from "../../backup/file-name.ts";
 import { openBackupStorage } from "../../context/backups.ts";
 import { loadCastle } from "../../context/spec-file.ts";
-import { describeEffects, listWipes, type Partition } from "../../lifecycle/effects.ts";
+import { describeEffects, hasEffect, listWipes, type Partition } from "../../lifecycle/effects.ts";
 import { castleHome } from "../../lifecycle/home.ts";
+import { known } from "../../spec/known.ts";
 import { findLosses } from "./losses.ts";
-import { describeBackedUp } from "./lost-disks.ts";
+import { reviewPlan } from "./review.ts";
 import { recordVolumes } from "./volume-record.ts";
 
 const UNKNOWN = "lose any volume on these disks that castle does not know of";
@@ -40,7 +41,8 @@ async function prepare(more = "") {
       Buffer.from(JSON.stringify({ held, missing: [], disks: [], foreign })),
     );
   };
-  return { cwd, context, wipe, backUp };
+  const review = () => reviewPlan(context, undefined, { effects: listWipes([{ name: "home-worker-1" }]) });
+  return { cwd, context, wipe, backUp, review };
 }
 
 it("without an API, a record, or a backup, the volumes are unknown", async () => {
@@ -82,25 +84,57 @@ it("the record says where the volumes were, and a backup adds later ones", async
     expect((await castle({ cwd }, command)).stderr).toMatch(/v \(home\/photos\), home\/mail.*needs-yes/s);
 });
 
-it("a lost claim that the newest backup holds is still a loss, which says that it returns", async () => {
-  const { wipe, backUp } = await prepare();
+it("promises nothing from a backup that lists a claim, but cannot be opened", async () => {
+  const { wipe, backUp, review } = await prepare();
   const common = { node: "home-worker-1", disk: "", snapshot: "", bytes: 1, files: 1, hook: false };
   const source = { storageClass: "local-path", method: "base-backup" };
   await backUp({ "home/mail": "" }, [
     { ...common, claim: "home/db-1", covers: ["home/db-2"], source },
     { ...common, claim: "home/own" },
   ]);
-  expect(await wipe("home-cp-1", "EPHEMERAL")).toEqual({
-    lost: ["lose the persistent volumes home/db-1, home/db-2, home/mail", UNKNOWN],
-    notes: expect.stringContaining("The data of home/db-1, home/db-2 returns from the backup of"),
-  });
+  expect((await wipe("home-cp-1", "EPHEMERAL")).lost).toEqual([
+    "lose the persistent volumes home/db-1, home/db-2, home/mail",
+    UNKNOWN,
+  ]);
+  const { effects, notes } = await review();
+  expect(hasEffect(effects, "restore-volume")).toBe(false);
+  expect(notes.join(" ")).toContain("The data of home/db-1, home/db-2 does not return");
 });
 
 it("says that the backups of a lost claim are unknown if they cannot be listed", async () => {
-  const { context } = await prepare("backup: { to: s3://backups/home }");
-  expect(await describeBackedUp(context, ["home/photos"], true)).toEqual([
+  const { cwd, review } = await prepare("backup: { to: s3://backups/home }");
+  const volumes = [{ claim: "home/photos", place: "nodes" }];
+  await writeFile((await castleHome(cwd, "home")).volumes, JSON.stringify({ at: "", volumes }));
+  expect((await review()).notes).toContainEqual(
     expect.stringMatching(/^It is unknown whether a backup has the data of home\/photos: .*AWS_/),
-  ]);
+  );
+});
+
+it("names the volumes that a restore leaves without their claims", async () => {
+  const { cwd, context } = await prepare();
+  const [photos, mail] = ["photos", "mail"].map((name) => ({
+    claim: `home/${name}`,
+    volume: name,
+    place: "nodes" as const,
+    path: `/var/${name}`,
+    copies: [["home-worker-1"]],
+  }));
+  const record = JSON.stringify({ at: "2026-01-02T00:00:00Z", volumes: [photos, mail] });
+  await writeFile((await castleHome(cwd, "home")).volumes, record);
+  const restore = (at: string) =>
+    findLosses(context, undefined, {
+      effects: [{ kind: "restore-etcd" }],
+      backupVolumes: { source: "backup", at, volumes: [known(photos)] },
+    });
+  expect(await restore("2026-01-01T00:00:00Z")).toMatchObject({
+    effects: [{ kind: "orphan-volume", claim: "home/mail" }],
+    notes: [
+      expect.stringContaining("in /var/mail on home-worker-1"),
+      expect.stringContaining("newer volumes"),
+    ],
+  });
+  // It was deleted before this backup.
+  expect((await restore("2026-01-03T00:00:00Z")).effects).toEqual([]);
 });
 
 it("a record that is older than the backup only knows which class is external", async () => {
@@ -177,14 +211,3 @@ it.each([[["attic"]], [["home-worker-1", "removed-node"]]])(
     );
   },
 );
-
-it("a claim that this checkout excludes is not said to return", async () => {
-  const { wipe, backUp } = await prepare("backup: { volumes: { exclude: [home/mail] } }");
-  const source = { storageClass: "local-path", method: "files" };
-  const common = { node: "", disk: "", snapshot: "", bytes: 1, files: 1, hook: false, source };
-  await backUp({}, [
-    { ...common, claim: "home/mail" },
-    { ...common, claim: "home/photos" },
-  ]);
-  expect((await wipe("home-cp-1", "EPHEMERAL")).notes).toContain("The data of home/photos returns");
-});

@@ -16,7 +16,7 @@ import {
   locateVolumes,
 } from "../../volumes/locations.ts";
 import { type DiskLayout, listSurvivingMounts, losesKeys, readLayouts } from "./disk-layout.ts";
-import { describeBackedUp } from "./lost-disks.ts";
+import { isGoneWith, listEmptied } from "./lost-claims.ts";
 import type { ChangeReview } from "./review.ts";
 import { mergeVolumeLists, recallVolumes } from "./volume-record.ts";
 
@@ -27,12 +27,17 @@ interface Erasure {
   readonly mounts: Promise<ReadonlyMap<string, readonly string[]>>;
 }
 
+interface Losses extends ChangeReview {
+  /** The lost volumes of claims, except for those on castle's data disks. */
+  readonly volumes: readonly LocatedVolume[];
+}
+
 /** The volumes and disks that a plan's wipes and deletions destroy. */
 export async function findLosses(
   context: CastleContext,
   run: CastleRun | undefined,
   plan: ChangePlan,
-): Promise<ChangeReview> {
+): Promise<Losses> {
   const { castle } = run ?? context;
   const effects = plan.effects.filter(isDestructive);
   const deleted = plan.doomed ?? selectAffected(castle.nodes, effects, "delete-machine");
@@ -59,8 +64,9 @@ export async function findLosses(
   );
   const disks =
     run === undefined || deleted.length === 0 ? Promise.resolve([]) : findExtraDisks(run, deleted);
-  const [volumes, locked, refusals] = await Promise.all([
+  const [volumes, orphans, locked, refusals] = await Promise.all([
     findLostVolumes(context, run, plan, { erased, mounts }),
+    findOrphanedVolumes(context, run, plan),
     layouts.then((all) => findLockedVolumes(all, findLoss)),
     collectProblems(() => disks),
   ]);
@@ -69,8 +75,9 @@ export async function findLosses(
     .filter(({ volume }) => !kept.has(volume))
     .map(({ volume, ...place }): Effect => ({ kind: "delete-disk", disk: volume, ...place }));
   return {
-    effects: [...volumes.effects, ...locked.effects, ...lostDisks],
-    notes: [...volumes.notes, ...locked.notes],
+    effects: [...volumes.effects, ...orphans.effects, ...locked.effects, ...lostDisks],
+    notes: [...volumes.notes, ...orphans.notes, ...locked.notes],
+    volumes: volumes.volumes,
     refusals,
   };
 }
@@ -97,13 +104,13 @@ async function listNodesWithAdoptedDisks(
 async function findLostVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
-  { effects, backupVolumes, after }: ChangePlan,
+  { effects, backupVolumes }: ChangePlan,
   { erased, mounts }: Erasure,
-): Promise<Omit<ChangeReview, "refusals">> {
+): Promise<Omit<Losses, "refusals">> {
   const { nodes } = (run ?? context).castle;
   const isTotal = hasEffect(effects, "delete-etcd") || nodes.every(({ name }) => erased.includes(name));
   const emptied = effects.flatMap((effect) => (effect.kind === "delete-data-disk" ? effect.node : []));
-  if (erased.length + emptied.length === 0) return { effects: [], notes: [] };
+  if (erased.length + emptied.length === 0) return { effects: [], notes: [], volumes: [] };
   // If only data disks are left, there is no API to ask.
   const { live, problem } = await queryVolumes(erased.length > 0 ? run : undefined);
   const lists = live === undefined ? await recallVolumes(context, backupVolumes) : [];
@@ -115,12 +122,8 @@ async function findLostVolumes(
     : volumes.flatMap((one) => (one.copies?.length === 1 && !hasUnknownLabels(one, erased) ? [] : one.claim));
   if (unlocated.length > 0)
     notes.push(`It is unknown which nodes have the data of ${unlocated.join(", ")}, so it counts as lost.`);
-  // A restore has chosen its own backup.
-  const foreign = volumes.flatMap(({ place, claim }) =>
-    place === "nodes" && !hasEffect(effects, "restore-etcd") ? claim : [],
-  );
-  notes.push(...(await describeBackedUp(context, foreign, after === undefined)));
-  if (live !== undefined) return { effects: lost, notes };
+  const onNodes = volumes.filter(({ place, claim }) => place === "nodes" && claim !== "unclaimed");
+  if (live !== undefined) return { effects: lost, notes, volumes: onNodes };
   const origin =
     lists.length === 0
       ? "and no record or backup lists the persistent volumes, so they are unknown"
@@ -128,6 +131,41 @@ async function findLostVolumes(
   return {
     effects: [...lost, { kind: "lose-unknown-volumes" }],
     notes: [`${problem}, ${origin}.`, ...notes],
+    volumes: onNodes,
+  };
+}
+
+/** The volumes on the nodes that are newer than the backup to which a restore takes etcd back. */
+async function findOrphanedVolumes(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  { effects, backupVolumes }: ChangePlan,
+): Promise<Omit<ChangeReview, "refusals">> {
+  if (backupVolumes === undefined) return { effects: [], notes: [] };
+  const { castle } = run ?? context;
+  const emptied = listEmptied(castle, effects);
+  if (emptied.length === castle.nodes.length) return { effects: [], notes: [] };
+  const { live } = await queryVolumes(run);
+  const lists = live === undefined ? await recallVolumes(context) : [];
+  const isInBackup = ({ claim, volume }: LocatedVolume) =>
+    backupVolumes.volumes.some(
+      (one) => one.claim === claim && (one.volume ?? volume) === (volume ?? one.volume),
+    );
+  const orphans = (live ?? mergeVolumeLists(lists.filter(({ at }) => at > backupVolumes.at))).filter(
+    (one) =>
+      one.place === "nodes" && one.claim !== "unclaimed" && !isInBackup(one) && !isGoneWith(one, emptied),
+  );
+  return {
+    effects: orphans.map(({ claim, volume }) => ({ kind: "orphan-volume", claim, volume })),
+    notes: [
+      ...orphans.map(({ claim, path, copies }) => {
+        const place = `${path === undefined ? "" : ` in ${path}`} on ${copies?.flat().join(", ") ?? "the nodes"}`;
+        return `The volume of ${claim} is newer than the backup. Its data stays${place}, but a new claim may get an empty volume. A newer backup can bring it back: castle volumes restore ${claim}.`;
+      }),
+      ...(live === undefined
+        ? ["The Kubernetes API cannot be asked, so there may be newer volumes that castle does not know of."]
+        : []),
+    ],
   };
 }
 

@@ -1,138 +1,143 @@
-import { ignoreFailure } from "../../errors/failure.ts";
+import type { SavedClaim } from "../../backup/contents.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
 import { isReady } from "../../kubernetes/model/meta.ts";
-import { findOwner, listClaimNames, Pods, UNFINISHED } from "../../kubernetes/model/pod.ts";
-import { list, remove } from "../../kubernetes/model/read.ts";
+import { list } from "../../kubernetes/model/read.ts";
 import { readProtection } from "../../lifecycle/backup/protection.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type Effect, hasEffect, selectAffected } from "../../lifecycle/effects.ts";
-import {
-  type ClusterAccess,
-  queryRunningCluster,
-  requireApi,
-  withApiRetry,
-  withClusterAccess,
-} from "../../lifecycle/infrastructure/cluster-access.ts";
+import { type Effect, isDestructive, selectAffected } from "../../lifecycle/effects.ts";
+import { readLedger } from "../../lifecycle/infrastructure/ledger/ledger.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { INSTANCE } from "../../volumes/claims/base-backup.ts";
-import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
-import { listRecoveries, placeRecoveries, type RecoveryHold } from "../../volumes/holds.ts";
+import { findNesting } from "../../volumes/claims/overlap.ts";
+import { listRecoveries, type Recovery } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
-import { locateVolumes } from "../../volumes/locations.ts";
-import { isSameClaim } from "../../volumes/names.ts";
-import { type SurveyedClaim, surveyClaims } from "../../volumes/selection.ts";
-/** Keeps the pods of selected claims from starting without data on nodes that lose their disks, or return empty. */
-export class LostClaims {
-  readonly #run: CastleRun;
-  /** The effects for which the API did not respond. */
-  readonly #deferred: Effect[] = [];
-  readonly #placed: RecoveryHold[] = [];
+import { type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
+import { findDatabase, surveyClaims } from "../../volumes/selection.ts";
 
-  constructor(run: CastleRun) {
-    this.#run = run;
-  }
-
-  /** @throws CastleError kubernetes/… if the API fails after it has responded */
-  async hold(effects: readonly Effect[]): Promise<void> {
-    const run = this.#run;
-    if (listEmptied(run, effects).length === 0 || hasEffect(effects, "delete-etcd", "restore-etcd")) return;
-    // All machines are new.
-    if (selectAffected(run.castle.nodes, effects, "join").length === run.castle.nodes.length) return;
-    const lost = await queryRunningCluster(run, (api, signal) => findLost({ ...run, signal }, api, effects));
-    if (lost === undefined) this.#deferred.push(...effects);
-    else if (lost.length > 0) {
-      const place = ({ api }: ClusterAccess) =>
-        withApiRetry(run, () => holdClaims(run, requireApi(run.castle.name, api), effects, lost));
-      this.#placed.push(...(await withClusterAccess(run, place)));
-    }
-  }
-
-  /** A new node is not Ready, and has no images, when the API of a stopped cluster first responds. */
-  readonly holdDeferred = async (api: KubernetesApi): Promise<void> => {
-    const lost = this.#deferred.length === 0 ? [] : await findLost(this.#run, api, this.#deferred);
-    if (lost.length > 0) await holdClaims(this.#run, api, [], lost);
-    this.#deferred.length = 0;
-  };
-
-  /** Says why pods wait after a command has failed, for example at its drain. */
-  readonly explain = (error: unknown): never => {
-    const names = this.#placed.map(({ claim }) => formatClaim(claim)).join(", ");
-    if (names !== "")
-      this.#run.report({
-        type: "warning",
-        message: `New pods of ${names} may be waiting until castle has checked their data`,
-        hint: "finish this command, or run castle up",
-      });
-    throw error;
-  };
+/** A claim whose volume may lack its data. `decideRestores` decides what it gets. */
+export interface Candidate {
+  readonly claim: string;
+  /** Undefined if only a list from an earlier time names the claim. */
+  readonly saved?: SavedClaim;
+  readonly storageClass?: string | undefined;
+  /** What an interrupted command has left in its hold. */
+  readonly recovery?: Recovery;
+  /** When its pods wait although nothing is restored: `always`, or only while the backups cannot be read. */
+  readonly waits?: "always" | "if-unknown" | undefined;
+  /** The plan counts it as lost, and says whether it returns. */
+  readonly isLost?: boolean;
+  /** Its node is running, so its data could still be saved. */
+  readonly isReachable?: boolean;
+  /** Whether nothing can be left of a folder on the system disk, given the node on which its backup was read. */
+  readonly isErased?: (node: string) => boolean;
+  /** It is only affected if its backup was read on one of these nodes. */
+  readonly onlyFrom?: readonly string[] | undefined;
 }
 
-function listEmptied({ castle }: CastleRun, effects: readonly Effect[]): readonly string[] {
-  return selectAffected(castle.nodes, effects, "delete-machine", "create-machine", "join", "EPHEMERAL").map(
+/** The nodes that lose their system disk, or start with an empty one. */
+export function listEmptied({ nodes }: Castle, effects: readonly Effect[]): readonly string[] {
+  return selectAffected(nodes, effects, "delete-machine", "create-machine", "join", "EPHEMERAL").map(
     ({ name }) => name,
   );
 }
 
-async function findLost(
+export function isGoneWith({ copies = [] }: LocatedVolume, nodes: readonly string[]): boolean {
+  return copies.some((group) => group.every((node) => nodes.includes(node)));
+}
+
+export async function listHeldCandidates(
+  api: KubernetesApi,
+  signal: AbortSignal,
+): Promise<readonly Candidate[]> {
+  return (await listRecoveries(api, signal)).map(({ claim, recovery }) => ({
+    claim: formatClaim(claim),
+    saved: recovery.saved,
+    recovery,
+    waits: "always",
+  }));
+}
+
+/**
+ * The claims of a running cluster that have a hold, or whose data these effects may leave on no node.
+ * @param effects with the losses that the review has found
+ */
+export async function findCandidates(
   run: CastleRun,
   api: KubernetesApi,
   effects: readonly Effect[],
+): Promise<readonly Candidate[]> {
+  const { castle, signal } = run;
+  const held = await listHeldCandidates(api, signal);
+  const emptied = listEmptied(castle, effects);
+  const volumes = emptied.length === 0 ? [] : await locateVolumes(api, signal);
+  const isLost = ({ claim }: LocatedVolume) =>
+    effects.some((one) => one.kind === "lose-volume" && one.claim === claim);
+  const affected = volumes.filter(
+    (one) => one.place === "nodes" && (isLost(one) || one.copies === undefined || isGoneWith(one, emptied)),
+  );
+  if (affected.length === 0) return held;
+  const [definitions, selected, nodes, { missing }] = await Promise.all([
+    readDefinitions(api, signal),
+    listSelected(run, api),
+    list(api, Nodes, { signal }),
+    readLedger(run.home),
+  ]);
+  // An interrupted replacement may have created the new machine, and restored its volumes.
+  const erased = selectAffected(castle.nodes, effects.filter(isDestructive), "delete-machine", "EPHEMERAL");
+  const isErased = (node: string) => erased.some(({ name }) => name === node) && !missing.includes(node);
+  const former = nodes.filter(({ metadata }) => emptied.includes(metadata.name));
+  const running = former.filter(isReady).map(({ metadata }) => metadata.name);
+  const findVolume = ({ claim }: SavedClaim) =>
+    affected.find(({ volume }) => volume === claim.spec.volumeName);
+  const describe = (saved: SavedClaim, volume: LocatedVolume): Candidate => {
+    const places = volume.copies?.flat();
+    const isShared = definitions.some((other) => other !== saved && findNesting(saved, other) === "");
+    const isSelected = selected.includes(nameSaved(saved));
+    return {
+      claim: nameSaved(saved),
+      saved,
+      waits: isSelected ? (isGoneWith(volume, emptied) ? "always" : "if-unknown") : undefined,
+      isLost: isLost(volume) || isGoneWith(volume, emptied),
+      isReachable: isLost(volume) && running.some((node) => places?.includes(node) ?? true),
+      isErased: (node) =>
+        isLost(volume) && volume.path !== undefined && !isShared && (places ?? [node]).every(isErased),
+      // A node that is only added has never had any data.
+      onlyFrom: places === undefined && !isLost(volume) && former.length === 0 ? emptied : undefined,
+    };
+  };
+  const direct = definitions.flatMap((saved) => {
+    const volume = findVolume(saved);
+    return volume === undefined ? [] : describe(saved, volume);
+  });
+  const instances = new Set(
+    direct.flatMap(({ saved, waits }) => (waits === "always" && saved && nameInstance(saved)) || []),
+  );
+  const siblings = definitions
+    .filter((saved) => instances.has(nameInstance(saved) ?? ""))
+    .map((saved): Candidate => ({ claim: nameSaved(saved), saved, waits: "always" }));
+  const all = new Map([...siblings, ...direct].map((one) => [one.claim, one]));
+  for (const one of held)
+    all.set(one.claim, { ...all.get(one.claim), ...one, isErased: () => false, onlyFrom: undefined });
+  return [...all.values()];
+}
+
+/** The schedule may select more than an outdated checkout does. */
+async function listSelected(
+  { castle, signal, store }: CastleRun,
+  api: KubernetesApi,
 ): Promise<readonly string[]> {
-  const { castle, signal, store } = run;
-  const nodes = listEmptied(run, effects);
-  const lost = (await locateVolumes(api, signal)).filter(
-    ({ place, copies = [] }) =>
-      place === "nodes" && copies.some((group) => group.every((node) => nodes.includes(node))),
-  );
-  if (lost.length === 0) return [];
-  // The schedule may select more than an outdated checkout does.
-  const selections = [castle.backup?.volumes, (await readProtection(store, api, signal))?.selection].filter(
-    Boolean,
-  );
-  const selected = (await Promise.all(selections.map((selection) => surveyClaims(api, selection, signal))))
+  const selections = [castle.backup?.volumes, (await readProtection(store, api, signal))?.selection];
+  return (
+    await Promise.all(selections.filter(Boolean).map((selection) => surveyClaims(api, selection, signal)))
+  )
     .flat()
-    .filter(({ choice }) => choice === "included");
-  const owners = new Set(
-    selected.filter(({ name }) => lost.some(({ volume }) => volume === name)).map(nameOwner),
-  );
-  return selected.filter((one) => owners.has(nameOwner(one))).map(({ claim }) => claim);
+    .flatMap(({ choice, claim }) => (choice === "included" ? claim : []));
 }
 
 /** All volumes of a database instance are checked together. */
-function nameOwner({ claim, database, request }: SurveyedClaim) {
-  return database === undefined ? claim : `${database}/${request.metadata.labels[INSTANCE]}`;
-}
-
-async function holdClaims(
-  { recovery, signal }: CastleRun,
-  api: KubernetesApi,
-  effects: readonly Effect[],
-  names: readonly string[],
-): Promise<readonly RecoveryHold[]> {
-  const earlier = await listRecoveries(api, signal);
-  // Without its name, a checkout that finds no backups would let the pods start empty.
-  const backup = await recovery?.openCopies().catch(ignoreFailure);
-  const recoveries = (await readDefinitions(api, signal))
-    .filter((one) => names.includes(nameSaved(one)))
-    .map(
-      (saved) =>
-        earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery ?? {
-          saved,
-          backup: findCopy(backup?.copies ?? [], saved) && backup?.location,
-          isLost: true,
-        },
-    );
-  const holds = await placeRecoveries(api, recoveries, signal);
-  // No drain removes the pods of a node that is down, and a new machine with its name would start them.
-  const ready = (await list(api, Nodes, { signal })).filter(isReady).map(({ metadata }) => metadata);
-  const drained = selectAffected(ready, effects, "drain", "delete-machine", "EPHEMERAL");
-  for (const pod of await list(api, Pods, { fieldSelector: UNFINISHED, signal })) {
-    const { metadata, spec } = pod;
-    const usesClaim = listClaimNames(spec).some((name) => names.includes(`${metadata.namespace}/${name}`));
-    const isDrained =
-      drained.some(({ name }) => name === spec.nodeName) && findOwner(pod)?.kind !== "DaemonSet";
-    if (usesClaim && !isDrained) await remove(api, Pods, { ...metadata, signal });
-  }
-  return holds;
+function nameInstance({ claim: { metadata } }: SavedClaim): string | undefined {
+  const database = findDatabase(metadata);
+  return database && `${database}/${metadata.labels[INSTANCE]}`;
 }

@@ -10,12 +10,15 @@ import { findDifferences } from "./differences.ts";
 import { findRefusals } from "./guards.ts";
 import { findLosses } from "./losses.ts";
 import { assertBackupsListable } from "./lost-disks.ts";
+import { planRestores } from "./plan-restores.ts";
 import { reviewValues } from "./values.ts";
 
 export interface ChangeReview extends ShownPlan {
   readonly refusals: readonly CastleError[];
-  /** The notes on what new nodes would lack. They are shown even if nobody is asked. */
+  /** The notes on what new nodes or restored volumes would lack. They are shown even if nobody is asked. */
   readonly differences?: readonly string[];
+  /** What the user can do instead of agreeing. */
+  readonly alternatives?: readonly string[];
 }
 
 /**
@@ -28,27 +31,34 @@ export async function reviewPlan(
   plan: ChangePlan,
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
-  const [guarded, losses, unlistable, values, differences = []] = await Promise.all([
+  const losing = findLosses(context, existing, plan);
+  const [guarded, losses, restores, unlistable, values, lacks = []] = await Promise.all([
     existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
-    findLosses(context, existing, plan),
+    losing,
+    losing.then(({ effects, volumes }) =>
+      planRestores(context, existing, [...plan.effects, ...effects], volumes),
+    ),
     collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
     reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
     existing && findDifferences(existing, plan),
   ]);
-  const lost = describeEffects(losses.effects).join(", and ");
+  const differences = [...lacks, ...(restores.differences ?? [])];
+  const lost = describeEffects(losses.effects.filter(({ kind }) => kind !== "orphan-volume")).join(", and ");
   const refusals = [
     ...guarded,
     ...losses.refusals,
+    ...restores.refusals,
     ...unlistable,
     ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
   ];
   return {
     ...values,
-    effects: [...plan.effects, ...losses.effects, ...values.effects].filter(
+    effects: [...plan.effects, ...losses.effects, ...restores.effects, ...values.effects].filter(
       (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
     ),
     refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
-    notes: [...(plan.notes ?? []), ...losses.notes, ...values.notes, ...differences],
+    notes: [...(plan.notes ?? []), ...losses.notes, ...restores.notes, ...values.notes, ...lacks],
+    alternatives: restores.alternatives ?? [],
     ...(differences.length > 0 && { differences }),
   };
 }

@@ -5,7 +5,7 @@ import { labNotRunningError } from "../../context/lab.ts";
 import { validateConfigsIfPossible } from "../../context/validate-configs.ts";
 import type { CastleError } from "../../errors/castle-error.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { type Effect, hasEffect } from "../../lifecycle/effects.ts";
+import { type Effect, hasEffect, isDestructive } from "../../lifecycle/effects.ts";
 import { withScratchLedger } from "../../lifecycle/home.ts";
 import { saveOwnKeys } from "../../lifecycle/platform/sops-secret.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
@@ -15,7 +15,6 @@ import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
 import { assertPlannable } from "./guards.ts";
-import { LostClaims } from "./lost-claims.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
 import { checkStore, withSavedSecrets } from "./secrets.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
@@ -121,8 +120,11 @@ export async function runChange<P extends ChangePlan, T>(
     // A missing talosctl must not stop a change halfway.
     if (hasEffect(effects, ...CONFIGURING, "rotate", "repair-members", "take-over"))
       await findTalosctl(context, context.castle);
-    const recovery = createRecovery(context, locked);
-    const lostClaims = new LostClaims({ ...locked, recovery });
+    const claims = createRecovery(context, locked, effects, (added) => {
+      if (added.effects.some(isDestructive))
+        context.showPlan?.({ ...review, effects: [...effects, ...added.effects] });
+      return agree(added);
+    });
     const recheckVersions = async (checked: readonly Effect[] = effects) =>
       (await openVersionGuard(context, locked, change.targets))(checked);
     const extendPlan = async (more: readonly Effect[]) => {
@@ -133,7 +135,7 @@ export async function runChange<P extends ChangePlan, T>(
       effects.push(...subtractEffects(found.effects, effects));
       context.showPlan?.({ ...review, effects, refusals: found.refusals });
       await agree(found);
-      if (!hasEffect(effects, "delete-etcd", "restore-etcd")) await lostClaims.hold(found.effects);
+      await claims.hold(found.effects);
     };
     const run = {
       ...locked,
@@ -143,13 +145,13 @@ export async function runChange<P extends ChangePlan, T>(
         await recheckVersions();
         if (schedule !== undefined) await confirmScheduleEarly(locked, schedule.access);
       },
-      recovery: { ...recovery, hold: lostClaims.holdDeferred },
+      recovery: claims.recovery,
     };
     await saveOwnKeys(run, keys);
     await saveLiteralsBeforeLoss(run, effects);
     if (urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
-    await lostClaims.hold(effects);
-    const apply = () => change.apply(run, plan).catch(lostClaims.explain);
+    await claims.hold(effects);
+    const apply = () => change.apply(run, plan).catch(claims.explain);
     const result = await (urgency === undefined ? withSavedSecrets(context, run, change, apply) : apply());
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
@@ -157,7 +159,7 @@ export async function runChange<P extends ChangePlan, T>(
       // Only for the warning: these nodes were off before.
       hasEffect(effects, "start") && recheckVersions([]),
     ]);
-    assertClaimsRestored(run.recovery);
+    assertClaimsRestored(run.recovery, effects);
     return { plan, review, done: true, result };
   };
   return urgency === undefined

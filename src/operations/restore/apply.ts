@@ -16,7 +16,6 @@ import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
 import { pauseWorkloads } from "../../volumes/paused-workloads.ts";
-import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { formatEmptyClaims } from "./empty-claims.ts";
 import { holdRestoredClaims } from "./hold-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
@@ -57,14 +56,16 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
   const { nodes, lost, emptyClaims } = await removeEtcd(run, clients, source, plan).finally(() =>
     clients.close(),
   );
-  let results: readonly VolumeRestore[] = [];
   // If another step of `up` fails, the transfers must not outlive the cluster's lock.
   const ended = new AbortController();
   const signal = AbortSignal.any([run.signal, ended.signal]);
   const restoreVolumes =
     reachable &&
     (async (api: KubernetesApi) => {
-      results = await restoreDisks({ ...run, signal }, api, reachable, command);
+      for (const result of await restoreDisks({ ...run, signal }, api, reachable, command)) {
+        run.recovery?.results.push(result);
+        run.recovery?.checked.add(result.source.claim);
+      }
       await markRestoreProgress(run, "volumes");
     });
   const hold = async (api: KubernetesApi) => {
@@ -84,7 +85,7 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
     .finally(() => ended.abort())
     .catch((error: unknown) => explainDeadWorker(run, error, command));
   await dropFormerAuthorities(run);
-  const all = [...results, ...(recovery?.results ?? [])].toSorted((one, other) =>
+  const all = (recovery?.results ?? []).toSorted((one, other) =>
     one.source.claim.localeCompare(other.source.claim),
   );
   const filled = listClaimsOf({ held: all.map((result) => result.source), missing: [] });

@@ -12,8 +12,8 @@ import {
 import { type Api, get, list } from "../../kubernetes/model/read.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { toRecovery } from "../../lifecycle/volumes/restore-effects.ts";
 import { mergeClaims } from "../../lifecycle/volumes/saved-claims.ts";
-import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { listRecoveries, placeRecoveries, type Recovery } from "../../volumes/holds.ts";
 import { TEMPORARY_LABEL } from "../../volumes/layout.ts";
@@ -27,7 +27,7 @@ const WholePods = { ...Pods, shape: savedPodShape };
  * @param lost the claims whose nodes are new or wiped
  */
 export async function holdRestoredClaims(
-  { signal }: CastleRun,
+  { effects = [], signal }: CastleRun,
   api: KubernetesApi,
   { contents, volumes }: RestoreSource,
   lost: readonly string[],
@@ -47,14 +47,13 @@ export async function holdRestoredClaims(
     earlier.map((one) => one.saved),
   )) {
     const name = nameSaved(saved);
-    const isInBackup = findCopy(volumes?.held ?? [], saved) !== undefined;
     const bare =
       earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
       (await readBarePods(api, paused, saved, signal));
     recoveries.push({
-      saved,
+      ...toRecovery(saved, effects),
+      // A claim that this backup lacks gets the data of an earlier one.
       backup: volumes?.backup,
-      overwrites: isInBackup && volumes?.overwrite,
       isLost: lost.includes(name),
       pods: bare,
     });

@@ -9,6 +9,7 @@ import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { planMachineRestarts } from "../../lifecycle/up/effects.ts";
 import { findCniChange } from "../../lifecycle/up/pod-network/guard.ts";
 import { readRunningConfigs } from "../../lifecycle/up/preconditions.ts";
+import { toRestoreEffect } from "../../lifecycle/volumes/restore-effects.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
@@ -137,7 +138,6 @@ function buildPlan(
 ): Omit<RestorePlan, "emptyClaims"> {
   const { taken } = contents.manifest;
   const kept = selectByState(nodes, "configured", "off", "unreachable");
-  const kind = volumes?.overwrite === true ? "overwrite-volume" : "write-volume";
   return {
     question: `restore cluster ${castle.name} to its state from ${taken}`,
     effects: [
@@ -148,13 +148,22 @@ function buildPlan(
       ...affectNodes("restart", kept),
       ...affectNodes("create-machine", selectByState(nodes, "missing")),
       ...affectNodes("join", selectByState(nodes, "missing", "empty")),
-      ...(volumes?.held ?? []).map(({ claim }): Effect => ({ kind, claim })),
+      ...(volumes === undefined ? [] : listVolumeEffects(volumes, taken)),
     ],
     wipes,
     finishes: () => true,
     backupVolumes: { source: "backup", at: taken, volumes: layout.volumes },
     refuseLoss: acceptDataLoss ? undefined : dataLossError,
   };
+}
+
+function listVolumeEffects({ held, backup, overwrite }: VolumesToRestore, taken: string): readonly Effect[] {
+  return held.flatMap((volume) =>
+    [volume.claim, ...(volume.covers ?? [])].flatMap((claim): Effect[] => [
+      { kind: overwrite ? "overwrite-volume" : "write-volume", claim },
+      toRestoreEffect(claim, { ...volume, taken }, backup, { ifEmpty: !overwrite }),
+    ]),
+  );
 }
 
 function dataLossError(losses: string): CastleError {

@@ -33,14 +33,14 @@ export async function restoreDisks(
   { held, repository, overwrite }: VolumesToRestore & { readonly repository: VolumeRepository },
   command: string,
 ): Promise<readonly VolumeRestore[]> {
-  const { castle, signal } = run;
+  const { castle, effects = [], signal } = run;
   const disks = await readDisks(api, { nodes: listStorageNodes(castle).map(({ name }) => name), signal });
   const consumers = await withApiRetry(run, () => listConsumers(api, signal));
   const plan = planRestore(held, { disks, consumers, bindings: [] }, overwrite);
   await withApiRetry(run, () => deleteObstacles(run, api, plan, consumers));
   const report = asSubsteps("storage", run.report);
   try {
-    await restoreAllVolumes({ api, report, signal, repository, disks, command }, plan);
+    await restoreAllVolumes({ api, report, signal, repository, disks, command, effects }, plan);
     return plan;
   } catch (error) {
     if (!isFailure(error)) throw error;

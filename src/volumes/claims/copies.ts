@@ -4,7 +4,8 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { findDatabase, isExcluded } from "../selection.ts";
 import { nameSaved } from "./definitions.ts";
 import type { Copy } from "./volume-content.ts";
-/** The newest copy of each claim up to one backup, and the claims as that backup has saved them. */
+
+/** The copies up to one backup with the preferred ones first, and the claims as that backup has saved them. */
 export interface Copies {
   readonly copies: readonly Copy[];
   readonly definitions: readonly SavedClaim[];
@@ -14,6 +15,9 @@ export interface Copies {
   /** The backup's path or address. */
   readonly location: string;
 }
+
+/** @param backup a name, a path, or an address; by default the newest. Undefined: there is none. @throws CastleError backup/… */
+export type OpenCopies = (backup?: string) => Promise<Copies | undefined>;
 
 /** A base backup serves every claim of its database, also one that was created later. */
 export function findCopy<T extends HeldVolume>(copies: readonly T[], saved: SavedClaim): T | undefined {

@@ -1,4 +1,6 @@
 import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
+import type { Report } from "../../journal/step.ts";
+import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
 import { listClaimNames, Pods } from "../../kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../kubernetes/model/read.ts";
@@ -18,7 +20,6 @@ import {
 } from "../foreign.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../layout.ts";
 import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
-import type { VolumeAccess } from "../stop-workloads.ts";
 /** On a claim: the ID of the snapshot that was restored to it. */
 export const RESTORED = "castle.dev/restored";
 
@@ -143,7 +144,11 @@ export async function reserveVolume(
 
 /** Deletes a claim that has a hold. @param retains its volume stays, whatever its reclaim policy is */
 export async function dropClaim(
-  { api, report, signal }: VolumeAccess,
+  {
+    api,
+    report,
+    signal,
+  }: { readonly api: KubernetesApi; readonly report: Report; readonly signal: AbortSignal },
   claim: Claim,
   retains: boolean,
 ): Promise<void> {

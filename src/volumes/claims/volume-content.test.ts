@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { PRELUDE } from "./volume-content.ts";
+import { LIST_NESTED, PRELUDE } from "./volume-content.ts";
 
 function createVolume(setup: string) {
   const VOLUME = mkdtempSync(join(tmpdir(), "castle-volume-"));
@@ -50,3 +50,29 @@ it.each([
     state,
   );
 });
+
+it.each([
+  ["mkdir -p lost+found a/b; touch lost+found/1", "empty"],
+  ["mkdir -p 'in [1]/b'; touch 'in [1]/b/file'", "empty"],
+  ["mkdir -p 'in 1'; touch 'in 1/file'", "data"],
+  ["mkdir a; ln -s missing a/link", "data"],
+])("after %s, finds that the files outside a nested claim are %s", (setup, state) => {
+  expect(
+    createVolume(setup)("if has_files . other 'in [1]'; then echo data; else echo empty; fi").stdout,
+  ).toBe(`${state}\n`);
+});
+
+it.each([1, 2, 3, 4, 5, 6])(
+  "keeps the folders of nested claims through a kill at flush number %i",
+  (flush) => {
+    const run =
+      createVolume(`mkdir -p deep/newer empty .castle-incoming/data; echo old | tee file deep/newer/file
+    (cd .castle-incoming/data; mkdir empty own; echo new | tee file empty/file own/file)
+    set -- deep/newer false empty false own true\n${LIST_NESTED}
+    mv .castle-incoming/data .castle-complete`);
+    expect(run(`n=0; sync() { [ $((n += 1)) != ${flush} ] || kill -9 $$; }; settle`).signal).toBe("SIGKILL");
+    expect(run(`settle; ls -A own; ${LIST}`).stdout).toBe(
+      "./deep/newer/file:old\n./empty/file:new\n./file:new\n",
+    );
+  },
+);

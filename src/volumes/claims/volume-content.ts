@@ -1,4 +1,4 @@
-import type { HeldVolume } from "../../backup/contents.ts";
+import type { StoredCopy } from "../../backup/copies.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
@@ -11,6 +11,8 @@ import { buildRestoreArguments } from "../restore-source.ts";
 import { isFileShare } from "../selection.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { asUser, findShareUser, type Mounted, runOnVolume, whileResponding } from "./mounts.ts";
+import type { NestedFolder } from "./overlap.ts";
+
 /** The entries of a volume's top folder that are not the application's. */
 export const RESERVED = [
   "lost+found",
@@ -24,14 +26,23 @@ const SERVER_FOLDERS = [".zfs", ".snapshot", "#snapshot", "#recycle", "@eaDir"];
 
 export const BASE_BACKUP = "base.tar";
 
+const NESTED = ".castle-incoming/.nested";
+const OTHER_ENTRIES = [...RESERVED, ...SERVER_FOLDERS];
+
 /**
  * A volume's top folder cannot be renamed, so its entries are swapped. The name of the folder with the new data shows
- * how far that has come, and `settle` continues from there.
+ * how far that has come, and `settle` continues from there. Last, it moves back the folders of other claims that
+ * `NESTED` lists.
  */
 export const PRELUDE = `
 cd "$VOLUME"
-entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${[...RESERVED, ...SERVER_FOLDERS].map((name) => `! -name '${name}'`).join(" ")} "$@"; }
+entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${OTHER_ENTRIES.map((name) => `! -name '${name}'`).join(" ")} "$@"; }
 has_entries() { found=$(entries "$1") || exit; [ -n "$found" ]; }
+has_files() {
+  top=$1; shift
+  for skipped; do set -- "$@" -o -path "$top/$(printf %s "$skipped" | sed 's/[][*?\\\\]/\\\\&/g')"; shift; done
+  [ -n "$({ find "$top" '(' ${OTHER_ENTRIES.map((name) => `-path './${name}'`).join(" -o ")} "$@" ')' -prune -o ! -type d -print || echo unknown; } | head -n 1)" ]
+}
 move() {
   [ $(id -u) = 0 ] || entries "$1" -type d ! -perm -200 -exec sh -c 'chmod u+w "$1" && mv "$1" "$0" && chmod u-w "$0/\${1##*/}"' "$2" {} ';'
   while has_entries "$1"; do entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} +; done; sync -f .
@@ -46,17 +57,22 @@ settle() {
     { chown $(stat -c %u:%g .castle-placing) . && chmod $(stat -c %a .castle-placing) .; } || [ $(id -u) != 0 ]
     discard .castle-placing; sync -f .
   fi
+  [ ! -f ${NESTED} ] || while IFS= read -r nested; do
+    [ -d ".castle-replaced/$nested" ] || continue
+    discard "./$nested"; mkdir -p "$(dirname "./$nested")"; mv ".castle-replaced/$nested" "./$nested"; sync -f .
+  done <${NESTED}
   discard .castle-replaced; discard .castle-incoming
 }
 `;
 
 const INSPECT = `
-if has_entries .; then echo data; fi
+if has_files . "$@"; then echo data; fi
 if [ -e pgdata/global/pg_control ]; then echo control; fi
 if [ -L pgdata/pg_wal ]; then echo wal; fi
 if [ -e pgdata/standby.signal ]; then echo standby; fi`;
 
 export interface Content {
+  /** It has files. Empty folders do not count, because mounting another claim may create them. */
   readonly hasData: boolean;
   /** It has the file that a clone of PostgreSQL gets last. */
   readonly isDatabase: boolean;
@@ -65,12 +81,20 @@ export interface Content {
   readonly isStandby: boolean;
 }
 
-/** In a writable volume, this first completes or removes what an interrupted restore has left. */
-export async function inspectContent(access: VolumeAccess, mounted: Mounted): Promise<Content> {
+/**
+ * In a writable volume, this first completes or removes what an interrupted restore has left.
+ * @param nested the folders of other claims, which are not this claim's data
+ */
+export async function inspectContent(
+  access: VolumeAccess,
+  mounted: Mounted,
+  nested: readonly NestedFolder[] = [],
+): Promise<Content> {
   const found = await runOnVolume(
     access,
     mounted,
     `${PRELUDE}${mounted.via.bind.isWritable ? "settle" : ""}${INSPECT}`,
+    nested.map(({ folder }) => folder),
   );
   return {
     hasData: found.includes("data"),
@@ -99,24 +123,36 @@ export async function clearContent(access: VolumeAccess, mounted: Mounted): Prom
 }
 
 /** A volume of a backup, with what is needed to read it. */
-export interface Copy extends HeldVolume {
+export interface Copy extends StoredCopy {
   readonly repository: VolumeRepository;
-  /** ISO 8601. */
-  readonly taken: string;
+  /** Describes its writer, if that is another cluster or hypervisor. */
+  readonly foreignOrigin?: string | undefined;
 }
 
 const PREPARE_DATABASE = `mkdir -p ".castle-incoming/$1/pgdata"; chmod $(stat -c %a .) ".castle-incoming/$1"`;
 const FINISH_DATABASE = `chown -R "$2" ".castle-incoming/$1"; chmod 700 ".castle-incoming/$1/pgdata"`;
 
-/**
- * Replaces the volume's content with the copy. The old content stays until the new one is complete.
- * @param onSwap is called before the old content is touched
- */
+/** Takes pairs of a folder and whether it is restored next. Any other folder without files gets the outer claim's copy. */
+export const LIST_NESTED = `: >${NESTED}
+while [ $# != 0 ]; do
+  [ "$2" = false ] || mkdir -p "./$1"
+  if [ "$2" = true ] || { [ -d "./$1" ] && has_files "./$1"; }; then printf '%s\\n' "$1" >>${NESTED}; fi
+  shift 2
+done`;
+
+interface Write {
+  readonly copy: Copy;
+  /** These folders stay as they are. One that `isRestored` gets its own claim's copy afterward. */
+  readonly nested: readonly (NestedFolder & { readonly isRestored: boolean })[];
+  /** Is called before the old content is touched. */
+  readonly onSwap: () => Promise<void>;
+}
+
+/** Replaces the volume's content with the copy. The old content stays until the new one is complete. */
 export async function writeContent(
   access: VolumeAccess,
   mounted: Mounted,
-  copy: Copy,
-  onSwap: () => void,
+  { copy, nested, onSwap }: Write,
 ): Promise<void> {
   const { api, report } = access;
   const { node, via, claim } = mounted;
@@ -150,7 +186,9 @@ export async function writeContent(
         hint: `enlarge the claim, or restore into a new volume: castle volumes restore ${copy.claim} --class CLASS`,
       });
     });
-    onSwap();
+    const folders = nested.flatMap(({ folder, isRestored }) => [folder, String(isRestored)]);
+    if (folders.length > 0) await runOnVolume(access, mounted, PRELUDE + LIST_NESTED, folders);
+    await onSwap();
     await change(
       `${isDatabase ? FINISH_DATABASE : ""}\nsync -f .; mv ".castle-incoming/$1" .castle-complete; settle`,
     );

@@ -154,8 +154,11 @@ function runStages(
     const recovery = {
       hold,
       openCopies: async () => undefined,
-      confirm: undefined,
+      selectWaiting: async () => [],
+      planHolds: async () => undefined,
+      findCopy: async () => undefined,
       results: [],
+      checked: new Set<string>(),
       failures: [],
     };
     const api = await start({ snapshot: detachPods(snapshot), isRestore: true, recovery });

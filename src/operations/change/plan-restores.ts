@@ -1,0 +1,230 @@
+import type { CastleContext } from "../../context/context.ts";
+import { findRestic } from "../../context/programs.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import { type Effect, findRestore, hasEffect, selectAffected } from "../../lifecycle/effects.ts";
+import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
+import { listAwaitedClaims } from "../../lifecycle/volumes/saved-claims.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { run as runProgram } from "../../support/run.ts";
+import type { OpenCopies } from "../../volumes/claims/copies.ts";
+import { nameSaved } from "../../volumes/claims/definitions.ts";
+import type { LocatedVolume } from "../../volumes/locations.ts";
+import { localResticEnvironment, type VolumeRepository } from "../../volumes/repository.ts";
+import { resticError } from "../../volumes/restic-errors.ts";
+import { createCopyReader } from "./backup-copies.ts";
+import { type Decision, decideRestores, listRestoreEffects } from "./decide-restores.ts";
+import { type Candidate, findCandidates, listEmptied } from "./lost-claims.ts";
+import type { ChangeReview } from "./review.ts";
+
+/** Whether the cluster has none of its Kubernetes objects afterward. */
+export function startsEmptyEtcd(castle: Castle, effects: readonly Effect[]): boolean {
+  const planes = controlPlanes(castle);
+  return (
+    hasEffect(effects, "delete-etcd") || selectAffected(planes, effects, "join").length === planes.length
+  );
+}
+
+/**
+ * The claims that get their data back from a backup, and what the plan says about those that do not.
+ * @param effects with the losses
+ * @param lost the volumes that those name
+ */
+export async function planRestores(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  effects: readonly Effect[],
+  lost: readonly LocatedVolume[],
+): Promise<ChangeReview> {
+  const { castle } = run ?? context;
+  const isRaised = hasEffect(effects, "reconcile");
+  // A restore has chosen its own backup.
+  if (hasEffect(effects, "restore-etcd") || (!isRaised && listEmptied(castle, effects).length === 0))
+    return { effects: [], notes: [], refusals: [] };
+  const store = run?.store ?? openSecretStore(context);
+  const open = createCopyReader(context, store, true);
+  const isNewEtcd = startsEmptyEtcd(castle, effects);
+  const candidates =
+    (await queryCandidates(run, effects)) ??
+    (isNewEtcd && (run !== undefined || lost.length > 0)
+      ? await listSavedCandidates(store, open, lost)
+      : lost.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true })));
+  const decisions = await checkRepositories(
+    context,
+    await decideRestores(open, castle.backup?.volumes, candidates),
+    lost.length > 0,
+  );
+  const restores = listRestoreEffects(decisions)
+    // A new etcd has no holds. Which claims wait in it is decided once it runs.
+    .filter(({ kind }) => !isNewEtcd || kind === "restore-volume")
+    .map((one) => (one.kind === "restore-volume" ? relax(one, isNewEtcd, isRaised, decisions) : one));
+  return {
+    effects: restores,
+    ...describeDecisions(decisions, restores),
+    refusals: isRaised ? refuseUnopened(decisions) : [],
+  };
+}
+
+/** An unfinished overwrite ends with its etcd. */
+function relax(
+  effect: Extract<Effect, { kind: "restore-volume" }>,
+  isNewEtcd: boolean,
+  isRaised: boolean,
+  decisions: readonly Decision[],
+): Effect {
+  const isAbandoned =
+    isNewEtcd && decisions.some(({ claim, recovery }) => claim === effect.claim && recovery !== undefined);
+  return { ...effect, ...(isAbandoned && { ifEmpty: true }), ...(!isRaised && { deferred: true }) };
+}
+
+/** Undefined: the API does not respond. */
+async function queryCandidates(run: CastleRun | undefined, effects: readonly Effect[]) {
+  if (run === undefined) return undefined;
+  const planes = controlPlanes(run.castle);
+  const isErasing = hasEffect(effects, "wipe", "delete-machine");
+  if (!isErasing && selectAffected(planes, effects, "start", "join").length === planes.length)
+    return undefined;
+  return queryRunningCluster(run, (api, signal) => findCandidates({ ...run, signal }, api, effects)).catch(
+    ignoreFailure,
+  );
+}
+
+/** The claims that `castle up` creates in a new etcd, and the lost ones that it knows nothing about. */
+async function listSavedCandidates(
+  store: CastleRun["store"],
+  open: OpenCopies,
+  lost: readonly LocatedVolume[],
+): Promise<readonly Candidate[]> {
+  const isExpected = lost.length > 0 || (await store.get("volumes-key").catch(ignoreFailure)) !== undefined;
+  const copies = isExpected ? await open().catch(ignoreFailure) : undefined;
+  const awaited = ((await listAwaitedClaims({ store }, copies).catch(ignoreFailure)) ?? [])
+    .filter(({ place }) => place !== "data-disk")
+    .map((saved) => ({ claim: nameSaved(saved), saved, isLost: saved.place === undefined }));
+  const others = lost.filter(
+    ({ claim }) => copies === undefined && awaited.every((one) => one.claim !== claim),
+  );
+  return [...awaited, ...others.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true }))];
+}
+
+const CHECK_TIMEOUT_MS = 600_000;
+/** The snapshots that a command has checked, because it plans again after its question. */
+const checked = new WeakMap<CastleContext, ReadonlySet<string>>();
+
+/** Before data is destroyed, restic checks that the repository has every folder and pack. It does not read the files. */
+async function checkRepositories(
+  context: CastleContext,
+  decisions: readonly Decision[],
+  isDestroying: boolean,
+): Promise<readonly Decision[]> {
+  const copies = decisions.flatMap(({ copy, isLost }) => (isLost === true && copy) || []);
+  const [first] = copies;
+  if (
+    !isDestroying ||
+    first === undefined ||
+    copies.every(({ snapshot }) => checked.get(context)?.has(snapshot))
+  )
+    return decisions;
+  try {
+    await runStep(context.report, { id: "check-repository", title: "Backups of the volumes checked" }, () =>
+      checkRepository(context, first.repository),
+    );
+    checked.set(context, new Set(copies.map(({ snapshot }) => snapshot)));
+    return decisions;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    const warning = `The snapshots exist, but castle could not check that their data is complete: ${error.message}`;
+    return decisions.map(({ copy, ...decision }) => {
+      if (copy === undefined) return decision;
+      return error.code === "backup/damaged"
+        ? { ...decision, error, isListed: true }
+        : { ...decision, copy, warnings: [...(decision.warnings ?? []), warning] };
+    });
+  }
+}
+
+async function checkRepository(context: CastleContext, repository: VolumeRepository): Promise<undefined> {
+  const { exitCode, stderr } = await runProgram(
+    await findRestic(context),
+    ["check", "--no-lock", "--quiet"],
+    {
+      env: localResticEnvironment(repository),
+      timeout: CHECK_TIMEOUT_MS,
+      accept: [1],
+      signal: context.signal,
+    },
+  );
+  if (exitCode !== 0) throw resticError(repository, { exitCode, output: stderr });
+}
+
+/** The sentences about data, and the ways to avoid what needs the user's agreement. */
+export function describeDecisions(
+  decisions: readonly Decision[],
+  effects: readonly Effect[],
+): Required<Pick<ChangeReview, "notes" | "differences" | "alternatives">> {
+  const fates = new Map<string, readonly string[]>();
+  for (const decision of decisions) {
+    const fate =
+      decision.isLost === true || decision.recovery !== undefined
+        ? describeFate(decision, effects)
+        : undefined;
+    if (fate !== undefined) fates.set(fate, [...(fates.get(fate) ?? []), decision.claim]);
+  }
+  const warnings = [...new Set(decisions.flatMap((one) => one.warnings ?? []))];
+  const overwritten = effects.flatMap((one) =>
+    one.kind === "overwrite-volume" && !one.folder ? one.claim : [],
+  );
+  return {
+    notes: [...[...fates].map(([fate, claims]) => fate.replace("CLAIMS", claims.join(", "))), ...warnings],
+    differences: warnings,
+    alternatives: [
+      ...overwritten.map(
+        (claim) => `to keep the current data of ${claim}: castle volumes restore ${claim} --cancel`,
+      ),
+      ...(effects.some((one) => one.kind === "restore-volume" && one.origin !== undefined)
+        ? ["to start without the other cluster's data, add the claims to backup.volumes.exclude"]
+        : []),
+    ],
+  };
+}
+
+/** A sentence about CLAIMS. */
+function describeFate(
+  { claim, error, isListed, isExcluded, recovery }: Decision,
+  effects: readonly Effect[],
+) {
+  const restore = findRestore(effects, claim);
+  if (restore !== undefined) {
+    if (restore.ifEmpty === undefined && recovery?.overwrites === true)
+      return `An interrupted command was replacing the data of CLAIMS with the backup of ${restore.taken}; what was written since then is lost.`;
+    const condition = restore.ifEmpty ? ", unless it has survived" : "";
+    return `The data of CLAIMS returns from the backup of ${restore.taken}${condition}; what was written since then is not in it.`;
+  }
+  if (isExcluded === true)
+    return recovery?.overwrites === true
+      ? "The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it."
+      : undefined;
+  if (error === undefined) return undefined;
+  return isListed === true
+    ? `The data of CLAIMS does not return, because its backup cannot be opened: ${error.message}.`
+    : `It is unknown whether a backup has the data of CLAIMS: ${error.message}.`;
+}
+
+/** Someone who sees a claim in `castle backup list` does not expect to lose it. */
+function refuseUnopened(decisions: readonly Decision[]): readonly CastleError[] {
+  const unopened = decisions.filter(({ isListed, isReachable }) => isListed === true && isReachable === true);
+  const error = unopened[0]?.error;
+  if (error === undefined) return [];
+  const claims = unopened.map(({ claim }) => claim);
+  return [
+    new CastleError(error.code, {
+      message: `This would destroy the data of ${claims.join(", ")}, whose backup cannot be opened: ${error.message}`,
+      hint: `${error.hint ?? "castle backup list"}. To lose the data instead, add the claims to backup.volumes.exclude`,
+      details: { claims },
+      cause: error,
+    }),
+  ];
+}
