@@ -58,13 +58,13 @@ export async function recoverClaims(
       recovery.failures.push({ holds: group, error });
       report({ type: "warning", message: notRestoredError(group, error).message });
     });
+  const update = async (hold: RecoveryHold) =>
+    isGivenUp(hold.recovery) ? withApiRetry(run, () => abandonRestore(session, hold)) : hold;
   // One after the other, because each may ask a question.
   const planned: (readonly RecoveryHold[])[] = [];
   for (const group of groupHolds(holds)) {
     await attempt(group, async () => {
       await recovery.planHolds(group);
-      const update = async (hold: RecoveryHold) =>
-        isGivenUp(hold.recovery) ? withApiRetry(run, () => abandonRestore(session, hold)) : hold;
       planned.push(await mapLimit(group, 1, update));
     });
   }
@@ -106,15 +106,17 @@ export async function abandonRestore(
 }
 
 /** The claims of one database belong together, and so do claims whose folders overlap. */
+function belongTogether({ saved: one }: Recovery, { saved: other }: Recovery): boolean {
+  return overlaps(one, other) || nameOwner(one) === nameOwner(other);
+}
+
 export function groupHolds(holds: readonly RecoveryHold[]): readonly (readonly RecoveryHold[])[] {
-  const belongTogether = (
-    { recovery: { saved: one } }: RecoveryHold,
-    { recovery: { saved: other } }: RecoveryHold,
-  ) => overlaps(one, other) || nameOwner(one) === nameOwner(other);
   let groups: readonly (readonly RecoveryHold[])[] = [];
   // Folders come first, because a driver may store its own data in one.
   for (const hold of holds.toSorted((one, other) => rank(one) - rank(other))) {
-    const related = groups.filter((group) => group.some((other) => belongTogether(hold, other)));
+    const related = groups.filter((group) =>
+      group.some((other) => belongTogether(hold.recovery, other.recovery)),
+    );
     groups = [...groups.filter((group) => !related.includes(group)), [...related.flat(), hold]];
   }
   return groups;
