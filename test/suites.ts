@@ -217,7 +217,8 @@ const regularSuites: readonly Suite[] = [
     covers: [
       "src/lifecycle/{agreement,backup/protection,up/lost-etcd,up/try-config,platform/flux/foreign-flux}.ts",
       "src/operations/change/{backup-schedule,lost-disks}.ts",
-      "src/cli/{environment-flags,recovery-list}.ts",
+      "src/cli/{environment-flags,tracked-keys}.ts",
+      "src/operations/backup/recovery-list.ts",
     ],
     sets: [...PLATFORM, "storage"],
     parts: ["restic"],

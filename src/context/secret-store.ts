@@ -138,14 +138,27 @@ export function isIdentityNew({ env }: HostContext): boolean {
 
 async function loadFileIdentity(context: HostContext | CastleContext, locked?: string): Promise<Secret> {
   const [file, given] = [resolvePaths(context).identity, context.env["CASTLE_AGE_IDENTITY"]];
-  if (given === undefined && !existsSync(file)) generating.add(context.env);
+  const isNew = given === undefined && !existsSync(file);
+  if (isNew) generating.add(context.env);
   const identity = await ageIdentity(file, given, locked);
+  if (isNew) warnOfNewIdentity(context, file);
   const keys = splitKeys(identity);
   for (const path of keys.length > 1 && "folder" in context ? listStoreFiles(context) : []) {
     const key = await findFileKey(path, identity);
     if (key !== undefined) return joinKeys([key, ...keys]);
   }
   return identity;
+}
+
+function warnOfNewIdentity(context: HostContext | CastleContext, file: string): void {
+  const isForCopy = "castle" in context && context.castle.secrets?.kind === "infisical";
+  context.report({
+    type: "warning",
+    message: isForCopy
+      ? `Created the age identity ${file} for this computer's copy of the secrets. It opens no earlier backup`
+      : `Created the age identity ${file}. Nothing else decrypts the secrets and backups that castle writes with it`,
+    hint: `${isForCopy ? "if this cluster is new, " : ""}keep a copy away from this computer and the backups; never replace an identity that you saved earlier`,
+  });
 }
 
 /** The files in which a cluster's secrets may be encrypted with the age identity. */

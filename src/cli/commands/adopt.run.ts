@@ -17,6 +17,7 @@ import {
   writeAdoption,
 } from "../../operations/adopt/adopt.ts";
 import { planTakeOver, takeOver } from "../../operations/adopt/take-over.ts";
+import { formatRecoveryList, takeRecoveryList } from "../../operations/backup/recovery-list.ts";
 import { runChange } from "../../operations/change/run-change.ts";
 import { listAdopted } from "../../spec/adoption.ts";
 import type { Castle } from "../../spec/castle.ts";
@@ -94,7 +95,7 @@ async function resumeAdoption(context: Context, flags: AdoptFlags) {
 async function finishAdoption(context: CastleContext, { file, dryRun }: AdoptFlags, plan?: AdoptionPlan) {
   const change = { verb: "adopt", effects: [TAKE_OVER], plan: planTakeOver, apply: takeOver };
   const { done } = await runChange(context, { dryRun }, change);
-  return formatAdoption(context.castle, { file, done }, plan);
+  return formatAdoption(context.castle, { file, done }, plan, done ? await takeRecoveryList(context) : []);
 }
 
 async function readTalosconfig({ cwd, env }: Context, flags: AdoptFlags) {
@@ -140,6 +141,7 @@ function formatAdoption(
   castle: Castle,
   { file, done }: { readonly file: string; readonly done: boolean },
   plan: AdoptionPlan | undefined,
+  recovery: readonly string[] = [],
 ): ResultOf<"CastleAdopted"> {
   const { obstacles = [], notes = [], suggestions = [], claims } = plan ?? {};
   const patches = [...(plan?.patches.files ?? [])].map(([path, text]) => ({
@@ -166,7 +168,17 @@ function formatAdoption(
       : "Nothing was changed. Next: the same command without --dry-run";
   return {
     kind: "CastleAdopted",
-    data: { castle: castle.name, done, nodes, files, obstacles, notes, claims, suggestions },
+    data: {
+      castle: castle.name,
+      done,
+      nodes,
+      files,
+      obstacles,
+      notes,
+      claims,
+      suggestions,
+      ...(recovery.length > 0 && { recovery }),
+    },
     text: [
       ...summary,
       ...formatList("Defaults of castle that these nodes do not get; add those that you want:", suggestions),
@@ -177,6 +189,7 @@ function formatAdoption(
         ? FORGET_LINES
         : []),
       "",
+      ...formatRecoveryList(recovery),
       done ? "Next: castle plan, castle backup. To undo this: castle leave" : next,
     ].join("\n"),
     exit: obstacles.length > 0 ? 3 : 0,

@@ -9,6 +9,7 @@ import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { planUp, listCreations } from "../../lifecycle/up/effects.ts";
 import { confirmEmptyEtcd } from "../../lifecycle/up/lost-etcd.ts";
 import { up, type UpResult } from "../../lifecycle/up/up.ts";
+import { formatRecoveryList, takeRecoveryList } from "../../operations/backup/recovery-list.ts";
 import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
 import {
   type ChangeFlags,
@@ -26,7 +27,7 @@ import { createConfirmation } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
-import { takeRecoveryList, warnOfTrackedKeys } from "../recovery-list.ts";
+import { warnOfTrackedKeys } from "../tracked-keys.ts";
 
 /** Flags of every operation that creates a cluster. */
 export interface RaiseFlags extends FileFlags, OutputFlags, RegistryFlags {
@@ -160,8 +161,7 @@ export function formatUpResult(
       ...urls.map(
         (url, index) => `  ${url}${ingress === undefined ? "" : ` (${sites[index]?.host} at ${ingress})`}`,
       ),
-      ...(recovery.length === 0 ? [] : ["To recover if this machine is lost, keep these in another place:"]),
-      ...recovery.map((item) => `  - ${item}`),
+      ...formatRecoveryList(recovery),
       "Next: castle status, castle kubectl -- get nodes",
       ...formatWarnings(warnings),
     ].join("\n"),

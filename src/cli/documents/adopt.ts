@@ -25,6 +25,7 @@ export const adoptDocuments = {
       suggestions: z
         .array(z.string())
         .meta({ description: "castle's defaults that the adopted nodes do not get" }),
+      recovery: z.array(z.string()).optional().meta({ description: "What to keep; listed once" }),
     })
     .meta({ description: "castle adopt" }),
   CastleLeft: z

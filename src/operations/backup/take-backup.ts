@@ -20,6 +20,7 @@ import { expandValues } from "../../spec/locked-files.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
 import { checkSecrets } from "../../context/current-secrets.ts";
 import { recordRecipient, resolveRecipients } from "./recipients.ts";
+import { formatRecoveryList, takeRecoveryList } from "./recovery-list.ts";
 import { warnOfUntested } from "../../context/untested-warning.ts";
 
 /** Each overrides the section `backup` of castle.yaml. */
@@ -62,6 +63,8 @@ export async function takeBackup(
   if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
   // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
   await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
+  const recovery = formatRecoveryList(await takeRecoveryList(context, storage.description));
+  if (recovery.length > 0) report({ type: "warning", message: recovery.join("\n") });
   if (isUsual) await ping({ castle, report, signal }, created);
   return { ...created, storage };
 }
