@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { CastleError } from "../errors/castle-error.ts";
@@ -39,7 +40,14 @@ export async function askYesNo(context: Context, question: string): Promise<bool
   if (pauseProgress !== undefined) return pauseProgress(() => askYesNo(plain, question));
   const prompt = createInterface({ input: stdin, output: toWritable(stderr) });
   try {
-    const reply = await prompt.question(`${question} [y/N] `, { signal: context.signal });
+    // After Ctrl-D or in a closed terminal, the question never gets a reply.
+    const ended = once(prompt, "close")
+      .catch(() => undefined)
+      .then(() => "");
+    const reply = await Promise.race([
+      prompt.question(`${question} [y/N] `, { signal: context.signal }),
+      ended,
+    ]);
     return /^y(es)?$/i.test(reply.trim());
   } finally {
     prompt.close();

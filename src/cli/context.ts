@@ -8,7 +8,7 @@ export interface CommandLine extends CommandContext, Omit<HostContext, "report">
   readonly interactive: boolean;
   /** Colors may be used on standard error. */
   readonly color: boolean;
-  /** Aborted by SIGTERM, which, unlike Ctrl-C, does not reach the programs that castle has started. */
+  /** Aborted by SIGTERM or SIGHUP, which, unlike Ctrl-C, may not reach the programs that castle has started. */
   readonly terminated: AbortSignal;
   /** Adds `-f FILE` of this command line to castle's own commands in a text; used for all output. */
   readonly addFileFlag: (text: string) => string;

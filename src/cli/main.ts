@@ -6,30 +6,18 @@ import { chooseColor, type ColorChoice, createFileFlagAdder, splitWords } from "
 import { COMPLETE_COMMAND, completeWords } from "./completion.ts";
 import type { CastleProcess, CommandLine } from "./context.ts";
 import { SHOW_CURSOR } from "./progress/terminal.ts";
+import { handleSignals } from "./signals.ts";
 import { addEnvironmentFlags } from "./environment-flags.ts";
 
 const USAGE_EXIT_CODE = 2;
-const INTERRUPTED_EXIT_CODE = 130;
 
 /** Runs a command line and sets the exit code. Only this function uses the real process. */
 export async function main(process: NodeJS.Process): Promise<void> {
   // Every wait for every node listens to a signal: there are many of them, and Node would call that a leak.
   setMaxListeners(0);
-  const controller = new AbortController();
-  const interrupt = () => {
-    if (controller.signal.aborted) process.exit(INTERRUPTED_EXIT_CODE);
-    controller.abort();
-  };
+  const signals = handleSignals(process);
   // Restores the cursor, however castle ends.
   if (isTerminal(process.stderr)) process.once("exit", () => process.stderr.write(SHOW_CURSOR));
-  process.on("SIGINT", interrupt);
-  process.on("SIGTERM", interrupt);
-  const termination = new AbortController();
-  process.once("SIGTERM", () => termination.abort());
-  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code === "EPIPE") process.exit(0);
-    throw error;
-  });
   const { argv, color } = chooseColor(process.argv.slice(2), process.env);
   const { words, notice, refusal } = addEnvironmentFlags(app.root, argv, process.env);
   const context: CommandLine = {
@@ -38,8 +26,7 @@ export async function main(process: NodeJS.Process): Promise<void> {
     env: process.env,
     interactive: isTerminal(process.stderr) && process.env["CI"] === undefined,
     color: color === "auto" && isTerminal(process.stderr),
-    signal: controller.signal,
-    terminated: termination.signal,
+    ...signals,
     now: () => new Date(),
     addFileFlag: createFileFlagAdder(app.root, words),
     executable: realpathSync(process.argv[1] ?? ""),

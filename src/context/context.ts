@@ -13,7 +13,7 @@ import { sha256 } from "../support/sha256.ts";
 export interface HostContext {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Aborted by the first SIGINT or SIGTERM; the second one exits immediately. */
+  /** Aborted by SIGINT, SIGTERM, or SIGHUP. A further SIGINT or SIGTERM exits immediately. */
   readonly signal: AbortSignal;
   readonly now: () => Date;
   /** Absolute path of bin/castle.js, for the lab's own processes. */
