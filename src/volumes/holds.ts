@@ -114,16 +114,18 @@ export async function listRecoveries(
   );
 }
 
+export function toRecoveryHold(recovery: Recovery): RecoveryHold {
+  const { namespace, name } = recovery.saved.claim.metadata;
+  return { claim: { namespace, name }, command: "castle up", recovery };
+}
+
 export async function placeRecoveries(
   api: KubernetesApi,
   recoveries: readonly Recovery[],
   signal: AbortSignal,
 ): Promise<readonly RecoveryHold[]> {
   if (recoveries.length === 0) return [];
-  const holds = recoveries.map((recovery) => {
-    const { namespace, name } = recovery.saved.claim.metadata;
-    return { claim: { namespace, name }, command: "castle up", recovery };
-  });
+  const holds = recoveries.map(toRecoveryHold);
   await createObject(api, Namespaces, NAMESPACE_OBJECT, signal);
   await placeHolds(api, holds, signal);
   return holds;

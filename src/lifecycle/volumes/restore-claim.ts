@@ -10,7 +10,13 @@ import { nameSaved, readDefinitions, renewDefinition } from "../../volumes/claim
 import { findNesting, listOverlapping } from "../../volumes/claims/overlap.ts";
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
-import { listRecoveries, placeRecoveries, type Recovery, releaseHolds } from "../../volumes/holds.ts";
+import {
+  listRecoveries,
+  placeRecoveries,
+  type Recovery,
+  releaseHolds,
+  toRecoveryHold,
+} from "../../volumes/holds.ts";
 import { type Claim, formatClaim, parseClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
 import { isSameClaim } from "../../volumes/names.ts";
 import { parseHeldClaim, type VolumeRestore } from "../../volumes/restore-plan.ts";
@@ -197,18 +203,10 @@ export async function restoreClaim(
   const findEarlier = ({ saved }: Recovery) =>
     earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery;
   // An overlapping claim that is waiting for its own data keeps waiting.
-  const recoveries = plan.recoveries.filter(
-    (one) => one.snapshot !== undefined || findEarlier(one) === undefined,
-  );
-  const holds = await placeRecoveries(
-    api,
-    recoveries.map((one) => ({
-      ...one,
-      pods: findEarlier(one)?.pods,
-      isSwapping: findEarlier(one)?.isSwapping,
-    })),
-    signal,
-  );
+  const recoveries = plan.recoveries
+    .filter((one) => one.snapshot !== undefined || findEarlier(one) === undefined)
+    .map((one) => ({ ...one, pods: findEarlier(one)?.pods, isSwapping: findEarlier(one)?.isSwapping }));
+  const holds = recoveries.map(toRecoveryHold);
   let isUntouched = plan.replaced && recoveries.every((one) => findEarlier(one) === undefined);
   const pods = new TemporaryPods({ api, signal }, "restore");
   const onSwap = () => void (isUntouched = false);
@@ -221,8 +219,8 @@ export async function restoreClaim(
     stuckClasses: new Set<string>(),
     onSwap,
   };
-  const results = await pods
-    .during(() => recoverGroup(session, holds))
+  const results = await placeRecoveries(api, recoveries, signal)
+    .then(() => pods.during(() => recoverGroup(session, holds)))
     .catch(async (error: unknown) => {
       if (!isUntouched) throw isFailure(error) ? notRestoredError(holds, error) : error;
       await releaseHolds(api, holds, AbortSignal.timeout(CLEANUP_TIMEOUT_MS));
