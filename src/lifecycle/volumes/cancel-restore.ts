@@ -94,12 +94,22 @@ export async function cancelRestore(
   const abandoned = await mapLimit(holds, 1, (hold) =>
     abandonRestore({ ...access, report: () => undefined }, hold),
   );
+  const overwritten = new Set(
+    holds.flatMap(({ claim, recovery }) => (recovery.overwrites ? formatClaim(claim) : [])),
+  );
   const pods = new TemporaryPods({ api, signal }, "restore");
   const session = {
     ...run,
     api,
     pods,
-    findCopy: () => Promise.resolve(undefined),
+    // The error is ignored for a volume with data. An empty one keeps its hold, and so gets the newest backup.
+    findCopy: async (claim: string) => {
+      if (!overwritten.has(claim)) return undefined;
+      throw new CastleError("volume/not-restored", {
+        message: `The restore is canceled, but ${claim} has no data to keep`,
+        hint: "castle up restores its newest backup. To start empty, add the claim to backup.volumes.exclude first",
+      });
+    },
     // A volume that cannot be mounted is released too, unless its files may be half exchanged.
     isGivenUp: () => holds.every(({ recovery }) => recovery.isSwapping !== true),
     stuckClasses: new Set<string>(),

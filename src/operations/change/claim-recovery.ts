@@ -116,11 +116,9 @@ export function createRecovery(
       startsEmptyEtcd(castle, effects)
     )
       return;
-    const isUnseen = hasEffect(added, "lose-unknown-volumes");
+    // The plan may have been made while the API did not respond, so `castle up` looks again.
+    deferred = [...deferred, ...added];
     const responds = await queryRunningCluster(run, (api, brief) => listRecoveries(api, brief));
-    // The plan may have been made before the API responded.
-    if (responds === undefined || isUnseen || !hasEffect(added, "delete-machine", "wipe"))
-      deferred = [...deferred, ...added];
     if (responds === undefined || listHeldClaims(added).length === 0) return;
     const place = ({ api }: ClusterAccess) =>
       withApiRetry(run, () => holdClaims(run, requireApi(castle.name, api), added, { drains: true }));

@@ -23,7 +23,7 @@ export interface Candidate {
   readonly saved?: SavedClaim;
   readonly storageClass?: string | undefined;
   /** What an interrupted command has left in its hold. */
-  readonly recovery?: Recovery;
+  readonly recovery?: Recovery | undefined;
   /** When its pods wait although nothing is restored: `always`, or only while the backups cannot be read. */
   readonly waits?: "always" | "if-unknown" | undefined;
   /** The plan counts it as lost, and says whether it returns. */
@@ -72,8 +72,10 @@ export async function findCandidates(
   const held = await listHeldCandidates(api, signal);
   const emptied = listEmptied(castle, effects);
   const volumes = emptied.length === 0 ? [] : await locateVolumes(api, signal);
-  const isLost = ({ claim }: LocatedVolume) =>
-    effects.some((one) => one.kind === "lose-volume" && one.claim === claim);
+  const isLost = ({ claim, volume }: LocatedVolume) =>
+    effects.some(
+      (one) => one.kind === "lose-volume" && one.claim === claim && (one.volume ?? volume) === volume,
+    );
   const affected = volumes.filter(
     (one) => one.place === "nodes" && (isLost(one) || one.copies === undefined || isGoneWith(one, emptied)),
   );

@@ -53,32 +53,22 @@ export async function planRestores(
     (isNewEtcd && (run !== undefined || lost.length > 0)
       ? await listSavedCandidates(store, open, lost)
       : lost.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true })));
+  // An unfinished restore ends with its etcd.
+  const current = candidates.map((one): Candidate => (isNewEtcd ? { ...one, recovery: undefined } : one));
   const decisions = await checkRepositories(
     context,
-    await decideRestores(open, castle.backup?.volumes, candidates),
+    await decideRestores(open, castle.backup?.volumes, current),
     lost.length > 0,
   );
   const restores = listRestoreEffects(decisions)
     // A new etcd has no holds. Which claims wait in it is decided once it runs.
     .filter(({ kind }) => !isNewEtcd || kind === "restore-volume")
-    .map((one) => (one.kind === "restore-volume" ? relax(one, isNewEtcd, isRaised, decisions) : one));
+    .map((one) => (one.kind === "restore-volume" && !isRaised ? { ...one, deferred: true as const } : one));
   return {
     effects: restores,
     ...describeDecisions(decisions, restores),
     refusals: isRaised ? refuseUnopened(decisions) : [],
   };
-}
-
-/** An unfinished overwrite ends with its etcd. */
-function relax(
-  effect: Extract<Effect, { kind: "restore-volume" }>,
-  isNewEtcd: boolean,
-  isRaised: boolean,
-  decisions: readonly Decision[],
-): Effect {
-  const isAbandoned =
-    isNewEtcd && decisions.some(({ claim, recovery }) => claim === effect.claim && recovery !== undefined);
-  return { ...effect, ...(isAbandoned && { ifEmpty: true }), ...(!isRaised && { deferred: true }) };
 }
 
 /** Undefined: the API does not respond. */
