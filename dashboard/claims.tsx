@@ -12,7 +12,8 @@ const MOODS: Readonly<Record<ClaimState["protection"], Mood>> = {
 
 const rank = ({ protection }: ClaimState) => Object.keys(MOODS).indexOf(protection);
 
-function chooseMood({ protection, reason }: ClaimState): Mood {
+function chooseMood({ protection, reason, finding }: ClaimState): Mood {
+  if (finding !== undefined) return MOODS.unprotected;
   return protection === "backed-up" && reason !== undefined ? "warning" : MOODS[protection];
 }
 

@@ -1,7 +1,6 @@
 // Takes one scheduled backup. `castle health` shows the termination message of one that fails.
 import { writeFile } from "node:fs/promises";
-import { describeUnprotected } from "../backup/claims.ts";
-import { type PingResult, probePing, sendPing, warnOfPing } from "../backup/ping.ts";
+import { type PingResult, probePing, sendPing, warnOfPing, withholdPing } from "../backup/ping.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import type { StepEvent } from "../journal/step.ts";
 import { readSettings, takeScheduledBackup } from "../lifecycle/backup/scheduled-backup.ts";
@@ -30,10 +29,10 @@ function record(result: PingResult): Promise<void> {
 }
 
 /** @returns undefined if the backup has failed, or lacks a selected volume */
-async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes"> | undefined> {
+async function backUp(signal: AbortSignal): Promise<WrittenBackup | undefined> {
   const api = await openClusterApi();
   try {
-    const { name, volumes } = await takeScheduledBackup({
+    const backup = await takeScheduledBackup({
       api,
       folder: SETTINGS_FOLDER,
       node: process.env["NODE_NAME"] ?? "",
@@ -41,14 +40,15 @@ async function backUp(signal: AbortSignal): Promise<Pick<WrittenBackup, "volumes
       now: () => new Date(),
       signal,
     });
+    const { name, volumes } = backup;
     for (const { claim, excluded, reason = "backup.volumes does not select it" } of volumes?.foreign ?? []) {
       if (excluded !== true && claim !== "unclaimed")
         report({ type: "warning", message: `${claim} is not protected: ${reason}` });
     }
-    const lack = describeUnprotected(volumes);
+    const withheld = withholdPing(backup);
     // The metrics report it, so it is recorded without `backup.ping` too.
-    if (lack !== undefined) await record({ state: "withheld", reason: lack });
-    if (volumes === undefined || volumes.missing.length === 0) return { volumes };
+    if (withheld !== undefined) await record(withheld);
+    if (volumes === undefined || volumes.missing.length === 0) return backup;
     await fail(describeIncomplete(name, volumes));
   } catch (error) {
     await (error instanceof CastleError
@@ -76,7 +76,7 @@ if (process.argv.includes(TEST_PING)) {
 } else {
   const backup = await backUp(stop.signal);
   if (backup !== undefined) {
-    await ping((url) => sendPing(url, backup.volumes, stop.signal)).catch(() =>
+    await ping((url) => sendPing(url, backup, stop.signal)).catch(() =>
       report(warnOfPing({ state: "failed", reason: "an unexpected error" })),
     );
   }

@@ -12,22 +12,27 @@ const sourceShape = z
   })
   .meta({ description: "Set if it was read through its claim, and not as a folder of a data disk" });
 
+export const heldShape = z.object({
+  claim,
+  node: z.string(),
+  disk: z.string().meta({ description: "ID of the data disk, volume or database that it was read from" }),
+  snapshot: z.string().meta({ description: "ID of its restic snapshot" }),
+  bytes: z.int(),
+  diskBytes: z.int().optional().meta({ description: "Space that it used on the disk" }),
+  files: z.int(),
+  hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
+  stopped: z.boolean().optional().meta({ description: "Its pods were stopped while it was read" }),
+  source: sourceShape.optional(),
+  covers: z.array(claim).optional().meta({ description: "The other claims of the same database" }),
+  claimUid: z.string().optional().meta({ description: "Set if it was read through its claim" }),
+  separable: z
+    .boolean()
+    .optional()
+    .meta({ description: "No release of castle deletes this snapshot just because its backup is gone" }),
+});
+
 export const volumesShape = z.object({
-  held: z.array(
-    z.object({
-      claim,
-      node: z.string(),
-      disk: z.string().meta({ description: "ID of the data disk, volume or database that it was read from" }),
-      snapshot: z.string().meta({ description: "ID of its restic snapshot" }),
-      bytes: z.int(),
-      diskBytes: z.int().optional().meta({ description: "Space that it used on the disk" }),
-      files: z.int(),
-      hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
-      stopped: z.boolean().optional().meta({ description: "Its pods were stopped while it was read" }),
-      source: sourceShape.optional(),
-      covers: z.array(claim).optional().meta({ description: "The other claims of the same database" }),
-    }),
-  ),
+  held: z.array(heldShape),
   missing: z
     .array(
       z.object({

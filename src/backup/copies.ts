@@ -1,29 +1,42 @@
 import { formatBytes } from "../support/format.ts";
 import type { HeldVolume } from "./contents.ts";
-import type { Origin } from "./origin.ts";
+import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
+import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
+import { isSameOrigin } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
-import type { StoredBackup } from "./stored-backups.ts";
+import { readBackups, type StoredBackup } from "./stored-backups.ts";
 
-/** One snapshot of a claim. */
-export interface StoredCopy extends HeldVolume {
-  /** ISO 8601. */
-  readonly taken: string;
-  /** The file name of the backup that took it. That file may be deleted. */
-  readonly backup: string;
-  readonly origin: Origin | undefined;
-}
+export type { StoredCopy };
 
-/** The volumes of these backups, and the kept snapshots of deleted backups from the same origins, newest first. */
+/** The volumes of these backups, and the kept snapshots of other backups from the same origins, newest first. */
 export async function listCopies(
-  _storage: BackupStorage,
-  _castle: string,
+  storage: BackupStorage,
+  castle: string,
   backups: readonly StoredBackup[],
 ): Promise<readonly StoredCopy[]> {
-  return backups
-    .flatMap(({ name, taken, origin, volumes }) =>
-      (volumes?.held ?? []).map((held) => ({ ...held, taken: taken.toISOString(), backup: name, origin })),
-    )
-    .toSorted((one, other) => other.taken.localeCompare(one.taken));
+  const [records, files] = await Promise.all([
+    readRecords(storage, castle),
+    storage.list(`${castle}.volumes/snapshots`),
+  ]);
+  const stored = new Set(files.map(({ name }) => name));
+  const kept = records.filter(
+    ({ origin }) => origin !== undefined && backups.some((backup) => isSameOrigin(backup.origin, origin)),
+  );
+  return mergeCopies(backups, kept).map((copy) =>
+    stored.has(copy.snapshot) ? copy : { ...copy, isMissing: true },
+  );
+}
+
+/** Newest first. */
+export function mergeCopies(
+  backups: readonly Pick<StoredBackup, "name" | "taken" | "origin" | "volumes">[],
+  records: readonly StoredCopy[] = [],
+): readonly StoredCopy[] {
+  const listed = backups.flatMap(({ name, taken, origin, volumes }) =>
+    (volumes?.held ?? []).map((held) => ({ ...held, taken: taken.toISOString(), backup: name, origin })),
+  );
+  const copies = new Map([...listed, ...records].map((copy) => [`${copy.backup} ${copy.claim}`, copy]));
+  return [...copies.values()].toSorted((one, other) => other.taken.localeCompare(one.taken));
 }
 
 /** The last full copy of the claim, if `chosen` has lost most of its data and the owner has not released it. */
@@ -31,14 +44,62 @@ export function findFullerCopy(
   copies: readonly StoredCopy[],
   chosen: StoredCopy,
 ): { readonly copy: StoredCopy; readonly message: string; readonly hint: string } | undefined {
-  const copy = copies.find(
-    ({ claim, taken, bytes }) => claim === chosen.claim && taken < chosen.taken && chosen.bytes < bytes / 2,
-  );
+  const older = copies.filter((one) => nameData(one) === nameData(chosen) && one.taken < chosen.taken);
+  const copy = findLastFull([{ ...chosen, isMissing: false }, ...older]);
   return (
     copy && {
       copy,
-      message: `${chosen.claim} has lost most of its data: ${chosen.backup} has ${formatBytes(chosen.bytes)} of it, and ${copy.backup} has ${formatBytes(copy.bytes)}`,
+      message: `${chosen.claim} has lost most of its data: the backup of ${chosen.taken} has ${describeSize(chosen)}, and that of ${copy.taken} has ${describeSize(copy)}`,
       hint: `castle volumes restore ${copy.claim} --from ${copy.backup}`,
     }
   );
+}
+
+export interface DataLoss {
+  readonly claim: string;
+  readonly message: string;
+  readonly hint: string;
+}
+
+/** The same as a finding about the running claim. Only its own cluster's copies count, which the owner can release. */
+export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): DataLoss | undefined {
+  const own = copies.filter(({ origin }) => origin !== undefined && isSameOrigin(newest.origin, origin));
+  const { claim } = newest;
+  const found = findFullerCopy(own, newest);
+  return (
+    found && {
+      claim,
+      message: found.message,
+      hint: `${found.hint}; or, if the data was removed on purpose: castle backup prune --release ${claim}`,
+    }
+  );
+}
+
+export function listLosses(copies: readonly StoredCopy[], backup: string | undefined): readonly DataLoss[] {
+  return copies.flatMap((copy) => (copy.backup === backup && findLoss(copies, copy)) || []);
+}
+
+/**
+ * Call this after the owner has restored snapshots to their own claims. If newer copies are larger, they are still kept, but
+ * the difference is not reported as a loss.
+ * @param hypervisor of the cluster that has the claim, as in `Origin`
+ */
+export async function noteRestore(
+  { storage, castle }: { readonly storage: BackupStorage; readonly castle: string },
+  hypervisor: string,
+  restored: readonly HeldVolume[],
+): Promise<void> {
+  const copies = await listCopies(storage, castle, await readBackups(storage, castle));
+  const sources = copies.filter(({ snapshot }) => restored.some((one) => one.snapshot === snapshot));
+  for (const copy of copies) {
+    const source = sources.find((one) => nameData(one) === nameData(copy) && one.taken < copy.taken);
+    const isOpen = copy.origin?.hypervisor === hypervisor && copy.decision === undefined;
+    if (source !== undefined && isOpen && hasShrunk(source, copy))
+      await writeRecord(storage, castle, { ...copy, decision: "replaced" });
+  }
+}
+
+/** "12 files (2.9 MiB)" */
+export function describeSize({ files, bytes }: HeldVolume): string {
+  return `${files} file${files === 1 ? "" : "s"} (${formatBytes(bytes)})`;
 }

@@ -48,10 +48,18 @@ it.each([
   const { url, requests } = await serveOnLoopback((_request, response) => response.end());
   const result = await sendPing(
     new Secret(url),
-    { held: [], missing: [], disks: [], foreign: [], ...volumes },
+    { volumes: { held: [], missing: [], disks: [], foreign: [], ...volumes }, losses: [] },
     signal,
   );
   expect([result.state, requests.length]).toEqual([state, state === "accepted" ? 1 : 0]);
+});
+
+it("does not ping while a claim has lost its data", async () => {
+  const { url, requests } = await serveOnLoopback((_request, response) => response.end());
+  const losses = [{ claim: "photos/library", message: "", hint: "" }];
+  const loss = "most of the data of photos/library is gone";
+  const result = await sendPing(new Secret(url), { volumes: undefined, losses }, signal);
+  expect([result, requests]).toEqual([{ state: "withheld", reason: loss, loss }, []]);
 });
 
 it("does not throw if it is interrupted, or for a URL that is not one", async () => {

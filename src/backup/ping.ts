@@ -6,6 +6,7 @@ import { z } from "zod";
 import type { Secret } from "../support/secret.ts";
 import { describeUnprotected } from "./claims.ts";
 import type { BackupVolumes } from "./contents.ts";
+import type { DataLoss } from "./copies.ts";
 
 const TIMEOUT_MS = 10_000;
 const RETRY_DELAYS_MS = [1_000, 5_000];
@@ -16,18 +17,35 @@ export const NO_CHECK = "the monitor has no such check";
 export const pingResultShape = z.discriminatedUnion("state", [
   z.object({ state: z.enum(["accepted", "reachable"]) }),
   z.object({ state: z.literal("failed"), reason: z.string() }),
-  z.object({ state: z.literal("withheld"), reason: z.string() }),
+  // `loss` names the claims that have lost data. It is also the reason, unless there is another one.
+  z.object({ state: z.literal("withheld"), reason: z.string(), loss: z.string().optional() }),
 ]);
 export type PingResult = z.infer<typeof pingResultShape>;
 
-/** Reports a backup to an outside monitor, if it has the data of every claim that is not excluded. Never throws. */
+interface Outcome {
+  readonly volumes: BackupVolumes | undefined;
+  readonly losses: readonly DataLoss[];
+}
+
+/** Undefined if the backup has the data of every claim that is not excluded, and none has lost its data. */
+export function withholdPing({ volumes, losses }: Outcome): PingResult | undefined {
+  // A pod's termination message has room for 4 KiB.
+  const names = losses.slice(0, 3).map(({ claim }) => claim);
+  const more = losses.length > names.length ? ` and ${losses.length - names.length} more` : "";
+  const loss = names.length === 0 ? undefined : `most of the data of ${names.join(", ")}${more} is gone`;
+  const lack = (volumes?.missing.length ?? 0) > 0 ? "a volume is missing" : describeUnprotected(volumes);
+  const reason = lack ?? loss;
+  return reason === undefined ? undefined : { state: "withheld", reason, ...(loss && { loss }) };
+}
+
+/** Reports a backup to an outside monitor, unless `withholdPing` objects. Never throws. */
 export async function sendPing(
   url: Secret,
-  volumes: BackupVolumes | undefined,
+  backup: Outcome | undefined,
   signal: AbortSignal,
 ): Promise<PingResult> {
-  const reason = (volumes?.missing.length ?? 0) > 0 ? "a volume is missing" : describeUnprotected(volumes);
-  if (reason !== undefined) return { state: "withheld", reason };
+  const withheld = backup && withholdPing(backup);
+  if (withheld !== undefined) return withheld;
   let result = await request(url.reveal(), signal);
   for (const pause of RETRY_DELAYS_MS) {
     if (

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { type BackupVolumes, volumesShape } from "./contents.ts";
 import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
-import type { BackupStorage } from "./storage/storage.ts";
+import type { BackupStorage, StoredFile } from "./storage/storage.ts";
 import { parseJson } from "../support/json.ts";
 import { mapLimit } from "../support/map-limit.ts";
 import { type Origin, originShape } from "./origin.ts";
@@ -31,30 +31,41 @@ export interface StoredBackup {
   readonly origin?: z.infer<typeof originFileShape> | undefined;
 }
 
-const originFileShape = originShape.extend({ hasVolumes: z.boolean() });
+/** Precedes the cluster ID of a pinned backup. Earlier releases take it for another cluster's, and so keep it too. */
+const PINNED = "pinned:";
+
+const originFileShape = originShape
+  .extend({ hasVolumes: z.boolean() })
+  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
+    origin.cluster.startsWith(PINNED)
+      ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
+      : origin,
+  );
 
 /** Whether it is known who wrote the backup, and which volumes it has. */
 export function isDescribed({ origin, volumes }: StoredBackup): boolean {
   return origin !== undefined && (!origin.hasVolumes || volumes !== undefined);
 }
 
+const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
+
 /** The unencrypted files next to a backup, by name. */
-export function formatSidecars(
-  name: string,
-  { cluster, hypervisor }: Origin,
-  volumes: BackupVolumes | undefined,
-) {
-  const files = new Map<string, object>();
+export function formatSidecars(name: string, origin: Origin, volumes: BackupVolumes | undefined) {
   // A reason may quote a pod's output or the names of its files.
   const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
-  if (volumes !== undefined) files.set(volumesFileName(name), { ...volumes, missing });
-  files.set(originFileName(name), { cluster, hypervisor, hasVolumes: volumes !== undefined });
-  return [...files].map(
-    ([file, value]) => [file, Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`)] as const,
-  );
+  return [
+    ...(volumes === undefined ? [] : [[volumesFileName(name), formatJson({ ...volumes, missing })] as const]),
+    formatOrigin(name, { ...origin, hasVolumes: volumes !== undefined }),
+  ];
 }
 
-const PARALLEL_READS = 16;
+export function formatOrigin(name: string, origin: z.infer<typeof originFileShape>) {
+  const { hypervisor, hasVolumes, isPinned } = origin;
+  const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
+  return [originFileName(name), formatJson({ cluster, hypervisor, hasVolumes })] as const;
+}
+
+export const PARALLEL_READS = 16;
 
 /**
  * The cluster's backups in a storage, newest first.
@@ -67,13 +78,34 @@ export async function readBackups(
   detailed = Infinity,
 ): Promise<readonly StoredBackup[]> {
   const items = await storage.list();
+  return describeBackups(storage, castle, items, items, detailed);
+}
+
+/** The backups whose files were deleted, renamed, or never written, but whose lists of volumes are there. */
+export async function readFileless(storage: BackupStorage, castle: string): Promise<readonly StoredBackup[]> {
+  const items = await storage.list();
+  const names = new Set(items.map(({ name }) => name));
+  const files = items.flatMap(({ name: list }) => {
+    const name = list.slice(0, -volumesFileName("").length);
+    return list === volumesFileName(name) && !names.has(name) ? { name, bytes: 0 } : [];
+  });
+  return describeBackups(storage, castle, items, files, Infinity);
+}
+
+function describeBackups(
+  storage: BackupStorage,
+  castle: string,
+  items: readonly StoredFile[],
+  files: readonly StoredFile[],
+  detailed: number,
+): Promise<readonly StoredBackup[]> {
   const names = new Set(items.map(({ name }) => name));
   /** A file that cannot be parsed does not count. */
   const readSidecar = async <T>(name: string, shape: z.ZodType<T>) => {
     const text = names.has(name) ? await storage.read(name) : undefined;
     return shape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
   };
-  const found = items
+  const found = files
     .flatMap(({ name, bytes }) => {
       const parsed = parseBackupName(name);
       return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes }] : [];
@@ -96,7 +128,7 @@ export async function writeProof(storage: BackupStorage, name: string, proof: Pr
   const text = proof.level === "data" ? await storage.read(proofFileName(name)) : undefined;
   const earlier = proofShape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
   if (earlier?.sha256 === proof.sha256 && earlier.level !== "data") return;
-  await storage.write(proofFileName(name), Buffer.from(`${JSON.stringify(proof, undefined, 2)}\n`));
+  await storage.write(proofFileName(name), formatJson(proof));
 }
 
 /**

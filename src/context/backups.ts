@@ -1,6 +1,7 @@
 import { basename, dirname, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { volumesShape } from "../backup/contents.ts";
+import { listCopies, type StoredCopy } from "../backup/copies.ts";
 import { volumesFileName } from "../backup/file-name.ts";
 import { isOld } from "../backup/restorable.ts";
 import { createFolderStorage } from "../backup/storage/folder.ts";
@@ -283,7 +284,11 @@ export async function findNewestBackup(context: CastleContext): Promise<string |
 }
 
 type BackupListing =
-  | { readonly place: string; readonly backups: readonly StoredBackup[] }
+  | {
+      readonly place: string;
+      readonly backups: readonly StoredBackup[];
+      readonly copies: readonly StoredCopy[];
+    }
   | { readonly silent: string };
 
 /** Reads the volumes of the wanted backups. */
@@ -313,10 +318,12 @@ export async function listWithinTimeout(
     const signal = AbortSignal.any([context.signal, timeout]);
     const storage = openBackupStorage({ ...context, signal });
     const stored = await readBackups(storage, context.castle.name, detailed);
-    const backups = preferOwnBackups(context, selectBackups(context, stored), cluster);
-    const verified = withVerified ? backups.find(({ proof }) => proof !== undefined) : undefined;
-    const wanted = new Set([...backups.slice(0, detailed ?? 0), verified]);
-    return { place: storage.description, backups: await addVolumes(storage, backups, wanted) };
+    const preferred = preferOwnBackups(context, selectBackups(context, stored), cluster);
+    const verified = withVerified ? preferred.find(({ proof }) => proof !== undefined) : undefined;
+    const wanted = new Set([...preferred.slice(0, detailed ?? 0), verified]);
+    const backups = await addVolumes(storage, preferred, wanted);
+    const copies = detailed === 0 ? [] : await listCopies(storage, context.castle.name, backups);
+    return { place: storage.description, backups, copies };
   };
   return Promise.race([list(), delay(LIST_TIMEOUT_MS, silent, { ref: false })]).catch((error: unknown) => {
     if (error instanceof CastleError && !context.signal.aborted) return { silent: error.message };

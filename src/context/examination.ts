@@ -102,7 +102,9 @@ export async function examineData(
   ]);
   if ("silent" in found) return { backups: summarizeBackups(listing, []), volumes: found };
   const claims = found.claims.map((claim) =>
-    findClaimState(claim, "silent" in listing ? undefined : listing.backups),
+    "silent" in listing
+      ? findClaimState(claim, undefined)
+      : findClaimState(claim, listing.backups, listing.copies),
   );
   return { backups: summarizeBackups(listing, claims), volumes: { claims, holds: found.holds } };
 }

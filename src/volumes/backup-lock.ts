@@ -27,7 +27,7 @@ const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
  */
 const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; echo $(readlink disk-id || echo "$1") $(ls restored 2>/dev/null); cat`;
 
-/** Lets later backups of this disk take the place of the snapshot. If this fails, its backup only stays longer. */
+/** Lets later backups of this disk take the place of the snapshot. If this fails, the snapshot only stays longer. */
 export async function markRestored(
   api: KubernetesApi,
   node: string,

@@ -1,21 +1,29 @@
+import { findLoss, mergeCopies, type StoredCopy } from "../backup/copies.ts";
 import type { StoredBackup } from "../backup/stored-backups.ts";
 import type { ClaimState } from "./claim-text.ts";
-import type { Choice } from "./selection.ts";
+import type { Choice, SurveyedClaim } from "./selection.ts";
+
+type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 
 /**
  * Combines what castle.yaml selects with what the backups contain.
  * @param backups newest first; undefined if they cannot be listed
+ * @param all from `listCopies`
  */
 export function findClaimState(
-  { claim, choice, reason }: Choice & { readonly claim: string },
+  subject: Subject,
   backups: readonly StoredBackup[] | undefined,
+  all = mergeCopies(backups ?? []),
 ): ClaimState {
-  const copies = (backups ?? []).filter((backup) => hasClaim(backup, claim));
+  const { claim, choice, reason } = subject;
+  const listed = all.filter((copy) => copy.claim === claim || copy.covers?.includes(claim));
+  const copies = listed.filter(({ isMissing }) => isMissing !== true);
   const [newest] = copies;
-  const proved = copies.find(({ proof }) => proof !== undefined);
+  const current = copies.filter((copy) => !isOfEarlierClaim(copy, subject));
+  const proved = backups?.find(({ name, proof }) => proof && current.some(({ backup }) => backup === name));
   const found = {
     claim,
-    backup: newest && { name: newest.name, taken: newest.taken.toISOString() },
+    backup: newest && { name: newest.backup, taken: newest.taken },
     verified: proved?.proof && {
       backup: proved.name,
       at: proved.proof.at,
@@ -26,23 +34,31 @@ export function findClaimState(
   // An earlier copy does not protect it: it is never renewed.
   if (choice === "unprotected")
     return { ...found, protection: choice, reason: reason ?? "backup.volumes does not select it" };
-  return { ...found, ...judgeSelected(claim, backups) };
-}
-
-function judgeSelected(
-  claim: string,
-  backups: readonly StoredBackup[] | undefined,
-): Pick<ClaimState, "protection" | "reason"> {
-  if (backups === undefined) return { protection: "unknown", reason: "the backups cannot be listed" };
+  if (backups === undefined)
+    return { ...found, protection: "unknown", reason: "the backups cannot be listed" };
+  const protection = current.length > 0 ? "backed-up" : "selected";
+  const loss = newest && findLoss(all, newest);
+  if (loss !== undefined) {
+    const finding = { message: loss.message, hint: loss.hint };
+    return { ...found, protection, reason: "it has lost most of its data", finding };
+  }
+  if (listed[0]?.isMissing === true) {
+    const message = `The snapshot of ${claim} in ${listed[0].backup} is missing from the repository`;
+    const hint = "put back the folder NAME.volumes if it was moved; otherwise run castle backup";
+    return { ...found, protection, reason: "its newest snapshot is missing", finding: { message, hint } };
+  }
+  if (newest !== undefined && current.length === 0)
+    return { ...found, protection, reason: "the backups have only an earlier claim of this name" };
   const { volumes, origin } = backups[0] ?? {};
+  if (newest === undefined && origin?.hasVolumes === true && volumes === undefined)
+    return { ...found, protection: "unknown", reason: "the newest backup's list of volumes cannot be read" };
   const hasFailed = volumes?.missing.some((gap) => gap.claim === claim) === true;
-  const reason = hasFailed ? "the newest backup could not read it" : undefined;
-  if (backups.some((backup) => hasClaim(backup, claim))) return { protection: "backed-up", reason };
-  if (origin?.hasVolumes === true && volumes === undefined)
-    return { protection: "unknown", reason: "the newest backup's list of volumes cannot be read" };
-  return { protection: "selected", reason };
+  return { ...found, protection, reason: hasFailed ? "the newest backup could not read it" : undefined };
 }
 
-function hasClaim({ volumes }: StoredBackup, claim: string): boolean {
-  return volumes?.held.some((held) => held.claim === claim || held.covers?.includes(claim)) === true;
+/** A claim that is created again may have started empty, except on a data disk, where its name finds its folder. */
+function isOfEarlierClaim({ claim, claimUid, source, taken }: StoredCopy, subject: Subject): boolean {
+  const { uid, creationTimestamp = taken } = subject.request?.metadata ?? {};
+  if (source === undefined || uid === undefined || claim !== subject.claim) return false;
+  return claimUid === undefined ? Date.parse(creationTimestamp) > Date.parse(taken) : claimUid !== uid;
 }

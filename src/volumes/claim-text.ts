@@ -7,6 +7,8 @@ export interface ClaimState {
   /** `selected`: the next backup copies it, but none has it yet. */
   readonly protection: "backed-up" | "selected" | "excluded" | "unprotected" | "unknown";
   readonly reason?: string | undefined;
+  /** It has lost most of its data, or its newest snapshot is missing. */
+  readonly finding?: { readonly message: string; readonly hint: string } | undefined;
   /** The newest backup that contains it. */
   readonly backup?: { readonly name: string; readonly taken: string } | undefined;
   /** The newest verified backup that contains it. */
@@ -30,6 +32,7 @@ export function describeProtection(state: ClaimState, now: Date): string {
   const { protection, reason, backup } = state;
   if (protection !== "backed-up" || backup === undefined)
     return reason === undefined ? LABELS[protection] : `${LABELS[protection]}: ${reason}`;
+  if (state.finding !== undefined) return `${reason}; last copied ${formatAge(backup.taken, now)}`;
   const text = `${LABELS[protection]} ${formatAge(backup.taken, now)}, ${describeVerification(state, now)}`;
   return reason === undefined ? text : `${text}; ${reason}`;
 }

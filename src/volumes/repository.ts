@@ -65,6 +65,19 @@ export async function selectKey(place: BackupPlace, keys: readonly [Secret, ...S
   return keys.find((key) => files.some(({ opens }) => opens(key))) ?? keys[0];
 }
 
+/** Opens the repository with a key from the store, which is not changed. @throws CastleError backup/not-found */
+export async function openWithStore(store: SecretStore, place: BackupPlace): Promise<VolumeRepository> {
+  const stored = await store.get("volumes-key");
+  if (stored === undefined) {
+    throw new CastleError("backup/not-found", {
+      message: `${store.description} has no key for volume backups`,
+      hint: "castle backup creates it, or recovers it from an earlier backup",
+    });
+  }
+  const key = await selectKey(place, [stored, ...(await readFormerKeys(store, "former-volumes-keys"))]);
+  return { ...place, key };
+}
+
 /** The repository has one for each of its passwords. */
 export async function readKeyFiles(place: BackupPlace) {
   return Promise.all(

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { FULL_HINT } from "../backup/storage/storage.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { parseJson } from "../support/json.ts";
 import { areaPath } from "./layout.ts";
@@ -17,7 +18,8 @@ const DAMAGED =
   /ciphertext verification|invalid data returned|hash does not match|wrong data returned|not found in (?:repository|index)|(?<!bucket |provided )does not exist(?!, skipping)|is damaged|too short|repository contains errors|no matching ID|packs from index missing/i;
 const BACKEND =
   /\b(?:Save|Load|Stat|List|Remove)\(|unable to open (?:config|repository)|create repository|client\.\w+Object/;
-const LOCK = /by PID \d+ on (?<host>\S+) by .*?storage ID (?<lock>[\da-f]{8})/s;
+const LOCK =
+  /by PID \d+ on (?<host>\S+) by .*?(?:\((?:(?<hours>\d+)h)?(?:(?<minutes>\d+)m)?[\d.]+s ago\)\s*)?storage ID (?<lock>[\da-f]{8})/s;
 
 const messageShape = z.union([
   z.object({ message: z.string() }),
@@ -40,7 +42,7 @@ export function resticError(
   if (exitCode === RESTIC_EXIT.locked) {
     return new CastleError("backup/locked", {
       message: `${where} is in use: ${findLine(/already locked/) ?? "it is locked"}`,
-      hint: "run the command again when that restic process has finished. If it was killed, its lock expires after 30 minutes; restic unlock --remove-all removes it now",
+      hint: "run the command again when that restic process has finished. It may belong to another cluster that shares this location. If it was killed, its lock expires after 30 minutes",
       details: { ...LOCK.exec(lines.join("\n"))?.groups },
     });
   }
@@ -57,7 +59,7 @@ export function resticError(
   if (backend !== undefined) {
     return new CastleError("backup/place", {
       message: `restic cannot use ${where}: ${backend.replace(/ returned error, retrying after \S+/, ":")}`,
-      hint: "check that the server is running, has free space and can be reached from the nodes, then run the command again",
+      hint: `check that the server is running, has free space and can be reached from the nodes, then run the command again. ${FULL_HINT}`,
     });
   }
   if (full !== undefined) {

@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { Duplex, PassThrough } from "node:stream";
 import { z } from "zod";
+import { FREE_SPACE, isFull } from "../backup/storage/folder.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
@@ -165,7 +166,7 @@ export function watchOutput(
 function folderError(folder: string, cause: Error): CastleError {
   return new CastleError("backup/place", {
     message: `${folder} cannot be used: ${cause.message}`,
-    hint: "check its free space and permissions, then run the command again",
+    hint: isFull(cause) ? FREE_SPACE : "check its permissions, then run the command again",
     cause,
   });
 }

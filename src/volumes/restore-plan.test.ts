@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import type { HeldVolume } from "../backup/contents.ts";
+import { findFullerCopy, mergeCopies } from "../backup/copies.ts";
+import { findLeftBehind } from "../backup/retention.ts";
 import type { Disk } from "./inventory.ts";
 import type { Area } from "./layout.ts";
 import { planRestore, type RestoreTargets } from "./restore-plan.ts";
-import { findFullerCopies } from "./restore-source.ts";
 
 const claim = (name: string) => ({ namespace: "shop", name });
 
@@ -83,7 +84,8 @@ test.each([
   ["was deleted from its disk", backup(3, "a", []), false],
 ])("whether an older backup is named if the volume %s", (_, newest, isNamed) => {
   const backups = [newest, ...[2, 1].map((day) => backup(day, "a", [held("db", "a")]))];
-  expect(findFullerCopies(backups, "day-3").map(({ hint }) => hint)).toEqual(
-    isNamed ? ["castle volumes restore shop/db --from day-2"] : [],
-  );
+  const copies = mergeCopies(backups);
+  const fuller = mergeCopies([newest]).flatMap((chosen) => findFullerCopy(copies, chosen)?.copy ?? []);
+  const named = [...fuller, ...findLeftBehind(copies, newest)].map((copy) => copy.backup);
+  expect(named).toEqual(isNamed ? ["day-2"] : []);
 });

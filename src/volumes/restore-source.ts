@@ -1,11 +1,8 @@
 import { posix } from "node:path";
 import type { BackupContents, HeldVolume } from "../backup/contents.ts";
-import { findLastCopies } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
-import type { StoredBackup } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { splitKeys } from "../secrets/former-keys.ts";
-import { formatBytes } from "../support/format.ts";
 import { volumePath } from "./layout.ts";
 import { assertRepositoryOpens, selectKey, type VolumeRepository } from "./repository.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
@@ -57,30 +54,4 @@ export function buildRestoreArguments(
     "--no-lock",
     "--exclude-xattr=security.selinux",
   ];
-}
-
-/**
- * A cluster that was created on empty disks takes backups too. Lists the volumes for which an older backup has more
- * data, from a disk that has not been read since.
- */
-export function findFullerCopies(backups: readonly StoredBackup[], name: string) {
-  const chosen = backups.find((backup) => backup.name === name);
-  if (chosen === undefined) return [];
-  const older = backups.filter(({ taken }) => taken < chosen.taken);
-  return older.flatMap((backup) => {
-    const claims = findLastCopies(backup, [chosen, ...older]);
-    return (backup.volumes?.held ?? []).flatMap(({ claim, bytes }) => {
-      const own = chosen.volumes?.held.find((volume) => volume.claim === claim)?.bytes;
-      if (!claims.includes(claim) || (own ?? 0) >= bytes) return [];
-      const content =
-        own === undefined
-          ? `lacks ${claim}`
-          : `has ${formatBytes(own)} of ${claim}, from a new disk on which it may have started empty`;
-      return {
-        claim,
-        message: `This backup ${content}; an older one has ${formatBytes(bytes)}`,
-        hint: `castle volumes restore ${claim} --from ${backup.name}`,
-      };
-    });
-  });
 }

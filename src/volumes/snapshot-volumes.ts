@@ -232,6 +232,7 @@ export async function takeSnapshot(
     node,
     hook: false,
     files: summary.total_files_processed,
+    separable: true,
   };
 }
 

@@ -1,10 +1,12 @@
+import { applyRetention, readRetentionPlan, warnOfKept } from "../backup/apply-retention.ts";
 import { type BackupDraft, sealBackup } from "../backup/archive.ts";
 import type { BackupVolumes } from "../backup/contents.ts";
+import { type DataLoss, listCopies, listLosses } from "../backup/copies.ts";
 import { backupFileName } from "../backup/file-name.ts";
 import type { Origin } from "../backup/origin.ts";
-import { keepsAll, planRetention, type Retention } from "../backup/retention.ts";
+import { keepsAll, type Retention } from "../backup/retention.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
-import { formatSidecars, readBackups, removeBackup, storeVerified } from "../backup/stored-backups.ts";
+import { formatSidecars, readBackups, readFileless, storeVerified } from "../backup/stored-backups.ts";
 import { ignoreFailure, isFailure } from "../errors/failure.ts";
 import { type Report, runStep } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
@@ -15,7 +17,6 @@ import type { VolumeSelection } from "../spec/castle.ts";
 import { formatBytes } from "../support/format.ts";
 import type { Secret } from "../support/secret.ts";
 import { type LockedDisks, lockDisks } from "./backup-lock.ts";
-import { RESTORED } from "./claims/definitions.ts";
 import { withBackupLease } from "./claims/lease.ts";
 import { type ClaimPlan, snapshotClaims } from "./claims/snapshot-claims.ts";
 import { type BackupSurvey, NO_CLAIMS, surveyBackup } from "./claims/survey-backup.ts";
@@ -31,6 +32,8 @@ import {
   type RepositorySession,
 } from "./repository-upkeep.ts";
 import { rereadData } from "./reread.ts";
+import { runRestic } from "./restic.ts";
+import { whileWriting } from "./restic-locks.ts";
 import { isExcluded } from "./selection.ts";
 import { type SnapshotRun, snapshotVolumes } from "./snapshot-volumes.ts";
 import { NAMESPACE_OBJECT } from "./storage-class.ts";
@@ -40,6 +43,8 @@ interface BackupTarget {
   readonly retention: Retention;
   /** The age recipients that the file is encrypted for, separated by spaces. */
   readonly recipient: string;
+  /** Opens backups that were renamed. */
+  readonly identity?: Secret | undefined;
   /** As in `Origin`. */
   readonly hypervisor: string;
   readonly cluster?: Cluster | undefined;
@@ -67,6 +72,10 @@ export interface WrittenBackup {
   readonly volumes: BackupVolumes | undefined;
   /** Names of the older backups that were deleted by the retention rules. */
   readonly removed: readonly string[];
+  /** The IDs of their snapshots that are not kept. */
+  readonly expired: readonly string[];
+  /** The claims that have lost most of their data. Each was reported as a warning. */
+  readonly losses: readonly DataLoss[];
 }
 
 /**
@@ -86,9 +95,11 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   }
   const { api, nodes, repository, selection } = cluster;
   const locked = await lockDisks(api, nodes, signal);
-  const write = async (pods?: TemporaryPods) => {
+  const writer = { cluster: draft.manifest.cluster, hypervisor: target.hypervisor };
+  const write = (pods?: TemporaryPods) => whileWriting({ repository, writer }, () => writeAll(pods));
+  const writeAll = async (pods?: TemporaryPods) => {
     const { node, via } = await chooseMover(locked, pods, survey);
-    const session = { api, repository, disks: locked.disks, via, signal };
+    const session = { api, repository, writer, disks: locked.disks, via, signal };
     const leftovers = survey?.responds === true ? await listBackupHolds(api, signal) : [];
     if (pods !== undefined && node !== undefined) await prepareRepository(session, node);
     const skips = (claim: string) =>
@@ -109,7 +120,7 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
     const manifest = { ...draft.manifest, claims: survey?.saved };
     const written = await commit(target, { ...draft, manifest }, name, { ...volumes, foreign });
     if (node === undefined) return written;
-    await pruneRepository(target, session, node, draft.manifest.cluster);
+    await pruneRepository(target, session, node, written.expired);
     if (cluster.rereads === true) await rereadData(session, node, target);
     return written;
   };
@@ -159,10 +170,7 @@ function backUpVolumes(
       throw damagedRepositoryError(session.repository, `it lacks the new snapshot of ${lost.claim}`);
     const complete = session.disks.filter(({ node }) => folders.missing.every((one) => one.node !== node));
     const disks = [...complete, ...claims.held].map(({ disk }) => disk);
-    const restored = [
-      ...complete.flatMap((disk) => disk.restored),
-      ...plan.files.flatMap(({ request }) => request.metadata.annotations[RESTORED] ?? []),
-    ];
+    const restored = complete.flatMap((disk) => disk.restored);
     return {
       volumes: { held, missing, disks, restored },
       detail: summarizeVolumes({ held, missing }),
@@ -217,57 +225,50 @@ async function commit(
     fileKey,
     bytes,
     volumes,
-    removed: await applyRetention(target, draft.manifest.castle, origin, name),
+    ...(await expireBackups(target, draft.manifest.castle, origin, name)),
   };
 }
 
 /** @param written stays, even if another clock has dated a backup later */
-async function applyRetention(
-  { report, storage, retention, now }: BackupTarget,
-  castle: string,
-  writer: Origin,
-  written: string,
-): Promise<readonly string[]> {
-  const { removed, lastCopies, unjudged } = planRetention(
-    await readBackups(storage, castle),
-    writer,
-    retention,
-    now(),
-  );
-  const names = removed.filter((name) => name !== written);
-  for (const { name, claims } of lastCopies) {
-    report({
-      type: "warning",
-      message: `${name} has expired but is kept: no newer backup has read ${claims.join(", ")} from the same disk`,
-      hint: `delete that file in ${storage.description} when you no longer need its data`,
+async function expireBackups(target: BackupTarget, castle: string, writer: Origin, written: string) {
+  const { report, storage } = target;
+  const run = { ...target, castle, writer };
+  const backups = await readBackups(storage, castle);
+  const losses = listLosses(await listCopies(storage, castle, backups), written);
+  for (const { message, hint } of losses) report({ type: "warning", message, hint });
+  const planned = await readRetentionPlan(run, backups);
+  const plan = { ...planned, removed: planned.removed.filter((name) => name !== written) };
+  const { removed, expired } = plan;
+  warnOfKept(run, plan, await readFileless(storage, castle));
+  if (removed.length === 0) await applyRetention(run, plan);
+  else
+    await runStep(report, { id: "retention", title: "Older backups deleted" }, async () => {
+      await applyRetention(run, plan);
+      return { detail: `${removed.length}` };
     });
-  }
-  if (unjudged.length > 0 && !keepsAll(retention)) {
-    report({
-      type: "warning",
-      message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or dated in the future`,
-      hint: "castle backup list shows their origin",
-    });
-  }
-  if (names.length === 0) return names;
-  await runStep(report, { id: "retention", title: "Older backups deleted" }, async () => {
-    for (const name of names) await removeBackup(storage, name);
-    return { detail: `${names.length}` };
-  });
-  return names;
+  return { removed, expired, losses };
 }
 
 /** The backup exists by now, so a failure is only a warning. */
 async function pruneRepository(
-  { report, retention, hypervisor, now }: BackupTarget,
+  { report, retention, identity, now }: BackupTarget,
   session: RepositorySession,
   node: string,
-  cluster: string,
+  expired: readonly string[],
 ): Promise<void> {
   if (keepsAll(retention)) return;
+  const { api, repository, via, signal } = session;
+  const list = () => runRestic(api, { repository, node, via, args: ["snapshots", "--no-lock"], signal });
   await runStep(report, { id: "prune-volumes", title: "Unused volume snapshots deleted" }, async () => {
     try {
-      const unused = await findUnusedSnapshots(session, node, { cluster, hypervisor }, now());
+      const unused = await findUnusedSnapshots({
+        ...session,
+        list,
+        expired,
+        identity,
+        holdsBackupLock: true,
+        now: now(),
+      });
       await pruneSnapshots(session, node, unused);
       return { detail: `${unused.length}` };
     } catch (error) {

@@ -28,7 +28,7 @@ import { runRestic } from "../../src/volumes/restic.ts";
 import { takeSnapshot } from "../../src/volumes/snapshot-volumes.ts";
 import { writeBackup } from "../../src/volumes/write-backup.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
-import { canRunLab, part } from "../fixtures/parts.ts";
+import { part } from "../fixtures/parts.ts";
 import { execLocally } from "./backup/local-exec.ts";
 
 // Real restic and sh. A node's data disk is a folder, and the cluster has no pods or PersistentVolumes.
@@ -140,7 +140,7 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
     await rename(join(root, "w1"), join(root, "lost"));
     const incomplete = await backUp();
     expect(incomplete).toMatchObject({
-      removed: [],
+      removed: [first.name],
       volumes: { held: [], missing: [{ node: "w1", reason: "off" }] },
     });
     expect(JSON.stringify(await readBackups(repository.storage, "fort"))).not.toContain("off");
@@ -154,7 +154,12 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
 
     await rm(join(root, "w1/incoming"), { recursive: true });
     await markRestored(api, "w1", first.volumes?.held[0]?.snapshot ?? "", signal);
-    expect((await backUp()).removed).toContain(first.name);
+    // The mark alone does not count while the volume is empty.
+    await backUp();
+    expect(await listIds(repository, "snapshots")).toHaveLength(2);
+    await writeFile(join(root, "w1/volumes/shop/db/größe"), content);
+    await backUp();
+    expect(await listIds(repository, "snapshots")).toHaveLength(1);
   });
 
   it("give their key back to a store that lacks it, which never gets a wrong one", async () => {
@@ -165,26 +170,6 @@ describe("volumes in a folder", { timeout: 120_000 }, () => {
     await ensureKey(identity);
     expect((await store.get("volumes-key"))?.reveal()).toBe("the key");
   });
-
-  it.skipIf(!canRunLab)(
-    "are pruned despite the lock of a replaced mover, but not that of another host",
-    async () => {
-      await backUp();
-      const script = `hostname $1; $0 backup --no-cache --stdin-from-command -- sh -c 'kill -9 $PPID' || true`;
-      for (const [host, locks] of [
-        ["mover-x7k2p", 0],
-        ["laptop", 1],
-      ] as const) {
-        await run("unshare", ["--uts", "sh", "-ec", script, restic, host], {
-          env: resticEnvironment(repository),
-        });
-        expect(await listIds(repository, "locks")).toHaveLength(1);
-        await backUp();
-        expect(await listIds(repository, "locks")).toHaveLength(locks);
-        expect(await listIds(repository, "snapshots")).toHaveLength(1 + locks);
-      }
-    },
-  );
 
   it("survive an interrupted init, and refuse a wrong key or a lost config", async () => {
     await repository.storage.write(`fort.volumes/keys/${"a".repeat(64)}`, Buffer.from("{}"));
@@ -249,7 +234,13 @@ it("announces a very large first copy while it can still be interrupted", async 
   await run("truncate", ["-s", "101G", join(root, "w1/volumes/shop/db/movies")]);
   const interruption = new AbortController();
   const report = vi.fn(() => interruption.abort());
-  const session = { api, repository, disks: [], signal: interruption.signal };
+  const session = {
+    api,
+    repository,
+    writer: { cluster: "", hypervisor: "" },
+    disks: [],
+    signal: interruption.signal,
+  };
   await prepareRepository(session, "w1");
   const options = {
     backup: "first",

@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { type BackupVolumes, savedClaimShape } from "../../src/backup/contents.ts";
 import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
@@ -57,6 +57,8 @@ async function prepare(claims: readonly StubClaim[], section?: string) {
     const origin = { cluster: "1", hypervisor: nameHypervisor(context.castle) };
     await mkdir(storage.description, { recursive: true });
     await storage.write(name, Buffer.from("backup"));
+    for (const { snapshot } of volumes?.held ?? [HELD])
+      await storage.write(`fortress.volumes/snapshots/${snapshot}`, Buffer.of());
     for (const [file, content] of formatSidecars(name, origin, {
       held: [HELD],
       missing: [],
@@ -147,6 +149,28 @@ it("shows the age of the last copy if the newest backup failed for a claim", asy
   await addBackup(30, "cluster");
   await addBackup(3, undefined, { held: [], missing: [{ node: "a", claim: DATA.claim, reason: "" }] });
   await expectOutput("health", 3, "30 hours ago, verified; the newest backup could not read it");
+});
+
+it("reports a claim that has lost its data", async () => {
+  const { addBackup, expectOutput } = await prepare([DATA], 'backup: { volumes: { include: ["*/*"] } }');
+  await addBackup(30, "cluster", { held: [{ ...HELD, files: 900, bytes: 3e9 }] });
+  await addBackup(3, "cluster", { held: [{ ...HELD, snapshot: "2" }] });
+  await expectOutput("health", 3, /lost most of its data.*\n.*castle volumes restore shop\/data --from/);
+  await expectOutput("volumes", 3, "it has lost most of its data; last copied 3 hours ago");
+});
+
+it("does not call a claim backed up that was created again, or whose snapshot is gone", async () => {
+  const { addBackup, expectOutput } = await prepare([{ ...DATA, metadata: { uid: "new" } }], DECIDED);
+  const source = { storageClass: "local-path", method: "files" } as const;
+  await addBackup(4, "cluster", { held: [{ ...HELD, source, claimUid: "old" }] });
+  const recreated = "not backed up yet: the backups have only an earlier claim of this name";
+  await expectOutput("volumes", 0, recreated);
+  await expectOutput("health", 0, recreated);
+  const file = await addBackup(3, "cluster", { held: [{ ...HELD, snapshot: "2", source, claimUid: "new" }] });
+  await expectOutput("volumes", 0, "backed up 3 hours ago, verified");
+  await rm(join(dirname(file), "fortress.volumes"), { recursive: true });
+  await expectOutput("volumes", 3, "not backed up yet: its newest snapshot is missing");
+  await expectOutput("health", 3, "is missing from the repository");
 });
 
 it("does not take unreadable backups or claims for none", async () => {

@@ -147,6 +147,7 @@ const faults: Readonly<Record<string, { readonly series: Series; readonly fires:
   "a claim is not protected": { series: { [unprotected]: 1 }, fires: ["BackupLacksClaims"] },
   "it is unknown since then": { series: { [unprotected]: "1x8 stale" }, fires: ["BackupLacksClaims"] },
   "a later backup has that claim": { series: { [unprotected]: "1x8 0x52" }, fires: [] },
+  "a claim has lost its data": { series: { castle_backup_data_lost: 1 }, fires: ["BackupFoundDataLoss"] },
   "the last backup is two days old": { series: { [succeeded]: -2 * DAY_S }, fires: ["BackupLate"] },
   "no backup has ever succeeded": { series: { [succeeded]: 0 }, fires: ["BackupLate"] },
   "the schedule is new": { series: { [succeeded]: 0, [installed]: -60 }, fires: [] },

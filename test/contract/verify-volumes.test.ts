@@ -166,7 +166,7 @@ it.skipIf(!canRunLab)("the schedule rereads one part a day, and stays at a damag
   const { session, sh } = await openBackup();
   const reread = async (day: number) => {
     const events: StepEvent[] = [];
-    await rereadData(session, "oak", {
+    await rereadData({ ...session, writer: { cluster: "", hypervisor: "" } }, "oak", {
       report: (event) => events.push(event),
       now: () => new Date(day * 86_400_000),
     });

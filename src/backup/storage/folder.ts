@@ -4,12 +4,18 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { BackupStorage } from "./storage.ts";
 
+export const FREE_SPACE = "castle backup prune frees space there; --keep N keeps fewer backups";
+
+export function isFull({ message }: Error): boolean {
+  return /no space left on device|quota exceeded|EDQUOT/i.test(message);
+}
+
 /** A folder, made with mode 0700 by the first backup; files of mode 0600. */
 export function createFolderStorage(folder: string): BackupStorage {
   const toPlaceError = (work: string) => (cause: NodeJS.ErrnoException) => {
     throw new CastleError("backup/place", {
       message: `${folder} cannot be ${work}: ${cause.message}`,
-      hint: "choose another location: castle backup --to FOLDER",
+      hint: isFull(cause) ? FREE_SPACE : "choose another location: castle backup --to FOLDER",
       cause,
     });
   };

@@ -1,5 +1,7 @@
 import type { S3Credentials } from "./s3/signature.ts";
 
+export const FULL_HINT = "If the location is full, castle backup prune frees space";
+
 /** A folder or bucket that stores backups. Names are paths relative to it. */
 export interface BackupStorage {
   /** As `--to` names it: a path, or s3://BUCKET/PREFIX. */

@@ -55,6 +55,7 @@ it("prints a rule file", async () => {
   expect(parse(stdout).groups[0].rules).toMatchObject([
     { alert: "BackupFailed" },
     { alert: "BackupLacksClaims" },
+    { alert: "BackupFoundDataLoss" },
     { alert: "BackupLate", expr: expect.stringContaining("50 * 3600") },
   ]);
 });

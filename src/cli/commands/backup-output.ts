@@ -1,8 +1,10 @@
 import { isVerified, type Verification } from "../../operations/verify/verify-backup.ts";
 import { type BackupClaim, describeLack, listClaims, STATE_NAMES } from "../../backup/claims.ts";
 import type { BackupVolumes } from "../../backup/contents.ts";
+import { describeSize, type StoredCopy } from "../../backup/copies.ts";
 import type { StoredBackup } from "../../backup/stored-backups.ts";
 import { describeMissing, summarizeVolumes } from "../../volumes/write-backup.ts";
+import { formatTable } from "../table.ts";
 
 export function toVerificationData(verification: Verification) {
   const { level, volumes, claims } = verification;
@@ -107,12 +109,32 @@ export function formatProofCell({ proof }: StoredBackup): string {
   return proof === undefined ? "not verified" : `${proof.at}${proof.level === "data" ? " (data only)" : ""}`;
 }
 
-export function formatVolumesCell({ volumes, origin }: StoredBackup): string {
+/** @param gone those of its volumes whose snapshots are missing */
+export function formatVolumesCell({ volumes, origin }: StoredBackup, gone = 0): string {
   if (volumes === undefined) return origin?.hasVolumes === false ? "none" : "unknown";
   const claims = listClaims(volumes);
   const omitted = (["unprotected", "excluded"] as const).flatMap((state) => {
     const { length } = claims.filter((one) => one.state === state);
     return length === 0 ? [] : `${length} ${STATE_NAMES[state]}`;
   });
-  return [summarizeVolumes(volumes), ...omitted].join(", ");
+  return [
+    summarizeVolumes(volumes),
+    ...omitted,
+    ...(gone === 0 ? [] : [`${gone} missing from the repository`]),
+  ].join(", ");
+}
+
+export function toKeptData({ claim, backup, taken, snapshot, files, bytes, isMissing = false }: StoredCopy) {
+  return { claim, backup, taken, snapshot, files, bytes, missing: isMissing };
+}
+
+export function formatKept(kept: readonly StoredCopy[]): readonly string[] {
+  if (kept.length === 0) return [];
+  const rows = kept.map((copy) => [copy.claim, copy.backup, copy.isMissing ? "missing" : describeSize(copy)]);
+  return [
+    "Snapshots that are kept when their backups expire, because newer backups may lack their data:",
+    formatTable([["CLAIM", "BACKUP", "CONTENTS"], ...rows]),
+    "To restore one: castle volumes restore CLAIM --from BACKUP",
+    "When you no longer need a claim's: castle backup prune --release CLAIM",
+  ];
 }

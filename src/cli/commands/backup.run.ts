@@ -1,5 +1,8 @@
 import { listClaims } from "../../backup/claims.ts";
+import { listCopies, listLosses } from "../../backup/copies.ts";
 import { parseBackupName } from "../../backup/file-name.ts";
+import { isSameOrigin } from "../../backup/origin.ts";
+import { planRetention } from "../../backup/retention.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import {
   type BackupLocation,
@@ -14,9 +17,11 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
 import { summarizeVolumes } from "../../volumes/write-backup.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand, type ResultOf } from "../output.ts";
+import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import {
   formatClaims,
+  formatKept,
+  toKeptData,
   formatProofCell,
   formatVerification,
   formatVolumesCell,
@@ -82,7 +87,7 @@ async function createBackup(
 ): Promise<ResultOf<"CastleBackup">> {
   const { castle } = castleContext;
   if (flags.dryRun) return previewBackup(castleContext, flags);
-  const { storage, name, fileKey, taken, bytes, objects, removed, volumes } = await takeBackup(
+  const { storage, name, fileKey, taken, bytes, objects, removed, volumes, losses } = await takeBackup(
     castleContext,
     flags,
   );
@@ -99,6 +104,7 @@ async function createBackup(
     bytes,
     objects,
     removed,
+    losses,
     claims,
     ...(volumes === undefined ? {} : { volumes }),
   };
@@ -184,6 +190,15 @@ interface BackupsFlags extends FileFlags, OutputFlags {
 export const listBackups = createCommand(async (context, { file, from }: BackupsFlags) => {
   const { castle, storage } = await openListing(context, file, from);
   const backups = await readBackups(storage, castle);
+  const copies = await listCopies(storage, castle, backups);
+  const kept = backups
+    .flatMap(({ origin }) => origin ?? [])
+    .filter((origin, index, all) => all.findIndex((one) => isSameOrigin(one, origin)) === index)
+    .flatMap((origin) => planRetention(backups, origin, {}, context.now(), copies).kept);
+  const listGone = (name: string | undefined) =>
+    copies.filter((copy) => copy.backup === name && copy.isMissing);
+  const losses = listLosses(copies, backups[0]?.name);
+  const hasPins = backups.some(({ origin }) => origin?.isPinned);
   const hasVolumes = backups.some(({ volumes, origin }) => volumes !== undefined || origin?.hasVolumes);
   const origins = backups.map(({ origin }) =>
     origin === undefined ? "unknown" : `${origin.hypervisor} ${origin.cluster.slice(0, 8)}`,
@@ -196,16 +211,29 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
     "VERIFIED",
     ...(hasVolumes ? ["VOLUMES"] : []),
     ...(isMixed ? ["ORIGIN"] : []),
+    ...(hasPins ? ["PINNED"] : []),
   ];
   const rows = backups.map((backup, index) => [
     backup.name,
     backup.taken.toISOString(),
     formatBytes(backup.bytes),
     formatProofCell(backup),
-    ...(hasVolumes ? [formatVolumesCell(backup)] : []),
+    ...(hasVolumes ? [formatVolumesCell(backup, listGone(backup.name).length)] : []),
     ...(isMixed ? origins.slice(index, index + 1) : []),
+    ...(hasPins ? [backup.origin?.isPinned ? "yes" : "no"] : []),
   ]);
-  const claims = formatClaims(listClaims(backups[0]?.volumes), backups[0]?.volumes);
+  const gone = listGone(backups[0]?.name);
+  const claims = formatClaims(
+    listClaims(backups[0]?.volumes).filter(({ claim }) =>
+      gone.every((copy) => copy.claim !== claim && !copy.covers?.includes(claim)),
+    ),
+    {
+      missing: [
+        ...(backups[0]?.volumes?.missing ?? []),
+        ...gone.map((copy) => ({ ...copy, reason: `${castle}.volumes lacks its snapshot` })),
+      ],
+    },
+  );
   return {
     kind: "CastleBackups",
     data: {
@@ -218,7 +246,11 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
         ...(origin && { origin: { cluster: origin.cluster, hypervisor: origin.hypervisor } }),
         ...(proof === undefined ? {} : { proved: proof.at, level: proof.level ?? "cluster" }),
         ...(volumes === undefined ? {} : { volumes }),
+        ...(origin?.isPinned && { pinned: true }),
+        ...(listGone(name).length > 0 && { missingSnapshots: listGone(name).map(({ claim }) => claim) }),
       })),
+      kept: kept.map(toKeptData),
+      losses,
     },
     text:
       rows.length === 0
@@ -227,6 +259,8 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
             storage.description,
             formatTable([header, ...rows]),
             ...(claims.length === 0 ? [] : ["Claims of the newest backup:", ...claims]),
+            ...formatKept(kept),
+            ...formatWarnings(losses),
           ].join("\n"),
   };
 });

@@ -2,6 +2,7 @@ import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
 import {
   aliases,
+  aliasesWithYes,
   dryRunFlag,
   fileFlag,
   formerFlag,
@@ -12,6 +13,7 @@ import {
   parseWholeNumber,
   switchFlag,
   machineTimeoutFlag,
+  yesFlag,
 } from "../flags.ts";
 
 /** A folder or an S3 address. */
@@ -104,8 +106,62 @@ export const backupListCommand = buildCommand({
   loader: async () => (await import("./backup.run.ts")).listBackups,
 });
 
+const pruneCommand = buildCommand({
+  docs: {
+    brief: "Delete expired backups, and free their space",
+    fullDescription:
+      "Applies the retention rules without taking a backup, and deletes the volume data that no snapshot needs. Works in a full location, and without a running cluster.\n\nIf a claim has lost most of its data or was deleted, its last full snapshot is kept. --release gives up that snapshot, and asks first.",
+  },
+  parameters: {
+    flags: {
+      ...fileFlag,
+      ...outputFlag,
+      to: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
+      keep: countFlag("Number of recent backups to keep"),
+      keepDays: countFlag("Number of days to keep backups"),
+      release: { ...placeFlag("Give up the kept snapshots of this claim"), placeholder: "CLAIM" },
+      ...dryRunFlag,
+      ...yesFlag,
+    },
+    aliases: aliasesWithYes,
+  },
+  loader: async () => (await import("./backup-retention.run.ts")).pruneBackups,
+});
+
+function buildPinCommand(name: "pinBackup" | "unpinBackup", brief: string, fullDescription: string) {
+  const backup = { brief: "A name from castle backup list, or newest", placeholder: "BACKUP", parse: String };
+  return buildCommand({
+    docs: { brief, fullDescription },
+    parameters: {
+      positional: { kind: "tuple", parameters: [backup] },
+      flags: {
+        ...fileFlag,
+        ...outputFlag,
+        from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
+      },
+      aliases,
+    },
+    loader: async () => (await import("./backup-retention.run.ts"))[name],
+  });
+}
+
 export const backupRoutes = buildRouteMap<string, CommandLine>({
-  docs: { brief: "Create, list or verify encrypted backups", hideRoute: { create: true } },
-  routes: { create: createCommand, list: backupListCommand, verify: verifyCommand },
+  docs: { brief: "Create, list, verify or prune encrypted backups", hideRoute: { create: true } },
+  routes: {
+    create: createCommand,
+    list: backupListCommand,
+    verify: verifyCommand,
+    prune: pruneCommand,
+    pin: buildPinCommand(
+      "pinBackup",
+      "Keep a backup permanently",
+      "Retention keeps the backup and its volumes until you unpin it.",
+    ),
+    unpin: buildPinCommand(
+      "unpinBackup",
+      "Let a pinned backup expire",
+      "The next backup or prune deletes it if it has expired.",
+    ),
+  },
   defaultCommand: "create",
 });

@@ -1,3 +1,5 @@
+import type { StoredCopy } from "../../backup/copies.ts";
+import { MIN_BYTES } from "../../backup/data-loss.ts";
 import type { StoredBackup } from "../../backup/stored-backups.ts";
 import { addStoredAccess, listWithinTimeout } from "../../context/backups.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
@@ -27,6 +29,7 @@ interface Sources {
   readonly selection: VolumeSelection | undefined;
   /** Undefined if they cannot be listed. */
   readonly backups: readonly StoredBackup[] | undefined;
+  readonly copies: readonly StoredCopy[];
 }
 
 export const showVolumes = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
@@ -39,7 +42,8 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
     })),
     addStoredAccess(castleContext, openSecretStore(castleContext)).then(listWithinTimeout),
   ]);
-  const sources = { overview, surveyed, selection, backups: "silent" in stored ? undefined : stored.backups };
+  const { backups, copies } = "silent" in stored ? { backups: undefined, copies: [] } : stored;
+  const sources = { overview, surveyed, selection, backups, copies };
   const volumes = listVolumes(overview);
   const others = (overview.otherClaims ?? []).map((claim) => buildOtherRow(claim, sources));
   const rows = volumes
@@ -51,6 +55,7 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
   const problems = [
     ...overview.unreadable.map(({ error: { message, hint = "castle health" } }) => ({ message, hint })),
     ...volumes.flatMap((volume) => findProblem(volume) ?? []),
+    ...rows.flatMap(({ finding }) => finding ?? []),
     ...others
       .filter(({ state }) => state === "missing")
       .map(({ claim }) => ({
@@ -78,18 +83,24 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
   return { kind: "CastleVolumes", data, text, exit: problems.length > 0 ? 3 : 0 };
 });
 
-function buildRows(volume: Volume, { surveyed, selection, backups }: Sources): readonly Row[] {
+function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sources): readonly Row[] {
   const { state, requested, pods, volumes, boundNode } = volume;
   const own = { claim: formatClaim(volume.claim), storageClass: STORAGE_CLASS };
   const bound = requested === undefined ? undefined : surveyed.find(({ claim }) => claim === own.claim);
   const protection = findClaimState(
     bound ?? { ...own, choice: isExcluded(own, selection) ? "excluded" : "included" },
     backups,
+    copies,
   );
   const folders =
     volumes.length > 0 ? volumes : [listFolders(volume).at(-1) ?? { node: boundNode, bytes: undefined }];
+  const { diskBytes = 0 } = copies.find(({ claim }) => claim === own.claim) ?? {};
+  const isEmptied = (bytes = diskBytes) => diskBytes >= MIN_BYTES && bytes < diskBytes / 2;
   return folders.map(({ node, bytes }) => ({
     ...protection,
+    ...(protection.protection === "backed-up" &&
+      protection.reason === undefined &&
+      isEmptied(bytes) && { reason: "it has lost most of its data since" }),
     // A hold alone does not tell the class.
     storageClass: (node ?? requested) === undefined ? undefined : STORAGE_CLASS,
     node,
@@ -103,7 +114,7 @@ function buildRows(volume: Volume, { surveyed, selection, backups }: Sources): r
 /** A claim that is not bound has no data to protect, but a backup may have its earlier data. */
 function buildOtherRow(
   { metadata, spec, status }: PersistentVolumeClaim,
-  { overview, surveyed, backups }: Sources,
+  { overview, surveyed, backups, copies }: Sources,
 ): Row {
   const claim = formatClaim(metadata);
   const bound = surveyed.find((one) => one.claim === claim);
@@ -115,10 +126,10 @@ function buildOtherRow(
     if (bound === undefined) return status.phase === "Lost" ? "missing" : "pending";
     return pods.length > 0 ? "in-use" : "unused";
   };
-  const earlier = findClaimState({ claim, choice: "included" }, backups);
+  const earlier = findClaimState({ claim, choice: "included" }, backups, copies);
   return {
     claim,
-    ...(bound === undefined ? earlier.backup && earlier : findClaimState(bound, backups)),
+    ...(bound === undefined ? earlier.backup && earlier : findClaimState(bound, backups, copies)),
     storageClass: spec.storageClassName ?? "",
     state: findState(),
     requested: spec.resources.requests.storage,

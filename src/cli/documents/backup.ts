@@ -15,6 +15,23 @@ export const verificationLevel = z.enum(["cluster", "data"]).meta({
     "cluster: restored into a temporary cluster; data: read and checked, but no object was restored",
 });
 
+const losses = z
+  .array(z.object({ claim: z.string(), message: z.string(), hint: z.string() }))
+  .meta({ description: "The claims that had lost most of their data at the newest backup" });
+
+const snapshots = z.array(
+  z.object({
+    claim: z.string(),
+    backup: z.string().meta({ description: "The backup that took it; its file may be deleted" }),
+    taken,
+    snapshot: z.string(),
+    files: z.int(),
+    bytes: z.int(),
+    missing: z.boolean().meta({ description: "The repository lacks it" }),
+  }),
+);
+const kept = snapshots.meta({ description: "Snapshots that are kept when their backups expire" });
+
 const loss = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("counted"),
@@ -41,6 +58,7 @@ export const backupDocuments = {
         .optional()
         .meta({ description: "All claims except volumes.missing; absent if unknown" }),
       removed: keys.meta({ description: "Older backups that the retention rules deleted" }),
+      losses: losses.optional(),
       proof: z
         .object({
           proved: z.boolean(),
@@ -89,11 +107,31 @@ export const backupDocuments = {
               .optional()
               .meta({ description: "When it was verified; absent if it never was" }),
             level: verificationLevel.optional(),
+            pinned: z.boolean().optional(),
+            missingSnapshots: keys
+              .optional()
+              .meta({ description: "Claims whose snapshots the repository lacks" }),
           }),
         )
         .meta({ description: "Newest first" }),
+      kept,
+      losses,
     })
     .meta({ description: "castle backup list" }),
+  BackupsPruned: z
+    .object({
+      castle: z.string(),
+      place,
+      dryRun: z.boolean().meta({ description: "Nothing was changed" }),
+      removed: keys.meta({ description: "Backups that expired, or whose files were already gone" }),
+      released: snapshots.meta({ description: "Snapshots that --release gave up" }),
+      kept,
+      snapshots: z.int().optional().meta({ description: "Number of deleted snapshots; absent in a dry run" }),
+    })
+    .meta({ description: "castle backup prune" }),
+  BackupPinned: z
+    .object({ castle: z.string(), place, name, pinned: z.boolean() })
+    .meta({ description: "castle backup pin and backup unpin" }),
   CastleRestored: z
     .object({
       castle: z.string(),

@@ -9,6 +9,10 @@ export const claimState = z.object({
     .enum(["backed-up", "selected", "excluded", "unprotected", "unknown"])
     .describe("selected: the next backup copies it, but none has it yet"),
   reason: z.string().optional(),
+  finding: z
+    .object({ message: z.string(), hint: z.string() })
+    .optional()
+    .describe("It has lost most of its data, or its newest snapshot is missing"),
   backup: z
     .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
     .optional()

@@ -28,32 +28,44 @@ export function describeHold({ claim, command, recovery }: Hold): Finding & { re
 
 export const volumeBackups: Check = {
   id: "volume-backups",
-  title: "Every claim is selected for backups, or excluded",
-  explainSkip,
+  title: "Every claim is selected for backups or excluded, and none is known to have lost data",
+  explainSkip: (examination) => listLosses(examination).length === 0 && explainSkip(examination),
   explainLimit: (examination) => {
     const { at, volumes = UNREAD } = examination;
     const hasFindings = explainSkip(examination) === false;
     const groups = new Map<string, readonly string[]>();
     for (const state of "silent" in volumes ? [] : volumes.claims) {
       if (state.protection === "backed-up" && state.reason === undefined) continue;
-      if (state.protection === "unprotected" && hasFindings) continue;
+      if (state.finding !== undefined || (state.protection === "unprotected" && hasFindings)) continue;
       const text = describeProtection(state, at);
       groups.set(text, [...(groups.get(text) ?? []), state.claim]);
     }
     return [...groups].map(([text, claims]) => `${claims.join(", ")} (${text})`).join("; ") || undefined;
   },
-  judge: ({ at, volumes = UNREAD }) => {
+  judge: (examination) => {
+    const { at, volumes = UNREAD } = examination;
     if ("silent" in volumes) return { unknown: volumes.silent };
-    return volumes.claims
-      .filter(({ protection }) => protection === "unprotected")
-      .map((state) => ({
-        severity: "warning",
-        object: `Volume ${state.claim}`,
-        message: describeProtection(state, at),
-        fix: SELECTION_HINT,
-      }));
+    const unprotected = volumes.claims
+      .filter(({ protection }) => protection === "unprotected" && explainSkip(examination) === false)
+      .map(
+        (state): Finding => ({
+          severity: "warning",
+          object: `Volume ${state.claim}`,
+          message: describeProtection(state, at),
+          fix: SELECTION_HINT,
+        }),
+      );
+    return [...listLosses(examination), ...unprotected];
   },
 };
+
+function listLosses({ volumes = UNREAD }: Examination): readonly Finding[] {
+  return ("silent" in volumes ? [] : volumes.claims).flatMap(({ claim, finding }) =>
+    finding === undefined
+      ? []
+      : { severity: "critical", object: `Volume ${claim}`, message: finding.message, fix: finding.hint },
+  );
+}
 
 /** The selection that `init` and `adopt` write does not yet mean that the owner relies on backups. */
 function explainSkip({ castle: { backup }, backups }: Examination): string | false {

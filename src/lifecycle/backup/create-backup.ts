@@ -1,7 +1,8 @@
+import { readRetentionPlan } from "../../backup/apply-retention.ts";
 import type { BackupDraft } from "../../backup/archive.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
 import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
-import { keepsAll, planRetention, type Retention } from "../../backup/retention.ts";
+import { keepsAll, type Retention } from "../../backup/retention.ts";
 import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -189,7 +190,8 @@ export async function previewRetention(
     volumes,
     origin: { ...writer, hasVolumes: false },
   };
-  return planRetention([next, ...kept], writer, retention, taken).removed;
+  const run = { storage, castle: castle.name, writer, retention, now: () => taken };
+  return (await readRetentionPlan(run, [next, ...kept])).removed;
 }
 
 export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {

@@ -72,11 +72,11 @@ export async function takeBackup(
 /** With a schedule only its Job pings, so that a backup by hand does not hide that it has stopped. */
 async function ping(
   { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
-  { volumes }: CreatedBackup,
+  backup: CreatedBackup,
 ) {
   if (castle.backup?.ping === undefined || castle.backup.schedule !== undefined) return;
   try {
-    const result = await sendPing(expandValues(castle, castle.backup.ping), volumes, signal);
+    const result = await sendPing(expandValues(castle, castle.backup.ping), backup, signal);
     if ("reason" in result) report(warnOfPing(result));
   } catch (error) {
     if (!isFailure(error)) throw error;
@@ -102,7 +102,7 @@ export async function planBackup(
   return { storage, name, removed };
 }
 
-function openTarget(context: CastleContext, options: BackupOptions) {
+export function openTarget(context: CastleContext, options: BackupOptions) {
   if (options.to === undefined) assertAccepted(locateUsualFolder(context));
   const storage = openBackupStorage(context, options.to);
   const isUsual = options.to === undefined || describeUsualPlace(context) === storage.description;

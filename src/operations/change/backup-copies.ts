@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { completeBackups } from "../../backup/complete-backups.ts";
-import { listCopies } from "../../backup/copies.ts";
+import { listCopies, noteRestore } from "../../backup/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../../backup/origin.ts";
 import { openStoredBackup, readOrigin } from "../../backup/rotated-secrets.ts";
 import type { BackupStorage } from "../../backup/storage/storage.ts";
@@ -19,10 +19,12 @@ import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { formerName, type SecretStore } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { type Copies, listClaimsOf, type OpenCopies } from "../../volumes/claims/copies.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
+import { formatClaim } from "../../volumes/layout.ts";
 import { openRestoreSource } from "../../volumes/restore-source.ts";
 
 /**
@@ -89,6 +91,18 @@ export async function listOwnCopies(
     backups: [...backups.filter(isOwn), ...backups.filter((one) => !isOwn(one))],
     copies: putOwnFirst(copies),
   };
+}
+
+/** Keeps the next backup from reporting a restored older snapshot as a loss of data. A failure only leaves that report. */
+export async function noteRestores(context: CastleContext, { store, recovery }: CastleRun): Promise<void> {
+  const restored = (recovery?.results ?? []).flatMap(({ action, claim, source }) =>
+    action !== "kept" && source.claim === formatClaim(claim) ? source : [],
+  );
+  const note = async () => {
+    const storage = openBackupStorage(await addStoredAccess(context, store));
+    await noteRestore({ storage, castle: context.castle.name }, nameHypervisor(context.castle), restored);
+  };
+  if (restored.length > 0) await note().catch(ignoreFailure);
 }
 
 function putOwnFirst<T extends Pick<Copy, "foreignOrigin">>(copies: readonly T[]): readonly T[] {

@@ -13,6 +13,7 @@ import { readGivenKeys } from "../../secrets/own-keys.ts";
 import { createAgreement, subtractEffects } from "./agreement.ts";
 import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "./backup-schedule.ts";
 import { changeCastle, changeCastleUrgently, inspectCastle, type Urgency } from "./change-castle.ts";
+import { noteRestores } from "./backup-copies.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
 import { assertPlannable } from "./guards.ts";
 import { type ChangeReview, reviewPlan } from "./review.ts";
@@ -156,6 +157,7 @@ export async function runChange<P extends ChangePlan, T>(
     await Promise.all([
       updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, schedule),
       hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
+      noteRestores(context, run),
       // Only for the warning: these nodes were off before.
       hasEffect(effects, "start") && recheckVersions([]),
     ]);

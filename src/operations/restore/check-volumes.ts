@@ -1,4 +1,8 @@
 import type { BackupContents } from "../../backup/contents.ts";
+import { findFullerCopy, listCopies } from "../../backup/copies.ts";
+import { isSameOrigin } from "../../backup/origin.ts";
+import { findLeftBehind } from "../../backup/retention.ts";
+import { readOrigin } from "../../backup/rotated-secrets.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import type { BackupLocation } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -9,7 +13,7 @@ import { formatBytes } from "../../support/format.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
 import { STORAGE_CLASS } from "../../volumes/layout.ts";
 import { sumBytes } from "../../volumes/restore-plan.ts";
-import { findFullerCopies, openRestoreSource } from "../../volumes/restore-source.ts";
+import { openRestoreSource } from "../../volumes/restore-source.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 
@@ -42,8 +46,26 @@ export async function checkVolumes(
         ? `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`
         : "if its volume has no data, an earlier backup is used",
     );
-  for (const { message, hint } of findFullerCopies(await readBackups(storage, castle.name), name))
-    warn(message, hint);
+  const origin = readOrigin(contents);
+  const backups = (await readBackups(storage, castle.name)).filter((one) => isSameOrigin(one.origin, origin));
+  const copies = await listCopies(storage, castle.name, backups);
+  for (const volume of held) {
+    const fuller = findFullerCopy(copies, {
+      ...volume,
+      taken: contents.manifest.taken,
+      backup: name,
+      origin,
+    });
+    if (fuller !== undefined) warn(fuller.message, fuller.hint);
+  }
+  for (const { claim, backup, taken } of findLeftBehind(
+    copies,
+    backups.find((one) => one.name === name),
+  ))
+    warn(
+      `This backup lacks ${claim}, which the backup of ${taken} has`,
+      `castle volumes restore ${claim} --from ${backup}`,
+    );
   const volumes = {
     held,
     claims: listClaimsOf({ held, missing }),

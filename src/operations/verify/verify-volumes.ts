@@ -41,6 +41,7 @@ interface VerificationRun extends LocalRestic {
 }
 
 const STEP_ID = "prove-volumes";
+const EXIT_TIMEOUT_MS = 10_000;
 const PROGRESS_BYTES = 64 * 1024 ** 2;
 
 /**
@@ -126,14 +127,18 @@ function reportProgress(
   });
 }
 
+/**
+ * @param volume the one that is read; undefined for work on the repository
+ * @returns the JSON values that restic printed
+ */
 export async function runLocalRestic(
   run: LocalRestic,
-  volume: HeldVolume,
+  volume: HeldVolume | undefined,
   args: readonly string[],
   onStdout?: (chunk: Buffer) => void,
-): Promise<void> {
+): Promise<readonly unknown[]> {
   const { repository, restic, env, signal } = run;
-  const onProgress = (done: number) => reportProgress(run, volume, done);
+  const onProgress = (done: number) => volume && reportProgress(run, volume, done);
   const failure = new AbortController();
   const output = watchOutput({ repository, onProgress }, failure);
   const variables = [
@@ -159,9 +164,12 @@ export async function runLocalRestic(
       Promise.race([closed, once(AbortSignal.any([signal, failure.signal]), "abort")]),
     );
     if (child.exitCode !== 0) throw output.toError(child.exitCode ?? undefined);
+    return output.messages;
   } finally {
-    child.kill("SIGKILL");
-    await closed;
+    // After SIGINT, restic removes its lock.
+    child.kill(volume === undefined ? "SIGINT" : "SIGKILL");
+    const timer = setTimeout(() => child.kill("SIGKILL"), EXIT_TIMEOUT_MS);
+    await closed.finally(() => clearTimeout(timer));
   }
 }
 

@@ -220,6 +220,10 @@ function buildBackupAlerts({ backup }: Castle): readonly AlertRule[] {
       summary: `The last scheduled backup lacks data${withLabels(unprotected, ": {{ .Labels.reason }}")}`,
       description: `Add each claim to backup.volumes.include or exclude, and run castle up. ${description}`,
     }),
+    warning("BackupFoundDataLoss", isSet("castle_backup_data_lost"), "1m", {
+      summary: `The last scheduled backup found a loss of data${withLabels("castle_backup_data_lost_info", ": {{ .Labels.reason }}")}`,
+      description: "The last full snapshot is kept. For the command that restores it, run: castle health",
+    }),
     warning(
       "BackupLate",
       `time() - ${since} >= ${backup.maxAgeHours} * 3600 or absent(castle_backup_failed)`,

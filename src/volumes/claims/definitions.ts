@@ -20,8 +20,6 @@ import {
 } from "../foreign.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../layout.ts";
 import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
-/** On a claim: the ID of the snapshot that was restored to it. */
-export const RESTORED = "castle.dev/restored";
 
 const Claims = { ...PersistentVolumeClaims, shape: savedClaimShape.shape.claim };
 /** The annotations that describe a claim's binding to one volume. */

@@ -95,7 +95,10 @@ export async function snapshotClaims(
   const errors: unknown[] = [];
   const attempt = async ({ claims, copy }: (typeof tasks)[number]) => {
     try {
-      if (errors.length === 0) result.held.push(...(await copy()));
+      for (const held of errors.length === 0 ? await copy() : []) {
+        const claimUid = claims.find(({ claim }) => claim === held.claim)?.request.metadata.uid;
+        result.held.push({ ...held, claimUid: claimUid || undefined });
+      }
     } catch (error) {
       const reason = explainMissing(error);
       result.missing.push(

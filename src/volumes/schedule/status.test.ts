@@ -59,6 +59,10 @@ it("serves the claims that the last successful backup left unprotected, also aft
   expect(await serve({ state: "failed", reason: "HTTP 404" })).not.toContain("unprotected_info");
   expect(await serve({ state: "withheld", reason })).toContain("\ncastle_backup_unprotected 1\n");
   expect(await serve({ state: "accepted" })).toContain("\ncastle_backup_unprotected 0\n");
+  expect(await serve({ state: "withheld", reason })).toContain("\ncastle_backup_data_lost 0\n");
+  expect(await serve({ state: "withheld", reason: "gone", loss: "gone" })).toMatch(
+    /unprotected 0\n.*\ncastle_backup_data_lost 1\n.*\ncastle_backup_data_lost_info\{reason="gone"\} 1/,
+  );
   // Without the pod, it is unknown.
   expect(formatMetrics(await read(jobs))).not.toContain("unprotected");
 });

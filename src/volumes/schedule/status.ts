@@ -33,6 +33,8 @@ export interface ScheduleStatus {
   readonly failure: { readonly job: string; readonly reason: string } | undefined;
   /** Names the claims that the last successful Job neither backed up nor was to leave out. Absent once its pod is gone. */
   readonly unprotected?: { readonly reason: string | undefined };
+  /** Names the claims that had lost most of their data at that Job. */
+  readonly loss?: string | undefined;
 }
 
 /**
@@ -57,6 +59,7 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
   const pods = conditions.length === 0 ? [] : await list(api, Pods, { ...SCHEDULED, signal });
   const outcome = complete && findReason(pods, complete.job);
   const ping = pingResultShape.safeParse(parseJson(outcome ?? "")).data;
+  const { reason, loss } = ping?.state === "withheld" ? ping : { reason: undefined, loss: undefined };
   const succeeded =
     complete?.at ?? (lastSuccessfulTime === undefined ? undefined : new Date(lastSuccessfulTime));
   const failed = conditions.find(
@@ -72,7 +75,8 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
       reason: findReason(pods, failed.job) ?? failed.message ?? "",
     },
     ...(outcome !== undefined && {
-      unprotected: { reason: ping?.state === "withheld" ? ping.reason : undefined },
+      unprotected: { reason: reason === loss ? undefined : reason },
+      loss,
     }),
   };
 }
@@ -102,7 +106,7 @@ export function findScheduleChange(
 /** In the text format of Prometheus. */
 export function formatMetrics(status: ScheduleStatus | undefined): string {
   if (status === undefined) return "";
-  const { installed, succeeded, failure, unprotected } = status;
+  const { installed, succeeded, failure, unprotected, loss } = status;
   return Object.entries({
     castle_backup_installed_timestamp_seconds: ` ${installed.getTime() / 1000}`,
     castle_backup_last_success_timestamp_seconds: ` ${(succeeded?.getTime() ?? 0) / 1000}`,
@@ -111,6 +115,8 @@ export function formatMetrics(status: ScheduleStatus | undefined): string {
       failure && `{job_name="${failure.job}",reason="${formatReason(failure.reason)}"} 1`,
     castle_backup_unprotected: unprotected && (unprotected.reason === undefined ? " 0" : " 1"),
     castle_backup_unprotected_info: unprotected?.reason && `{reason="${formatReason(unprotected.reason)}"} 1`,
+    castle_backup_data_lost: unprotected && (loss === undefined ? " 0" : " 1"),
+    castle_backup_data_lost_info: loss && `{reason="${formatReason(loss)}"} 1`,
   })
     .filter(([, sample]) => sample !== undefined)
     .map(([name, sample]) => `# TYPE ${name} gauge\n${name}${sample}\n`)

@@ -1,0 +1,87 @@
+import type { HeldVolume } from "./contents.ts";
+import type { StoredCopy } from "./kept-copies.ts";
+
+/* Compares the copies of one claim by their numbers of files and bytes. */
+
+type Size = Pick<HeldVolume, "files" | "bytes">;
+
+/** Fewer files say nothing: SQLite has three while it runs, and one after it has stopped. */
+const MIN_FILES = 10;
+export const MIN_BYTES = 1024 ** 2;
+/** How long a copy is kept for a claim that has shrunk by less than half, in case it goes on shrinking. */
+const SHRINKING_MS = 90 * 24 * 60 * 60 * 1000;
+
+function isBelow(share: number, now: Size, before: Size): boolean {
+  return now.bytes < before.bytes * share || (before.files >= MIN_FILES && now.files < before.files * share);
+}
+
+const hasLostMost = (now: Size, before: Size): boolean => isBelow(0.5, now, before);
+export const hasShrunk = (now: Size, before: Size): boolean => isBelow(0.9, now, before);
+const isTiny = ({ files, bytes }: Size) => files < MIN_FILES && bytes < MIN_BYTES;
+
+/** The same for copies of the same data. A database's base backups are named after the instance that was the primary. */
+export function nameData({ claim, source }: HeldVolume): string {
+  return source?.method === "base-backup" ? `database ${claim.replace(/-\d+$/, "")}` : claim;
+}
+
+/**
+ * The copies with data that the newest one lacks: the largest, and each last one before a sudden loss. They have `lostAt`
+ * from when the claim has lost more than half until it has 90% again.
+ * @param history the copies of one claim, newest first
+ */
+export function selectFuller(history: readonly StoredCopy[]): readonly StoredCopy[] {
+  const existing = history.filter(({ isMissing }) => isMissing !== true);
+  const [newest] = existing;
+  const candidates = history.flatMap((copy) => {
+    if (copy.decision === "released") return [];
+    // The claim was deleted after the loss, and its emptied copies have expired.
+    if (newest === undefined || copy.taken >= newest.taken) return copy.lostAt === undefined ? [] : copy;
+    if (!hasShrunk(newest, copy)) return [];
+    const later = existing.filter(({ taken }) => taken > copy.taken);
+    const lostAt = findLossTime(copy, later);
+    const isShrinking = !isTiny(copy) && Date.parse(newest.taken) - Date.parse(copy.taken) < SHRINKING_MS;
+    if (lostAt === undefined && !isShrinking) return [];
+    if (later.some((one) => one.files >= copy.files && one.bytes >= copy.bytes)) return [];
+    return { ...copy, lostAt };
+  });
+  return candidates.filter((copy) => {
+    const peers = candidates.filter(({ decision }) => decision === copy.decision);
+    const next = existing.findLast(({ taken }) => taken > copy.taken);
+    return (
+      next === undefined ||
+      hasLostMost(next, copy) ||
+      (copy.lostAt !== undefined && history.some((one) => one.snapshot === copy.snapshot && one.lostAt)) ||
+      (["bytes", "files"] as const).some((key) => peers.find((one) => isLargest(one, peers, key)) === copy)
+    );
+  });
+}
+
+function isLargest(copy: Size, peers: readonly Size[], key: keyof Size): boolean {
+  return peers.every((other) => other[key] <= copy[key]);
+}
+
+/** @param later newest first */
+function findLossTime(copy: StoredCopy, later: readonly StoredCopy[]): string | undefined {
+  const fullAt = later.find((one) => !hasShrunk(one, copy))?.taken ?? "";
+  const since = later.filter(({ taken }) => taken > fullAt);
+  const { lostAt = "" } = copy;
+  if (lostAt > fullAt && since.some(({ taken }) => taken >= lostAt)) return lostAt;
+  return since.findLast((one) => hasLostMost(one, copy))?.taken;
+}
+
+/**
+ * The copy to restore after a loss that the owner may not know of. A tiny volume counts only if it is now empty or new.
+ * @param history as in `selectFuller`
+ */
+export function findLastFull(history: readonly StoredCopy[]): StoredCopy | undefined {
+  const [newest] = history;
+  const lost = selectFuller(history).filter(
+    (copy) =>
+      copy !== newest &&
+      copy.lostAt !== undefined &&
+      copy.decision === undefined &&
+      copy.isMissing !== true &&
+      (!isTiny(copy) || newest?.bytes === 0 || newest?.disk !== copy.disk),
+  );
+  return lost.find((copy) => lost.every((other) => !hasLostMost(copy, other))) ?? lost.at(-1);
+}

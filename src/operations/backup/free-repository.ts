@@ -1,0 +1,86 @@
+import { statfs } from "node:fs/promises";
+import { hostname } from "node:os";
+import { isFull } from "../../backup/storage/folder.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { runStep } from "../../journal/step.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { parseJson } from "../../support/json.ts";
+import type { Secret } from "../../support/secret.ts";
+import { describeRepository, type VolumeRepository } from "../../volumes/repository.ts";
+import { findUnusedSnapshots } from "../../volumes/repository-upkeep.ts";
+import { removePartialUploads } from "../../volumes/restic-folder.ts";
+import { readWriters, retryLocked, type Writer } from "../../volumes/restic-locks.ts";
+import { type LocalRestic, runLocalRestic } from "../verify/verify-volumes.ts";
+
+interface FreeRun extends LocalRestic, Writer {
+  readonly repository: VolumeRepository;
+  readonly identity: Secret | undefined;
+  readonly now: () => Date;
+}
+
+/**
+ * Deletes the unused snapshots and their data with this machine's restic. Each step makes room for the next.
+ * @param expired as in `findUnusedSnapshots`
+ * @returns the number of deleted snapshots
+ * @throws CastleError backup/…
+ */
+export async function freeRepository(run: FreeRun, expired: readonly string[]): Promise<number> {
+  const { repository, report, now } = run;
+  const { storage, castle } = repository;
+  const step = { id: "prune-volumes", title: "Unused volume data deleted" };
+  const result = await runStep(report, step, async () => {
+    const list = () => runLocalRestic(run, undefined, ["snapshots", "--no-lock"]);
+    const unused = await findUnusedSnapshots({ ...run, list, expired, holdsBackupLock: false, now: now() });
+    // `restic forget` does the same, but first needs room for its lock.
+    for (const id of unused) await storage.remove(`${castle}.volumes/snapshots/${id}`);
+    if ("folder" in storage.location) {
+      const { isRunning, isOtherRunning } = await readWriters(run);
+      if (!isRunning && !isOtherRunning) await removePartialUploads(describeRepository(repository));
+      await pruneFolder(run, storage.location.folder);
+    } else await prune(run, "--max-repack-size=0").then(() => prune(run));
+    return { count: unused.length, detail: `${unused.length} snapshots` };
+  });
+  return result.count;
+}
+
+function prune(run: FreeRun, ...flags: readonly string[]) {
+  const hasEnded = async () => !(await readWriters(run)).isRunning;
+  const unlock = async (skipped: ReadonlySet<string>) =>
+    skipped.has(hostname()) || runLocalRestic(run, undefined, ["unlock"]).catch(ignoreFailure);
+  return retryLocked(run, { hasEnded, unlock }, () =>
+    runLocalRestic(run, undefined, ["prune", "--quiet", ...flags]),
+  );
+}
+
+async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
+  const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && isFull(error);
+  try {
+    await prune(run, "--max-repack-size=0").catch(async (error: unknown) => {
+      if (!lacksRoom(error) || !error.message.includes("<index/")) throw error;
+      run.report({
+        type: "warning",
+        message: `${folder} has no room for a second index, so restic deletes the index first and then writes it again`,
+        hint: "if this is interrupted, run: castle volumes restic -- repair index",
+      });
+      let config = "";
+      await runLocalRestic(
+        run,
+        undefined,
+        ["cat", "config", "--no-lock"],
+        (chunk) => (config += String(chunk)),
+      );
+      await prune(run, `--unsafe-recover-no-free-space=${String(getAt(parseJson(config), "id"))}`);
+    });
+    // The rest of a partly used pack is copied before the pack is deleted.
+    const { bavail, bsize } = await statfs(folder);
+    await prune(run, `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`);
+  } catch (error) {
+    if (!lacksRoom(error)) throw error;
+    throw new CastleError("backup/place", {
+      message: `${folder} has too little room for restic to delete unused data`,
+      hint: "keep fewer backups with --keep N, or free a few MiB there outside the backups; then run castle backup prune again",
+      cause: error,
+    });
+  }
+}
