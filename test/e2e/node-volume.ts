@@ -12,7 +12,10 @@ export class NodeVolume {
   }
 
   /** @returns the first line */
-  async deploy(node: string, { path = `/var/${this.#name}`, isPinned = true } = {}): Promise<string> {
+  async deploy(
+    node: string,
+    { path = `/var/${this.#name}`, isPinned = true, storageClassName = "" } = {},
+  ): Promise<string> {
     const [castle, name] = [this.#castle, this.#name];
     const version = await castle.kubectl(
       "get",
@@ -20,7 +23,8 @@ export class NodeVolume {
       node,
       "-o=jsonpath={.status.nodeInfo.kubeletVersion}",
     );
-    const claim = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
+    const claim = { accessModes: ["ReadWriteOnce"], storageClassName };
+    const isStatic = storageClassName === "";
     const pin = { key: "kubernetes.io/hostname", operator: "In", values: [node] };
     const volume = {
       ...claim,
@@ -46,10 +50,10 @@ export class NodeVolume {
       },
     };
     const items = [
-      { kind: "PersistentVolume", spec: volume },
+      ...(isStatic ? [{ kind: "PersistentVolume", spec: volume }] : []),
       {
         kind: "PersistentVolumeClaim",
-        spec: { ...claim, volumeName: name, resources: { requests: volume.capacity } },
+        spec: { ...claim, ...(isStatic && { volumeName: name }), resources: { requests: volume.capacity } },
       },
       { apiVersion: "apps/v1", kind: "Deployment", spec: { selector: { matchLabels: { name } }, template } },
     ].map((item) => ({ apiVersion: "v1", metadata: { name }, ...item }));
