@@ -224,12 +224,16 @@ async function openSource(
 async function findNewest(given: CastleContext, name: string, present: readonly Claim[]) {
   const store = openSecretStore(given);
   const storage = openBackupStorage(await addStoredAccess(given, store));
-  const newest = selectHeld(
-    (await listOwnCopies(given, store, storage)).copies,
-    name,
-    present,
-    storage.description,
+  const { copies } = await listOwnCopies(given, store, storage);
+  const newest = selectHeld(copies, name, present, storage.description);
+  const other = copies.find(
+    ({ claim, taken, foreignOrigin }) =>
+      claim === newest.claim && foreignOrigin !== undefined && new Date(taken) > new Date(newest.taken),
   );
+  if (other !== undefined) {
+    const message = `A newer backup of ${other.claim} is not used: it is from another origin, ${other.foreignOrigin}`;
+    given.report({ type: "warning", message, hint: `to use it, add --from ${other.backup}` });
+  }
   return { ...newest, backup: `${storage.description}/${newest.backup}` };
 }
 
