@@ -20,12 +20,12 @@ export const coreSuite: Suite = {
     "test/contract/{talosctl,validate,platform,backup-shelves,kubernetes-client,maintenance,operators-lock}",
     "test/contract/hypervisor-{adopted,api,disks,kill,power,recording,storage,strict}",
     "test/contract/publish/{source,vendor-registries}",
-    "test/contract/{claim-states,secret-*,sequences,untested-releases}",
+    "test/contract/{claim-states,data-random,data-scripts,secret-*,sequences,untested-releases}",
     "test/e2e/castle",
   ],
   covers: ["**"],
   sets: PLATFORM,
-  parts: [...API_SERVER, "talosctl"],
+  parts: [...API_SERVER, "restic", "talosctl"],
   acceptsDownloads: true,
 };
 
@@ -39,7 +39,7 @@ const regularSuites: readonly Suite[] = [
       "{parts/proxmox-provider,test/fixtures/proxmox}/**",
       "examples/*/castle.yaml",
     ],
-    parts: ["terraform-provider-proxmox", "talosctl"],
+    parts: ["terraform-provider-proxmox", "restic", "talosctl"],
   },
   {
     name: "lab",
