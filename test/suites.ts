@@ -191,7 +191,11 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "volumes",
-    tests: ["test/contract/{released-backups,storage-class,*volume*}", "test/e2e/volumes*"],
+    tests: [
+      "test/contract/backup-retention",
+      "test/contract/{released-backups,storage-class,*volume*}",
+      "test/e2e/volumes*",
+    ],
     covers: [
       "src/{volumes,agent,backup,lifecycle/volumes,operations/verify}/**",
       "src/cli/commands/volumes*",

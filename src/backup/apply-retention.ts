@@ -30,7 +30,7 @@ export async function readRetentionPlan(
   // Earlier releases have left such lists behind, and pruned their snapshots.
   const pruned = new Set(mergeCopies(deleted).map(({ snapshot }) => snapshot));
   const existing = copies.filter(({ isMissing, snapshot }) => isMissing !== true || !pruned.has(snapshot));
-  return planRetention(backups, writer, retention, now(), change(existing));
+  return planRetention(backups, { writer, retention, now: now() }, change(existing));
 }
 
 /**

@@ -70,7 +70,7 @@ export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): Dat
     found && {
       claim,
       message: found.message,
-      hint: `${found.hint}; or, if the data was removed on purpose: castle backup prune --release ${claim}`,
+      hint: `${found.hint}, then castle backup; or, if the data was removed on purpose: castle backup prune --release ${found.copy.claim}`,
     }
   );
 }

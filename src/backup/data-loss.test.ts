@@ -26,7 +26,11 @@ function backUp(nights: readonly Night[], common: Partial<HeldVolume> = {}, rest
     const volumes = { held, missing: [], foreign: [], disks, restored };
     const origin = { ...writer, hasVolumes: true };
     backups = [{ name, taken, bytes: 1, proof: undefined, volumes, origin }, ...backups];
-    const plan = planRetention(backups, writer, { count: 1 }, taken, mergeCopies(backups, records));
+    const plan = planRetention(
+      backups,
+      { writer, retention: { count: 1 }, now: taken },
+      mergeCopies(backups, records),
+    );
     backups = backups.filter((backup) => !plan.removed.includes(backup.name));
     records = plan.records;
   }

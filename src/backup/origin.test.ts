@@ -112,7 +112,11 @@ it("with three clusters on one location, the last copy of any data is never dele
           writer,
           writes: [...disk.writes.add(time)],
         });
-        const { removed } = planRetention(backups, writer, { count }, new Date(time * DAY_MS));
+        const { removed } = planRetention(backups, {
+          writer,
+          retention: { count },
+          now: new Date(time * DAY_MS),
+        });
         const deleted = backups.filter((one) => removed.includes(one.name));
         backups = backups.filter((one) => !deleted.includes(one));
         const kept = new Set(backups.filter((one) => one.writer === writer).flatMap(({ writes }) => writes));

@@ -115,9 +115,7 @@ export interface RetentionPlan {
  */
 export function planRetention(
   backups: readonly StoredBackup[],
-  writer: Origin,
-  retention: Retention,
-  now: Date,
+  { writer, retention, now }: { readonly writer: Origin; readonly retention: Retention; readonly now: Date },
   copies = mergeCopies(backups),
 ): RetentionPlan {
   const judged = backups.filter(

@@ -78,7 +78,7 @@ export async function readBackups(
   detailed = Infinity,
 ): Promise<readonly StoredBackup[]> {
   const items = await storage.list();
-  return describeBackups(storage, castle, items, items, detailed);
+  return describeBackups({ storage, castle, items }, items, detailed);
 }
 
 /** The backups whose files were deleted, renamed, or never written, but whose lists of volumes are there. */
@@ -89,13 +89,11 @@ export async function readFileless(storage: BackupStorage, castle: string): Prom
     const name = list.slice(0, -volumesFileName("").length);
     return list === volumesFileName(name) && !names.has(name) ? { name, bytes: 0 } : [];
   });
-  return describeBackups(storage, castle, items, files, Infinity);
+  return describeBackups({ storage, castle, items }, files, Infinity);
 }
 
 function describeBackups(
-  storage: BackupStorage,
-  castle: string,
-  items: readonly StoredFile[],
+  { storage, castle, items }: { storage: BackupStorage; castle: string; items: readonly StoredFile[] },
   files: readonly StoredFile[],
   detailed: number,
 ): Promise<readonly StoredBackup[]> {

@@ -37,23 +37,37 @@ export function findClaimState(
   if (backups === undefined)
     return { ...found, protection: "unknown", reason: "the backups cannot be listed" };
   const protection = current.length > 0 ? "backed-up" : "selected";
-  const loss = newest && findLoss(all, newest);
-  if (loss !== undefined) {
-    const finding = { message: loss.message, hint: loss.hint };
-    return { ...found, protection, reason: "it has lost most of its data", finding };
-  }
-  if (listed[0]?.isMissing === true) {
-    const message = `The snapshot of ${claim} in ${listed[0].backup} is missing from the repository`;
-    const hint = "put back the folder NAME.volumes if it was moved; otherwise run castle backup";
-    return { ...found, protection, reason: "its newest snapshot is missing", finding: { message, hint } };
-  }
+  const problem = judgeCopies(all, listed, newest);
+  if (problem !== undefined) return { ...found, protection, ...problem };
   if (newest !== undefined && current.length === 0)
     return { ...found, protection, reason: "the backups have only an earlier claim of this name" };
-  const { volumes, origin } = backups[0] ?? {};
-  if (newest === undefined && origin?.hasVolumes === true && volumes === undefined)
-    return { ...found, protection: "unknown", reason: "the newest backup's list of volumes cannot be read" };
+  return { ...found, protection, ...judgeNewest(claim, backups[0], newest !== undefined) };
+}
+
+/** @param listed the claim's copies, of which `newest` is the first that exists */
+function judgeCopies(
+  all: readonly StoredCopy[],
+  [first]: readonly StoredCopy[],
+  newest: StoredCopy | undefined,
+) {
+  const loss = newest && findLoss(all, newest);
+  if (loss !== undefined)
+    return {
+      reason: "most of its data was gone at its last backup",
+      finding: { message: loss.message, hint: loss.hint },
+    };
+  if (first?.isMissing !== true) return undefined;
+  const message = `The snapshot of ${first.claim} in ${first.backup} is missing from the repository`;
+  const hint = "put back the folder NAME.volumes if it was moved; otherwise run castle backup";
+  return { reason: "its newest snapshot is missing", finding: { message, hint } };
+}
+
+function judgeNewest(claim: string, backup: StoredBackup | undefined, hasCopy: boolean) {
+  const { volumes, origin } = backup ?? {};
+  if (!hasCopy && origin?.hasVolumes === true && volumes === undefined)
+    return { protection: "unknown", reason: "the newest backup's list of volumes cannot be read" } as const;
   const hasFailed = volumes?.missing.some((gap) => gap.claim === claim) === true;
-  return { ...found, protection, reason: hasFailed ? "the newest backup could not read it" : undefined };
+  return { reason: hasFailed ? "the newest backup could not read it" : undefined };
 }
 
 /** A claim that is created again may have started empty, except on a data disk, where its name finds its folder. */

@@ -66,6 +66,7 @@ beforeEach(async () => {
 afterEach(() => rm(root, { recursive: true }));
 
 const inPlace = (name: string) => join(root, "fort.backups", name);
+const report = (event: StepEvent) => void (event.type === "warning" && warnings.push(event.message));
 const listSnapshots = () => listIds(repository, "snapshots");
 const snapshotOf = ({ volumes }: WrittenBackup, name = "photos") =>
   volumes?.held.find(({ claim }) => claim === `home/${name}`)?.snapshot ?? "";
@@ -81,13 +82,12 @@ async function fill(name: string, files: number, bytes = 10_000) {
 }
 
 /** As the schedule does it, without an identity. */
-async function backUp(retention: { count?: number } = { count: 1 }, hypervisor = writer.hypervisor) {
+async function backUp(retention: { count?: number } = { count: 1 }) {
   const about = { authority: "", talos: "", kubernetes: "", etcd: { revision: "1", objects: 0 } };
-  const report = (event: StepEvent) => void (event.type === "warning" && warnings.push(event.message));
   const recipient = await identityToRecipient(identity);
   const cluster = { api, nodes: ["w1"], repository };
   return writeBackup(
-    { ...repository, retention, recipient, hypervisor, cluster, report, now: () => new Date(), signal },
+    { ...repository, ...writer, retention, recipient, cluster, report, now: () => new Date(), signal },
     {
       manifest: { format: 1, castle: "fort", cluster: "id", taken: new Date().toISOString(), ...about },
       snapshot: Buffer.of(),
@@ -103,7 +103,7 @@ function command(line: string) {
 
 async function succeed(line: string): Promise<string> {
   const { exit, stdout, stderr } = await command(line);
-  expect(exit ?? 0, stderr).toBe(0);
+  expect({ exit: exit ?? 0, stderr }).toMatchObject({ exit: 0 });
   return stdout;
 }
 
@@ -133,7 +133,7 @@ describe("retention", { timeout: 180_000 }, () => {
     expect(await backUp()).toMatchObject({ removed: [full.name], losses: [{ claim: "home/photos" }] });
     expect(warnings[0]).toMatch(/home\/photos has lost most of its data: .* 2 files .* 20 files/);
     const last = await backUp();
-    expect(last.losses[0]?.hint).toContain(`castle volumes restore home/photos --from ${full.name};`);
+    expect(last.losses[0]?.hint).toContain(`castle volumes restore home/photos --from ${full.name},`);
     const own = [snapshotOf(last), snapshotOf(last, "notes")];
     expect(new Set(await listSnapshots())).toEqual(new Set([snapshotOf(full), ...own]));
     expect(await list()).toMatchObject({ backups: [{}], kept: [{ backup: full.name }], losses: [{}] });
@@ -219,18 +219,18 @@ describe("retention", { timeout: 180_000 }, () => {
   });
 });
 
-describe.skipIf(!canRunLab)("a full location", { timeout: 180_000 }, () => {
-  async function mountSmall() {
-    const folder = await mkdtemp(join(tmpdir(), "castle-full-"));
-    await run("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", folder]);
-    onTestFinished(() => run("umount", [folder]).then(() => rm(folder, { recursive: true })));
-    repository = { ...repository, storage: createFolderStorage(folder) };
-    const fillUp = () =>
-      writeFile(join(folder, randomBytes(4).toString("hex")), Buffer.alloc(9e6)).catch(() => undefined);
-    const readFree = () => statfs(folder).then(({ bavail, bsize }) => bavail * bsize);
-    return { folder, fillUp, readFree };
-  }
+async function mountSmall() {
+  const folder = await mkdtemp(join(tmpdir(), "castle-full-"));
+  await run("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", folder]);
+  onTestFinished(() => run("umount", [folder]).then(() => rm(folder, { recursive: true })));
+  repository = { ...repository, storage: createFolderStorage(folder) };
+  const fillUp = () =>
+    writeFile(join(folder, randomBytes(4).toString("hex")), Buffer.alloc(9e6)).catch(() => undefined);
+  const readFree = () => statfs(folder).then(({ bavail, bsize }) => bavail * bsize);
+  return { folder, fillUp, readFree };
+}
 
+describe.skipIf(!canRunLab)("a full location", { timeout: 180_000 }, () => {
   it("is freed without a cluster, and keeps the last full copy", async () => {
     const { folder, fillUp, readFree } = await mountSmall();
     await fill("photos", 20);

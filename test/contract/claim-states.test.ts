@@ -156,7 +156,7 @@ it("reports a claim that has lost its data", async () => {
   await addBackup(30, "cluster", { held: [{ ...HELD, files: 900, bytes: 3e9 }] });
   await addBackup(3, "cluster", { held: [{ ...HELD, snapshot: "2" }] });
   await expectOutput("health", 3, /lost most of its data.*\n.*castle volumes restore shop\/data --from/);
-  await expectOutput("volumes", 3, "it has lost most of its data; last copied 3 hours ago");
+  await expectOutput("volumes", 3, "most of its data was gone at its last backup; last copied 3 hours ago");
 });
 
 it("does not call a claim backed up that was created again, or whose snapshot is gone", async () => {

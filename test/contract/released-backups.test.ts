@@ -93,7 +93,7 @@ it.each(["de5d05f8", "1aecad24"])(
     onTestFinished(() => rm(parent, { recursive: true }));
     const released: {
       findLastCopies: typeof findLastCopies;
-      planRetention: (...args: Parameters<typeof planRetention>) => {
+      planRetention: (...args: unknown[]) => {
         removed: string[];
         lastCopies: (StoredBackup & { claims: string[] })[];
       };
@@ -108,16 +108,20 @@ it.each(["de5d05f8", "1aecad24"])(
         before = [backup, ...before];
         after = [backup, ...after];
         const old = released.planRetention(before, WRITER, { count }, backup.taken);
-        const plan = planRetention(after, WRITER, { count }, backup.taken, mergeCopies(after, records));
+        const plan = planRetention(
+          after,
+          { writer: WRITER, retention: { count }, now: backup.taken },
+          mergeCopies(after, records),
+        );
         for (const one of before)
           for (const { claim } of one.volumes?.held ?? [])
             if (!released.findLastCopies(one, before).includes(claim)) replaced.add(`${one.name} ${claim}`);
         before = before.filter(({ name }) => !old.removed.includes(name));
         after = after.filter(({ name }) => !plan.removed.includes(name));
         records = plan.records;
-        const kept = mergeCopies(after, records).map((copy) => `${copy.backup} ${copy.claim}`);
+        const kept = new Set(mergeCopies(after, records).map((copy) => `${copy.backup} ${copy.claim}`));
         const last = old.lastCopies.flatMap(({ name, claims }) => claims.map((claim) => `${name} ${claim}`));
-        expect(last.filter((copy) => !kept.includes(copy) && !replaced.has(copy))).toEqual([]);
+        expect(last.filter((copy) => !kept.has(copy) && !replaced.has(copy))).toEqual([]);
         // That release would delete its own snapshot if the backup's file were gone.
         const exposed = records.filter(
           (copy) => !copy.separable && !after.some(({ name }) => name === copy.backup),

@@ -194,7 +194,7 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
   const kept = backups
     .flatMap(({ origin }) => origin ?? [])
     .filter((origin, index, all) => all.findIndex((one) => isSameOrigin(one, origin)) === index)
-    .flatMap((origin) => planRetention(backups, origin, {}, context.now(), copies).kept);
+    .flatMap((writer) => planRetention(backups, { writer, retention: {}, now: context.now() }, copies).kept);
   const listGone = (name: string | undefined) =>
     copies.filter((copy) => copy.backup === name && copy.isMissing);
   const losses = listLosses(copies, backups[0]?.name);

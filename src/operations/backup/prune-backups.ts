@@ -1,6 +1,7 @@
 import { applyRetention, readRetentionPlan } from "../../backup/apply-retention.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
 import type { StoredCopy } from "../../backup/copies.ts";
+import { nameData } from "../../backup/data-loss.ts";
 import { listOfRenamed } from "../../backup/needed-snapshots.ts";
 import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
 import { readBackups, readFileless } from "../../backup/stored-backups.ts";
@@ -52,7 +53,9 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
   const released = options.release === undefined ? [] : selectReleased(before.kept, options.release);
   // Also the other copies before the newest backup, which would take their place.
   const release = (copy: StoredCopy): StoredCopy =>
-    copy.claim === released[0]?.claim && copy.backup !== newest ? { ...copy, decision: "released" } : copy;
+    released.some((one) => nameData(one) === nameData(copy)) && copy.backup !== newest
+      ? { ...copy, decision: "released" }
+      : copy;
   const newest = backups.find((backup) => !before.unjudged.includes(backup))?.name;
   const plan =
     released.length === 0
@@ -72,7 +75,7 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
 function selectReleased(kept: readonly StoredCopy[], name: string): readonly StoredCopy[] {
   const found = kept.filter(({ claim }) => claim === name || claim.endsWith(`/${name}`));
   const { size } = new Set(found.map(({ claim }) => claim));
-  if (size === 1) return found;
+  if (size === 1) return kept.filter((copy) => found.some((one) => nameData(one) === nameData(copy)));
   const claims = [...new Set((size === 0 ? kept : found).map(({ claim }) => claim))].join(", ");
   throw new CastleError(size === 0 ? "volume/not-found" : "command/usage", {
     message:
