@@ -5,7 +5,7 @@ import { readSettings } from "../fixtures/simulation/settings.ts";
 import { simulate } from "../fixtures/simulation/simulate.ts";
 
 /** One for each kind of event with which a sequence can start. */
-const settings = readSettings({ seed: FIRST_DATA_SEED, sequences: 11 });
+const settings = readSettings({ seed: FIRST_DATA_SEED, sequences: 13 });
 
 it.skipIf(!canRunLab)(
   "in random sequences, promised data returns, and no other data is lost without a plan",
