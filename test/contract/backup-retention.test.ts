@@ -9,9 +9,11 @@ import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { documents } from "../../src/cli/documents.ts";
 import * as programs from "../../src/context/programs.ts";
 import * as secretStore from "../../src/context/secret-store.ts";
+import { loadCastle } from "../../src/context/spec-file.ts";
 import type { StepEvent } from "../../src/journal/step.ts";
 import type { KubernetesApi } from "../../src/kubernetes/api.ts";
 import * as podExec from "../../src/kubernetes/pod-exec.ts";
+import { createCopyReader } from "../../src/operations/change/backup-copies.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import * as clusterIdentity from "../../src/talos/cluster-identity.ts";
@@ -20,7 +22,7 @@ import * as mover from "../../src/volumes/mover.ts";
 import { listIds, resticEnvironment, type VolumeRepository } from "../../src/volumes/repository.ts";
 import { recordHost } from "../../src/volumes/restic-locks.ts";
 import { type WrittenBackup, writeBackup } from "../../src/volumes/write-backup.ts";
-import { castle } from "../fixtures/cli-context.ts";
+import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { checkOutCommit } from "../fixtures/released-castle.ts";
@@ -33,6 +35,7 @@ const api = { call: async () => ({ status: 200, body: { items: [] } }) } as unkn
 const { signal } = new AbortController();
 const identity = await generateIdentity();
 const writer = { cluster: "id", hypervisor: "lab:fort" };
+const SPEC = "castle: fort\nhypervisor: lab\n";
 const key = new Secret("the key");
 let root: string;
 let repository: VolumeRepository;
@@ -51,7 +54,7 @@ beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), "castle-retention-"));
   repository = { storage: createFolderStorage(join(root, "fort.backups")), castle: "fort", key };
   warnings = [];
-  await writeFile(join(root, "castle.yaml"), "castle: fort\nhypervisor: lab\n");
+  await writeFile(join(root, "castle.yaml"), SPEC);
   const store = memoryStore();
   await store.put({ "talos-secrets": new Secret("bundle"), "volumes-key": key });
   vi.spyOn(secretStore, "openSecretStore").mockReturnValue(store);
@@ -91,7 +94,7 @@ async function backUp(retention: { count?: number } = { count: 1 }) {
     {
       manifest: { format: 1, castle: "fort", cluster: "id", taken: new Date().toISOString(), ...about },
       snapshot: Buffer.of(),
-      configuration: { spec: "", files: new Map(), secrets: new Map([["volumes-key", key]]) },
+      configuration: { spec: SPEC, files: new Map(), secrets: new Map([["volumes-key", key]]) },
     },
   );
 }
@@ -140,6 +143,14 @@ describe("retention", { timeout: 180_000 }, () => {
     expect(await succeed("backup list")).toMatch(/home\/photos +fort-.* 20 files/);
     expect(await expireAsReleased()).toEqual([]);
     await succeed("backup prune --keep 1");
+    // As `castle volumes restore --from` opens it.
+    const env = { HOME: root, CASTLE_AGE_IDENTITY: identity };
+    const context = await loadCastle(
+      fakeTerminal({ cwd: root, env, now: () => new Date() }).context,
+      "castle.yaml",
+    );
+    const opened = await createCopyReader(context, secretStore.openSecretStore(context))(full.name);
+    expect(opened?.copies).toMatchObject([{ claim: "home/photos", snapshot: snapshotOf(full) }]);
     await runRestic("restore", `${snapshotOf(full)}:${root}/w1/volumes/home`, "--target", join(root, "out"));
     expect(await readFile(join(root, "out/photos/7"))).toEqual(photo);
 

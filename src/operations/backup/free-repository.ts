@@ -53,8 +53,9 @@ function prune(run: FreeRun, ...flags: readonly string[]) {
   );
 }
 
+const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && isFull(error);
+
 async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
-  const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && isFull(error);
   try {
     await prune(run, "--max-repack-size=0").catch(async (error: unknown) => {
       if (!lacksRoom(error) || !error.message.includes("<index/")) throw error;
