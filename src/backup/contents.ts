@@ -25,6 +25,10 @@ export const heldShape = z.object({
   source: sourceShape.optional(),
   covers: z.array(claim).optional().meta({ description: "The other claims of the same database" }),
   claimUid: z.string().optional().meta({ description: "Set if it was read through its claim" }),
+  restoredFrom: z
+    .string()
+    .optional()
+    .meta({ description: "ID of the snapshot that was restored to this disk" }),
   separable: z
     .boolean()
     .optional()

@@ -57,6 +57,30 @@ describe("retention", () => {
     expect(findLastCopies({ ...backup(1), volumes: { ...empty, held } }, [newer])).toEqual(["shop/db"]);
   });
 
+  it.each([
+    [{ restoredFrom: "1" }, []],
+    [{ restoredFrom: "1", bytes: 0 }, ["shop/db"]],
+    [{}, ["shop/db"]],
+  ])("replaces a copy by one from a new disk only if that has its data: %o", (more, claims) => {
+    const source = { storageClass: "", method: "files" } as const;
+    const copy = {
+      claim: "shop/db",
+      node: "a",
+      disk: "a",
+      snapshot: "1",
+      bytes: 9,
+      files: 1,
+      hook: false,
+      source,
+    };
+    const lists = { missing: [], foreign: [], disks: [], restored: ["1"] };
+    const newer = {
+      ...backup(0),
+      volumes: { ...lists, held: [{ ...copy, disk: "b", snapshot: "2", ...more }] },
+    };
+    expect(findLastCopies({ ...backup(1), volumes: { ...lists, held: [copy] } }, [newer])).toEqual(claims);
+  });
+
   it("never deletes the newest or the newest verified backup, and is idempotent", () => {
     const backups = fc.uniqueArray(fc.tuple(fc.nat(400), fc.boolean()), {
       selector: ([days]) => days,

@@ -1,6 +1,6 @@
 import type { BackupVolumes, HeldVolume } from "./contents.ts";
 import { mergeCopies } from "./copies.ts";
-import { nameData, selectFuller } from "./data-loss.ts";
+import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
 import type { StoredCopy } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import { isDescribed, type StoredBackup } from "./stored-backups.ts";
@@ -74,13 +74,17 @@ export function findLeftBehind(
   );
 }
 
-function isSuperseded({ claim, disk, snapshot }: HeldVolume, newer: readonly BackupVolumes[]): boolean {
+function isSuperseded(volume: HeldVolume, newer: readonly BackupVolumes[]): boolean {
+  const { claim, disk, snapshot } = volume;
   return newer.some(({ disks, foreign, held, missing, restored = [] }) => {
     const copy = held.find((one) => one.claim === claim);
     const gaps = [...missing, ...foreign.filter(({ excluded }) => excluded === true)];
     if (copy === undefined && gaps.some((gap) => (gap.claim ?? claim) === claim)) return false;
     // For other classes, earlier releases took `restored` from an annotation, which outlives the data.
-    const isRestored = copy?.source === undefined && restored.includes(snapshot);
+    const isRestored =
+      copy?.source === undefined
+        ? restored.includes(snapshot)
+        : copy.restoredFrom === snapshot && !hasShrunk(copy, volume);
     return disks.includes(disk) || copy?.disk === disk || isRestored;
   });
 }

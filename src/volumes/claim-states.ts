@@ -1,13 +1,15 @@
-import { findLoss, mergeCopies, type StoredCopy } from "../backup/copies.ts";
+import { describeSize, findLoss, mergeCopies, type StoredCopy } from "../backup/copies.ts";
+import { isSameOrigin } from "../backup/origin.ts";
 import type { StoredBackup } from "../backup/stored-backups.ts";
 import type { ClaimState } from "./claim-text.ts";
+import { isChecked } from "./claims/checked-mark.ts";
 import type { Choice, SurveyedClaim } from "./selection.ts";
 
 type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 
 /**
  * Combines what castle.yaml selects with what the backups contain.
- * @param backups newest first; undefined if they cannot be listed
+ * @param backups the cluster's own first, then the newest; undefined if they cannot be listed
  * @param all from `listCopies`
  */
 export function findClaimState(
@@ -16,7 +18,12 @@ export function findClaimState(
   all = mergeCopies(backups ?? []),
 ): ClaimState {
   const { claim, choice, reason } = subject;
-  const listed = all.filter((copy) => copy.claim === claim || copy.covers?.includes(claim));
+  const named = all.filter((copy) => copy.claim === claim || copy.covers?.includes(claim));
+  // In a shared location, the newest copy may be another cluster's.
+  const own = named.filter(
+    ({ origin }) => origin === undefined || isSameOrigin(backups?.[0]?.origin, origin),
+  );
+  const listed = own.length > 0 ? own : named;
   const copies = listed.filter(({ isMissing }) => isMissing !== true);
   const [newest] = copies;
   const current = copies.filter((copy) => !isOfEarlierClaim(copy, subject));
@@ -40,7 +47,7 @@ export function findClaimState(
   const problem = judgeCopies(all, listed, newest);
   if (problem !== undefined) return { ...found, protection, ...problem };
   if (newest !== undefined && current.length === 0)
-    return { ...found, protection, reason: "the backups have only an earlier claim of this name" };
+    return { ...found, protection, ...judgeRecreated(subject, newest) };
   return { ...found, protection, ...judgeNewest(claim, backups[0], newest !== undefined) };
 }
 
@@ -60,6 +67,16 @@ function judgeCopies(
   const message = `The snapshot of ${first.claim} in ${first.backup} is missing from the repository`;
   const hint = "put back the folder NAME.volumes if it was moved; otherwise run castle backup";
   return { reason: "its newest snapshot is missing", finding: { message, hint } };
+}
+
+/** Unless castle has given the claim its data, its application may have started empty. */
+function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
+  const reason = "the backups have only an earlier claim of this name";
+  if (copy.files === 0 || copy.decision === "released" || request === undefined || isChecked(request))
+    return { reason };
+  const message = `${claim} was created again and may have started empty. The backup of ${copy.taken} has ${describeSize(copy)} of the earlier claim`;
+  const hint = `if its data is gone: castle volumes restore ${claim} --from ${copy.backup}; otherwise castle backup`;
+  return { reason, finding: { message, hint } };
 }
 
 function judgeNewest(claim: string, backup: StoredBackup | undefined, hasCopy: boolean) {

@@ -164,13 +164,19 @@ it("does not call a claim backed up that was created again, or whose snapshot is
   const source = { storageClass: "local-path", method: "files" } as const;
   await addBackup(4, "cluster", { held: [{ ...HELD, source, claimUid: "old" }] });
   const recreated = "not backed up yet: the backups have only an earlier claim of this name";
-  await expectOutput("volumes", 0, recreated);
-  await expectOutput("health", 0, recreated);
-  const file = await addBackup(3, "cluster", { held: [{ ...HELD, snapshot: "2", source, claimUid: "new" }] });
-  await expectOutput("volumes", 0, "backed up 3 hours ago, verified");
+  await expectOutput("volumes", 3, recreated);
+  await expectOutput("health", 3, "shop/data was created again and may have started empty");
+  const metadata = { uid: "new", annotations: { "castle.dev/checked": "1" } };
+  const restored = await prepare([{ ...DATA, metadata }], DECIDED);
+  await restored.addBackup(4, "cluster", { held: [{ ...HELD, source, claimUid: "old" }] });
+  await restored.expectOutput("health", 0, recreated);
+  const file = await restored.addBackup(3, "cluster", {
+    held: [{ ...HELD, snapshot: "2", source, claimUid: "new" }],
+  });
+  await restored.expectOutput("volumes", 0, "backed up 3 hours ago, verified");
   await rm(join(dirname(file), "fortress.volumes"), { recursive: true });
-  await expectOutput("volumes", 3, "not backed up yet: its newest snapshot is missing");
-  await expectOutput("health", 3, "is missing from the repository");
+  await restored.expectOutput("volumes", 3, "not backed up yet: its newest snapshot is missing");
+  await restored.expectOutput("health", 3, "is missing from the repository");
 });
 
 it("does not take unreadable backups or claims for none", async () => {

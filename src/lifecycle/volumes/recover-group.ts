@@ -11,6 +11,7 @@ import { createObject } from "../../kubernetes/model/write.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
+import { markChecked } from "../../volumes/claims/checked-mark.ts";
 import { createClaim, dropClaim, nameSaved, renewDefinition } from "../../volumes/claims/definitions.ts";
 import { listMounts, type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
 import { listNestedFolders, type NestedFolder, rankByFolder } from "../../volumes/claims/overlap.ts";
@@ -25,6 +26,7 @@ import type { VolumeObject } from "../../volumes/foreign.ts";
 import { placeRecoveries, type Recovery, type RecoveryHold, releaseHolds } from "../../volumes/holds.ts";
 import { DISK_PATH, formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
 import { runInMover } from "../../volumes/mover.ts";
+import { isSameClaim } from "../../volumes/names.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
@@ -99,6 +101,11 @@ async function fillGroup(session: FillSession, holds: readonly RecoveryHold[]): 
     else if (database !== undefined) await recoverDatabase(session, database, { holds, members, errors });
     else if (errors.length > 0) throw errors[0];
     else await fillMembers(session, members);
+    for (const { claim, hasData, mounted } of members) {
+      const written = session.results.find((one) => isSameClaim(one.claim, claim) && one.action !== "kept");
+      if (hasData || written)
+        await markChecked(session.api, mounted, written?.source.snapshot, session.signal);
+    }
   } finally {
     for (const { mounted } of members) await mounted.release();
   }

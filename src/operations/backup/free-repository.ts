@@ -75,7 +75,14 @@ async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
     });
     // The rest of a partly used pack is copied before the pack is deleted.
     const { bavail, bsize } = await statfs(folder);
-    await prune(run, `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`);
+    await prune(run, `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`).catch((error: unknown) => {
+      if (!lacksRoom(error)) throw error;
+      run.report({
+        type: "warning",
+        message: `${folder} has too little room to rewrite the packs that are only partly used`,
+        hint: "to free more, keep fewer backups with --keep N",
+      });
+    });
   } catch (error) {
     if (!lacksRoom(error)) throw error;
     throw new CastleError("backup/place", {

@@ -24,7 +24,7 @@ import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
 const Claims = { ...PersistentVolumeClaims, shape: savedClaimShape.shape.claim };
 /** The annotations that describe a claim's binding to one volume. */
 const BINDING =
-  /^(?:(?:pv|volume)\.kubernetes\.io\/|volume\.beta\.kubernetes\.io\/storage-provisioner|castle\.dev\/(?:new-volume|deletable|restored))/;
+  /^(?:(?:pv|volume)\.kubernetes\.io\/|volume\.beta\.kubernetes\.io\/storage-provisioner|castle\.dev\/(?:new-volume|deletable|restored|checked))/;
 
 export function nameSaved({ claim }: SavedClaim): string {
   return formatClaim(claim.metadata);

@@ -3,10 +3,7 @@ import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import { Nodes } from "../../kubernetes/model/core.ts";
-import { get } from "../../kubernetes/model/read.ts";
 import { mapLimit } from "../../support/map-limit.ts";
-import { sha256 } from "../../support/sha256.ts";
 import type { HookGroup } from "../backup-hooks.ts";
 import { findFolder, isOnDataDisk } from "../foreign.ts";
 import { listRecoveries } from "../holds.ts";
@@ -23,6 +20,7 @@ import {
   withGroupStopped,
 } from "../snapshot-volumes.ts";
 import { type Database, listDatabases, takeBaseBackup } from "./base-backup.ts";
+import { findRestoredSnapshot, identifyData } from "./checked-mark.ts";
 import { asUser, findShareUser, type Mounted, mountClaim, whileResponding } from "./mounts.ts";
 import type { TemporaryPods } from "./temporary-pods.ts";
 import { inspectContent, RESERVED } from "./volume-content.ts";
@@ -96,8 +94,9 @@ export async function snapshotClaims(
   const attempt = async ({ claims, copy }: (typeof tasks)[number]) => {
     try {
       for (const held of errors.length === 0 ? await copy() : []) {
-        const claimUid = claims.find(({ claim }) => claim === held.claim)?.request.metadata.uid;
-        result.held.push({ ...held, claimUid: claimUid || undefined });
+        const request = claims.find(({ claim }) => claim === held.claim)?.request;
+        const restoredFrom = request && findRestoredSnapshot(request, held.disk);
+        result.held.push({ ...held, claimUid: request?.metadata.uid || undefined, restoredFrom });
       }
     } catch (error) {
       const reason = explainMissing(error);
@@ -174,20 +173,7 @@ async function snapshotFiles(run: ClaimRun, mounted: Mounted): Promise<HeldVolum
   const storageClass = volume.spec.storageClassName ?? "";
   return {
     ...taken,
-    disk: await identifyData(run, mounted),
+    disk: await identifyData(run.api, mounted, run.signal),
     source: { storageClass, method: "files", user, mountPoint },
   };
-}
-
-/** Changes if the claim may have started empty, so that retention keeps its last backup from before. */
-async function identifyData(
-  { api, signal }: ClaimRun,
-  { volume, mountPoint, node }: Mounted,
-): Promise<string> {
-  const { metadata, spec } = volume;
-  const machine = mountPoint && (await get(api, Nodes, { name: node, signal })).status.nodeInfo.machineID;
-  return sha256(JSON.stringify([metadata.name, spec.csi?.volumeHandle, spec.nfs, mountPoint, machine])).slice(
-    0,
-    32,
-  );
 }

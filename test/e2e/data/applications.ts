@@ -61,8 +61,11 @@ export class Applications {
 
   /** Adds a file to each volume, and a row. @returns the row */
   async change(): Promise<string> {
-    for (const name of this.#names)
+    for (const name of this.#names) {
+      // It waits for a pod that a backup has stopped.
+      await this.listFiles(name);
       await this.shell(name, 'head -c 1K /dev/urandom >"$(mktemp -p files)"; sync -f .');
+    }
     return (await this.query("insert into rows default values returning id")).join();
   }
 
