@@ -265,6 +265,22 @@ describe.skipIf(!canRunLab)("a full location", { timeout: 180_000 }, () => {
     await runRestic("check", "--read-data");
   });
 
+  it("says so if unused data is mixed with data that it has no room to copy", async () => {
+    const { folder, fillUp } = await mountSmall();
+    await fill("photos", 60, 1e5);
+    await backUp({});
+    const photos = join(root, "w1/volumes/home/photos");
+    for (const name of (await readdir(photos)).slice(40)) await rm(join(photos, name));
+    await backUp({});
+    await succeed(`backup prune --to ${folder} --release home/photos --yes`);
+    await fillUp();
+    const { exit = 0, stderr } = await command(`backup prune --to ${folder} --keep 1`);
+    expect([exit, stderr]).toEqual([
+      0,
+      expect.stringMatching(/too little room for restic to delete [\d.]+ MiB/),
+    ]);
+  });
+
   it("is freed if there is no room for a second index", async () => {
     const { folder, fillUp, readFree } = await mountSmall();
     for (const _ of [1, 2]) await fill("photos", 3_000, 500).then(() => backUp({}));

@@ -134,6 +134,7 @@ interface Method {
   /** All claims whose pods stop. */
   readonly claims: readonly Claim[];
   readonly effects: readonly Effect[];
+  readonly notes?: readonly string[];
   readonly node: string;
   readonly place: string;
   readonly replaced: boolean;
@@ -190,6 +191,7 @@ async function planThroughClaim(access: VolumeAccess, request: ClaimRequest): Pr
     place: volumeName === undefined ? `a new volume of the class ${storageClassName}` : "the same storage",
     replaced: plan.replaced,
     effects: plan.effects,
+    notes: plan.notes,
     write: async ({ api }, run) => (await restoreClaim(run, api, plan)).node,
   };
 }

@@ -36,7 +36,7 @@ export async function fillMembers(session: FillSession, members: readonly Member
     const finding = session.findCopy(formatClaim(claim));
     const copy = await (isKept ? finding.catch(ignoreFailure) : finding);
     if (copy === undefined) {
-      if (!hasData) warnOfEmpty(session, formatClaim(claim));
+      if (!hasData && member.nested.length === 0) warnOfEmpty(session, formatClaim(claim));
     } else if (isKept) session.results.push({ claim, node: mounted.node, source: copy, action: "kept" });
     else await fill(session, member, copy);
   }
@@ -53,7 +53,8 @@ async function fill(session: FillSession, member: Member, copy: Copy): Promise<v
   const { api, effects = [], signal } = session;
   const { claim, mounted, hasData, recovery } = member;
   assertRestorePlanned(session, { claim: formatClaim(claim), snapshot: copy.snapshot, hasData });
-  await stopPods(session, [claim]);
+  const inner = member.nested.filter((one) => session.group.includes(one.claim));
+  await stopPods(session, [claim, ...inner.map(parseHeldClaim)]);
   const nested = member.nested.map((one) => ({
     ...one,
     isRestored: session.group.includes(one.claim) && findRestore(effects, one.claim) !== undefined,

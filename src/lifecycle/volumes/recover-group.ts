@@ -39,6 +39,8 @@ export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" 
   readonly findCopy: ClaimRecovery["findCopy"];
   /** The user wants its pods to start without the backup's data. */
   readonly isGivenUp: (recovery: Recovery) => boolean;
+  /** The claims whose pods only stop, because their folders overlap with a restored one. They are not mounted. */
+  readonly bystanders?: readonly string[];
   /** The timeout for a mount begins then. */
   readonly startAfter?: Promise<unknown>;
   /** A claim of these classes has timed out, so the others are not given as long. */
@@ -66,9 +68,9 @@ export async function recoverGroup(
   session: RecoverySession,
   holds: readonly RecoveryHold[],
 ): Promise<readonly VolumeRestore[]> {
-  const sorted = holds.toSorted(
-    (one, other) => rankByFolder(one.recovery.saved) - rankByFolder(other.recovery.saved),
-  );
+  const sorted = holds
+    .filter(({ claim }) => !session.bystanders?.includes(formatClaim(claim)))
+    .toSorted((one, other) => rankByFolder(one.recovery.saved) - rankByFolder(other.recovery.saved));
   const results: VolumeRestore[] = [];
   const group = holds.map(({ claim }) => formatClaim(claim));
   // Their folders are about to move.
@@ -158,7 +160,12 @@ async function openMember(session: RecoverySession, given: RecoveryHold): Promis
   }
   const writer = await chooseWriter(session, mounted, copy?.source?.user);
   const nested = await listNestedFolders(api, mounted, signal);
-  const content = await inspectContent(session, writer, nested);
+  const found = await inspectContent(session, writer, nested);
+  // An unused tablespace of a database has only folders.
+  const content =
+    findDatabase(recovery.saved.claim.metadata) === undefined
+      ? found
+      : { ...found, hasData: found.hasEntries };
   if (!content.hasData && copy !== undefined) session.onSwap?.();
   return { ...hold, ...content, mounted: writer, nested };
 }

@@ -7,7 +7,8 @@ import { StorageClasses } from "../../kubernetes/model/storage.ts";
 import { known } from "../../spec/known.ts";
 import { findCopy } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions, renewDefinition } from "../../volumes/claims/definitions.ts";
-import { findNesting, listOverlapping } from "../../volumes/claims/overlap.ts";
+import { readBoundVolume } from "../../volumes/claims/mounts.ts";
+import { findNesting, listNestedFolders, listOverlapping } from "../../volumes/claims/overlap.ts";
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
 import {
@@ -46,6 +47,7 @@ export interface ClaimRestore {
   /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
   readonly recoveries: readonly Recovery[];
   readonly effects: readonly Effect[];
+  readonly notes: readonly string[];
   /** The claim exists, and may have data. */
   readonly replaced: boolean;
 }
@@ -60,7 +62,9 @@ export async function planClaimRestore(
   if (storageClass !== undefined) await assertClassExists(api, storageClass, signal);
   // An interrupted run may have deleted claims that still have a hold.
   const waiting = (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved);
-  const live = mergeClaims(await readDefinitions(api, signal), waiting);
+  const live = mergeClaims(await readDefinitions(api, signal), waiting).map((one) =>
+    addNode(one, request.held),
+  );
   const original = [...live, ...definitions].find((one) => nameSaved(one) === source.claim);
   const database =
     formatClaim(claim) === source.claim && original !== undefined && findDatabase(original.claim.metadata);
@@ -113,7 +117,36 @@ export async function planClaimRestore(
     .filter((one) => targets.every((target) => nameSaved(target) !== nameSaved(one)))
     .map((saved) => planOverlapping(request, saved, formatClaim(claim) === source.claim ? existing : []));
   const all = [...recoveries, ...overlapping];
-  return { claim, recoveries: all, effects: listEffects(request, all), replaced: existing.length > 0 };
+  const notes = storageClass === undefined ? await describeKeptFolders({ api, signal }, existing, all) : [];
+  return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
+}
+
+/** A `hostPath` volume without a node affinity and without a pod is where its backup was read. */
+function addNode(saved: SavedClaim, held: readonly Copy[]): SavedClaim {
+  const isOnNode = saved.volume !== undefined && saved.place !== "external";
+  return isOnNode ? { ...saved, node: saved.node ?? findCopy(held, saved)?.node } : saved;
+}
+
+/** Names the folders of other volumes, such as released ones, that a restore leaves as they are. */
+async function describeKeptFolders(
+  { api, signal }: Omit<VolumeAccess, "report">,
+  targets: readonly SavedClaim[],
+  recoveries: readonly Recovery[],
+): Promise<readonly string[]> {
+  const restored = new Set(
+    recoveries.flatMap(({ saved, snapshot }) => (snapshot === undefined ? [] : nameSaved(saved))),
+  );
+  const notes: string[] = [];
+  for (const saved of targets) {
+    const volume = await readBoundVolume({ api, signal }, saved.claim.metadata);
+    const nested =
+      volume === undefined ? [] : await listNestedFolders(api, { volume, node: saved.node }, signal);
+    for (const { claim, folder } of nested.filter((one) => !restored.has(one.claim)))
+      notes.push(
+        `The folder ${folder} of ${nameSaved(saved)} belongs to another volume (${claim}). If it has files, it keeps them.`,
+      );
+  }
+  return notes;
 }
 
 /**
@@ -215,6 +248,7 @@ export async function restoreClaim(
     api,
     pods,
     findCopy: known(recovery).findCopy,
+    bystanders: recoveries.flatMap(({ saved, snapshot }) => (snapshot === undefined ? nameSaved(saved) : [])),
     isGivenUp: () => false,
     stuckClasses: new Set<string>(),
     onSwap,

@@ -45,12 +45,14 @@ export async function freeRepository(run: FreeRun, expired: readonly string[]): 
 }
 
 function prune(run: FreeRun, ...flags: readonly string[]) {
+  return retryPrune(run, ["prune", "--quiet", ...flags]);
+}
+
+function retryPrune(run: FreeRun, args: readonly string[], onStdout?: (chunk: Buffer) => void) {
   const hasEnded = async () => !(await readWriters(run)).isRunning;
   const unlock = async (skipped: ReadonlySet<string>) =>
     skipped.has(hostname()) || runLocalRestic(run, undefined, ["unlock"]).catch(ignoreFailure);
-  return retryLocked(run, { hasEnded, unlock }, () =>
-    runLocalRestic(run, undefined, ["prune", "--quiet", ...flags]),
-  );
+  return retryLocked(run, { hasEnded, unlock }, () => runLocalRestic(run, undefined, args, onStdout));
 }
 
 const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && isFull(error);
@@ -73,16 +75,7 @@ async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
       );
       await prune(run, `--unsafe-recover-no-free-space=${String(getAt(parseJson(config), "id"))}`);
     });
-    // The rest of a partly used pack is copied before the pack is deleted.
-    const { bavail, bsize } = await statfs(folder);
-    await prune(run, `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`).catch((error: unknown) => {
-      if (!lacksRoom(error)) throw error;
-      run.report({
-        type: "warning",
-        message: `${folder} has too little room to rewrite the packs that are only partly used`,
-        hint: "to free more, keep fewer backups with --keep N",
-      });
-    });
+    await repack(run, folder);
   } catch (error) {
     if (!lacksRoom(error)) throw error;
     throw new CastleError("backup/place", {
@@ -90,5 +83,31 @@ async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
       hint: "keep fewer backups with --keep N, or free a few MiB there outside the backups; then run castle backup prune again",
       cause: error,
     });
+  }
+}
+
+/** restic tolerates this much unused data. */
+const MAX_UNUSED_PERCENT = 5;
+
+/** The rest of a partly used pack is copied before the pack is deleted, so each pass makes room for a larger one. */
+async function repack(run: FreeRun, folder: string): Promise<void> {
+  for (let before = Infinity; ; ) {
+    const { bavail, bsize } = await statfs(folder);
+    const args = ["prune", `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`];
+    let output = "";
+    await retryPrune(run, args, (chunk) => (output += String(chunk))).catch((error: unknown) => {
+      if (!lacksRoom(error)) throw error;
+    });
+    const [, size = "some", percent = "100"] = /unused size after prune: (.+) \(([\d.]+)%/.exec(output) ?? [];
+    if (Number(percent) <= MAX_UNUSED_PERCENT) return;
+    if (Number(percent) >= before) {
+      const message = `${folder} has too little room for restic to delete ${size} of data that is mixed with data in use`;
+      return run.report({
+        type: "warning",
+        message,
+        hint: "keep fewer backups with --keep N, or free some space there; then run castle backup prune again",
+      });
+    }
+    before = Number(percent);
   }
 }

@@ -95,7 +95,10 @@ export async function findCandidates(
     affected.find(({ volume }) => volume === claim.spec.volumeName);
   const describe = (saved: SavedClaim, volume: LocatedVolume): Candidate => {
     const places = volume.copies?.flat();
-    const isShared = definitions.some((other) => other !== saved && findNesting(saved, other) === "");
+    // Another claim may supply its data: one with the same folder, or an instance of its database that survives.
+    const isShared =
+      nameInstance(saved) !== undefined ||
+      definitions.some((other) => other !== saved && findNesting(saved, other) === "");
     const isSelected = selected.includes(nameSaved(saved));
     return {
       claim: nameSaved(saved),

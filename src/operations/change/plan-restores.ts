@@ -1,22 +1,18 @@
 import type { CastleContext } from "../../context/context.ts";
-import { findRestic } from "../../context/programs.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../errors/failure.ts";
-import { runStep } from "../../journal/step.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type Effect, findRestore, hasEffect, selectAffected } from "../../lifecycle/effects.ts";
 import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { listAwaitedClaims } from "../../lifecycle/volumes/saved-claims.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
-import { run as runProgram } from "../../support/run.ts";
 import type { OpenCopies } from "../../volumes/claims/copies.ts";
 import { nameSaved } from "../../volumes/claims/definitions.ts";
 import type { LocatedVolume } from "../../volumes/locations.ts";
-import { localResticEnvironment, type VolumeRepository } from "../../volumes/repository.ts";
-import { resticError } from "../../volumes/restic-errors.ts";
 import { createCopyReader } from "./backup-copies.ts";
+import { checkCopies } from "./check-copies.ts";
 import { type Decision, decideRestores, listRestoreEffects } from "./decide-restores.ts";
 import { type Candidate, findCandidates, listEmptied } from "./lost-claims.ts";
 import type { ChangeReview } from "./review.ts";
@@ -55,7 +51,7 @@ export async function planRestores(
       : lost.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true })));
   // An unfinished restore ends with its etcd.
   const current = candidates.map((one): Candidate => (isNewEtcd ? { ...one, recovery: undefined } : one));
-  const decisions = await checkRepositories(
+  const decisions = await checkCopies(
     context,
     await decideRestores(open, castle.backup?.volumes, current),
     lost.length > 0,
@@ -98,56 +94,6 @@ async function listSavedCandidates(
     ({ claim }) => copies === undefined && awaited.every((one) => one.claim !== claim),
   );
   return [...awaited, ...others.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true }))];
-}
-
-const CHECK_TIMEOUT_MS = 600_000;
-/** The snapshots that a command has checked, because it plans again after its question. */
-const checked = new WeakMap<CastleContext, ReadonlySet<string>>();
-
-/** Before data is destroyed, restic checks that the repository has every folder and pack. It does not read the files. */
-async function checkRepositories(
-  context: CastleContext,
-  decisions: readonly Decision[],
-  isDestroying: boolean,
-): Promise<readonly Decision[]> {
-  const copies = decisions.flatMap(({ copy, isLost }) => (isLost === true && copy) || []);
-  const [first] = copies;
-  if (
-    !isDestroying ||
-    first === undefined ||
-    copies.every(({ snapshot }) => checked.get(context)?.has(snapshot))
-  )
-    return decisions;
-  try {
-    await runStep(context.report, { id: "check-repository", title: "Backups of the volumes checked" }, () =>
-      checkRepository(context, first.repository),
-    );
-    checked.set(context, new Set(copies.map(({ snapshot }) => snapshot)));
-    return decisions;
-  } catch (error) {
-    if (!isFailure(error)) throw error;
-    const warning = `The snapshots exist, but castle could not check that their data is complete: ${error.message}`;
-    return decisions.map(({ copy, ...decision }) => {
-      if (copy === undefined) return decision;
-      return error.code === "backup/damaged"
-        ? { ...decision, error, isListed: true }
-        : { ...decision, copy, warnings: [...(decision.warnings ?? []), warning] };
-    });
-  }
-}
-
-async function checkRepository(context: CastleContext, repository: VolumeRepository): Promise<undefined> {
-  const { exitCode, stderr } = await runProgram(
-    await findRestic(context),
-    ["check", "--no-lock", "--quiet"],
-    {
-      env: localResticEnvironment(repository),
-      timeout: CHECK_TIMEOUT_MS,
-      accept: [1],
-      signal: context.signal,
-    },
-  );
-  if (exitCode !== 0) throw resticError(repository, { exitCode, output: stderr });
 }
 
 /** The sentences about data, and the ways to avoid what needs the user's agreement. */

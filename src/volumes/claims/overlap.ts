@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import type { SavedClaim } from "../../backup/contents.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
-import { type Api, get } from "../../kubernetes/model/read.ts";
+import { type Api, find } from "../../kubernetes/model/read.ts";
 import { matchesAffinity } from "../../kubernetes/model/storage.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { findFolder, listAllVolumes, type VolumeObject, volumeShape } from "../foreign.ts";
@@ -13,13 +13,20 @@ export interface NestedFolder {
   readonly folder: string;
 }
 
-/** The path of a folder on a node, or SERVER:PATH for NFS, with a final slash. Undefined for any other volume. */
+/** The path of a folder on a node, or SERVER:PATH on a file server, with a final slash. Undefined for any other volume. */
 function locateFolder(volume: VolumeObject): string | undefined {
   const { nfs, csi } = volume.spec;
-  const { server, share, subdir = "", subDir = subdir } = csi?.volumeAttributes ?? {};
-  const exported = nfs === undefined ? share && `${share}/${subDir}` : String(getAt(nfs, "path"));
-  const [host, path] = exported ? [`${nfs?.server ?? server}:`, exported] : ["", findFolder(volume)];
-  return path === undefined ? undefined : host + posix.join("/", path, "/");
+  // The drivers for NFS and SMB accept these names in any case.
+  const attributes = Object.entries(csi?.volumeAttributes ?? {}).map(
+    ([key, value]) => [key.toLowerCase(), value] as const,
+  );
+  const { server, share, source, subdir = "" } = Object.fromEntries(attributes);
+  const join = (host: string, path: string) => host + posix.join("/", path, subdir, "/");
+  if (nfs !== undefined) return join(`${nfs.server}:`, String(getAt(nfs, "path")));
+  if (server !== undefined && share !== undefined) return join(`${server}:`, share);
+  if (source?.startsWith("//") === true) return join("smb:", source);
+  const folder = findFolder(volume);
+  return folder === undefined ? undefined : join("", folder);
 }
 
 function locateSaved({ volume }: SavedClaim): string | undefined {
@@ -58,7 +65,7 @@ export function rankByFolder(saved: SavedClaim): number {
 /** The folders of other volumes inside this one, outermost first. Released volumes count too. */
 export async function listNestedFolders(
   api: Api,
-  { volume, node }: { readonly volume: VolumeObject; readonly node: string },
+  { volume, node }: { readonly volume: VolumeObject; readonly node: string | undefined },
   signal: AbortSignal,
 ): Promise<readonly NestedFolder[]> {
   const outer = locateFolder(volume);
@@ -69,9 +76,11 @@ export async function listNestedFolders(
     },
   );
   if (inside.length === 0) return [];
-  const host = await get(api, Nodes, { name: node, signal });
+  const host = node === undefined ? undefined : await find(api, Nodes, { name: node, signal });
   return inside
-    .filter(({ spec }) => spec.nodeAffinity === undefined || matchesAffinity(spec, host))
+    .filter(
+      ({ spec }) => host === undefined || spec.nodeAffinity === undefined || matchesAffinity(spec, host),
+    )
     .map(({ claim, folder }) => ({ claim, folder }))
     .toSorted((one, other) => one.folder.length - other.folder.length);
 }

@@ -63,16 +63,22 @@ it.each([
 });
 
 it.each([1, 2, 3, 4, 5, 6])(
-  "keeps the folders of nested claims through a kill at flush number %i",
+  "leaves the folders of nested claims in place through a kill at flush number %i",
   (flush) => {
-    const run =
-      createVolume(`mkdir -p deep/newer empty .castle-incoming/data; echo old | tee file deep/newer/file
-    (cd .castle-incoming/data; mkdir empty own; echo new | tee file empty/file own/file)
-    set -- deep/newer false empty false own true\n${LIST_NESTED}
+    const run = createVolume(`mkdir -p 'deep/[newer]/more' empty .castle-incoming/data
+    echo old | tee file deep/file 'deep/[newer]/file' 'deep/[newer]/more/file'; stat -c %i 'deep/[newer]' >inode
+    (cd .castle-incoming/data; mkdir -m 750 deep empty own; echo new | tee file deep/other empty/file own/file; cp ../../inode .)
+    set -- empty false own true 'deep/[newer]' false 'deep/[newer]/more' false\n${LIST_NESTED}
     mv .castle-incoming/data .castle-complete`);
     expect(run(`n=0; sync() { [ $((n += 1)) != ${flush} ] || kill -9 $$; }; settle`).signal).toBe("SIGKILL");
-    expect(run(`settle; ls -A own; ${LIST}`).stdout).toBe(
-      "./deep/newer/file:old\n./empty/file:new\n./file:new\n",
-    );
+    const check = `[ $(stat -c %i 'deep/[newer]') = $(cat inode) ]; rm inode; stat -c %a deep; ls -A own`;
+    expect(run(`settle; ${check}; ${LIST}`).stdout.trim().split("\n")).toEqual([
+      "750",
+      "./deep/[newer]/file:old",
+      "./deep/[newer]/more/file:old",
+      "./deep/other:new",
+      "./empty/file:new",
+      "./file:new",
+    ]);
   },
 );

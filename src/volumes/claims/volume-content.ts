@@ -26,47 +26,68 @@ const SERVER_FOLDERS = [".zfs", ".snapshot", "#snapshot", "#recycle", "@eaDir"];
 
 export const BASE_BACKUP = "base.tar";
 
-const NESTED = ".castle-incoming/.nested";
+/** These list the folders of other claims that a swap leaves in place, such as ./a/b, and their parents: . and ./a. */
+const [NESTED, PARENTS] = [".castle-incoming/.nested", ".castle-incoming/.parents"];
 const OTHER_ENTRIES = [...RESERVED, ...SERVER_FOLDERS];
 
 /**
  * A volume's top folder cannot be renamed, so its entries are swapped. The name of the folder with the new data shows
- * how far that has come, and `settle` continues from there. Last, it moves back the folders of other claims that
- * `NESTED` lists.
+ * how far that has come, and `settle` continues from there. The folder of another claim may be a mount point or
+ * belong to another user, so `move_around` swaps the other entries of each of its parents. `has_parent` follows no link.
  */
 export const PRELUDE = `
 cd "$VOLUME"
+escape() { printf %s "$1" | sed 's/[][*?\\\\]/\\\\&/g'; }
 entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${OTHER_ENTRIES.map((name) => `! -name '${name}'`).join(" ")} "$@"; }
-has_entries() { found=$(entries "$1") || exit; [ -n "$found" ]; }
+has_entries() { found=$(entries "$@") || exit; [ -n "$found" ]; }
 has_files() {
   top=$1; shift
-  for skipped; do set -- "$@" -o -path "$top/$(printf %s "$skipped" | sed 's/[][*?\\\\]/\\\\&/g')"; shift; done
+  for skipped; do set -- "$@" -o -path "$top/$(escape "$skipped")"; shift; done
   [ -n "$({ find "$top" '(' ${OTHER_ENTRIES.map((name) => `-path './${name}'`).join(" -o ")} "$@" ')' -prune -o ! -type d -print || echo unknown; } | head -n 1)" ]
 }
 move() {
-  [ $(id -u) = 0 ] || entries "$1" -type d ! -perm -200 -exec sh -c 'chmod u+w "$1" && mv "$1" "$0" && chmod u-w "$0/\${1##*/}"' "$2" {} ';'
-  while has_entries "$1"; do entries "$1" -exec sh -c 'mv "$@" "$0"' "$2" {} +; done; sync -f .
+  source=$1 target=$2; shift 2
+  [ $(id -u) = 0 ] || entries "$source" "$@" -type d ! -perm -200 -exec sh -c 'chmod u+w "$1" && mv "$1" "$0" && chmod u-w "$0/\${1##*/}"' "$target" {} ';'
+  while has_entries "$source" "$@"; do entries "$source" "$@" -exec sh -c 'mv "$@" "$0"' "$target" {} +; done; sync -f .
+}
+for_parents() {
+  if [ -f ${PARENTS} ]; then while IFS= read -r parent; do "$@"; done <${PARENTS}; else parent=.; "$@"; fi
+}
+has_parent() {
+  [ -d "$1/$parent" ] || return 1
+  actual=$(cd "$1/$parent" && pwd -P) && base=$(cd "$1" && pwd -P) || exit
+  [ "$actual" = "$base\${parent#.}" ]
+}
+move_around() {
+  old=$1 new=$2; set --
+  has_parent "$old" || return 0
+  for list in ${NESTED} ${PARENTS}; do
+    [ ! -f $list ] || while IFS= read -r kept; do
+      [ "\${kept%/*}" != "$parent" ] || set -- "$@" ! -name "$(escape "\${kept##*/}")"
+    done <$list
+  done
+  mkdir -p "$new/$parent"; move "$old/$parent" "$new/$parent" "$@"
+}
+copy_owner() {
+  has_parent "$1" || return 0
+  { chown $(stat -c %u:%g "$1/$parent") "$parent" && chmod $(stat -c %a "$1/$parent") "$parent"; } || [ $(id -u) != 0 ]
 }
 discard() { rm -rf "$1" 2>/dev/null || { chmod -R u+rwx "$1"; rm -rf "$1"; }; }
 settle() {
   if [ -d .castle-complete ]; then
-    mkdir -p .castle-replaced; move . .castle-replaced; mv .castle-complete .castle-placing; sync -f .
+    mkdir -p .castle-replaced; for_parents move_around . .castle-replaced; mv .castle-complete .castle-placing; sync -f .
   fi
   if [ -d .castle-placing ]; then
-    move .castle-placing .
-    { chown $(stat -c %u:%g .castle-placing) . && chmod $(stat -c %a .castle-placing) .; } || [ $(id -u) != 0 ]
+    for_parents move_around .castle-placing .; for_parents copy_owner .castle-placing
     discard .castle-placing; sync -f .
   fi
-  [ ! -f ${NESTED} ] || while IFS= read -r nested; do
-    [ -d ".castle-replaced/$nested" ] || continue
-    discard "./$nested"; mkdir -p "$(dirname "./$nested")"; mv ".castle-replaced/$nested" "./$nested"; sync -f .
-  done <${NESTED}
   discard .castle-replaced; discard .castle-incoming
 }
 `;
 
 const INSPECT = `
 if has_files . "$@"; then echo data; fi
+if has_entries .; then echo entries; fi
 if [ -e pgdata/global/pg_control ]; then echo control; fi
 if [ -L pgdata/pg_wal ]; then echo wal; fi
 if [ -e pgdata/standby.signal ]; then echo standby; fi`;
@@ -74,6 +95,8 @@ if [ -e pgdata/standby.signal ]; then echo standby; fi`;
 export interface Content {
   /** It has files. Empty folders do not count, because mounting another claim may create them. */
   readonly hasData: boolean;
+  /** It has files or folders. */
+  readonly hasEntries: boolean;
   /** It has the file that a clone of PostgreSQL gets last. */
   readonly isDatabase: boolean;
   /** For PostgreSQL: its write-ahead log is on another volume. */
@@ -98,6 +121,7 @@ export async function inspectContent(
   );
   return {
     hasData: found.includes("data"),
+    hasEntries: found.includes("entries"),
     isDatabase: found.includes("control"),
     needsWal: found.includes("wal"),
     isStandby: found.includes("standby"),
@@ -132,13 +156,24 @@ export interface Copy extends StoredCopy {
 const PREPARE_DATABASE = `mkdir -p ".castle-incoming/$1/pgdata"; chmod $(stat -c %a .) ".castle-incoming/$1"`;
 const FINISH_DATABASE = `chown -R "$2" ".castle-incoming/$1"; chmod 700 ".castle-incoming/$1/pgdata"`;
 
-/** Takes pairs of a folder and whether it is restored next. Any other folder without files gets the outer claim's copy. */
-export const LIST_NESTED = `: >${NESTED}
+/**
+ * Takes pairs of a folder and whether it is restored next, outermost first, and prints those that stay. Any other folder
+ * gets the outer claim's copy, if it has no files and can be moved.
+ */
+export const LIST_NESTED = `mkdir -p .castle-incoming; : >${NESTED}; echo . >${PARENTS}
 while [ $# != 0 ]; do
-  [ "$2" = false ] || mkdir -p "./$1"
-  if [ "$2" = true ] || { [ -d "./$1" ] && has_files "./$1"; }; then printf '%s\\n' "$1" >>${NESTED}; fi
-  shift 2
-done`;
+  folder=./$1 is_restored=$2; shift 2
+  while IFS= read -r kept; do case $folder in "$kept"/*) continue 2;; esac; done <${NESTED}
+  if [ $is_restored = true ]; then mkdir -p "$folder"
+  elif [ ! -d "$folder" ]; then continue
+  elif [ -w "$folder" ] && [ $(stat -c %d "$folder") = $(stat -c %d .) ] && ! has_files "$folder"; then continue
+  fi
+  printf '%s\\n' "$folder" >>${NESTED}
+  while folder=\${folder%/*}; [ "$folder" != . ]; do
+    grep -qxF "$folder" ${PARENTS} || printf '%s\\n' "$folder" >>${PARENTS}
+  done
+done
+cat ${NESTED}`;
 
 interface Write {
   readonly copy: Copy;
@@ -164,6 +199,12 @@ export async function writeContent(
   const incoming = `${via.bind.target}/.castle-incoming`;
   // restic removes the attributes that a snapshot lacks, which NFS refuses for its own.
   const excluded = source?.user === undefined ? ["--exclude-xattr=system.nfs4_*"] : [];
+  const folders = nested.flatMap(({ folder, isRestored }) => [folder, String(isRestored)]);
+  const listKept = async () =>
+    folders.length === 0 ? "" : runOnVolume(access, mounted, PRELUDE + LIST_NESTED, folders);
+  // Their copies would only be discarded.
+  for (const folder of (await listKept()).split("\n").filter(Boolean))
+    excluded.push(`--exclude=/${original.name}${folder.slice(1).replaceAll(/[*?[\\]/g, "\\$&")}`);
   const transfer = isDatabase
     ? {
         args: ["dump", "--no-lock", snapshot, `${volumePath(original)}/${BASE_BACKUP}`],
@@ -186,8 +227,8 @@ export async function writeContent(
         hint: `enlarge the claim, or restore into a new volume: castle volumes restore ${copy.claim} --class CLASS`,
       });
     });
-    const folders = nested.flatMap(({ folder, isRestored }) => [folder, String(isRestored)]);
-    if (folders.length > 0) await runOnVolume(access, mounted, PRELUDE + LIST_NESTED, folders);
+    // A pod may have written to a nested folder during the transfer.
+    await listKept();
     await onSwap();
     await change(
       `${isDatabase ? FINISH_DATABASE : ""}\nsync -f .; mv ".castle-incoming/$1" .castle-complete; settle`,
