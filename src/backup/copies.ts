@@ -4,27 +4,40 @@ import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
 import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isSameOrigin } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
-import { readBackups, type StoredBackup } from "./stored-backups.ts";
+import { readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
 
 export type { StoredCopy };
 
-/** The volumes of these backups, and the kept snapshots of other backups from the same origins, newest first. */
+/** The volumes of these backups, and the snapshots kept on their hypervisors, also under a former cluster ID. Newest first. */
 export async function listCopies(
   storage: BackupStorage,
   castle: string,
   backups: readonly StoredBackup[],
 ): Promise<readonly StoredCopy[]> {
-  const [records, files] = await Promise.all([
+  const [records, fileless, files] = await Promise.all([
     readRecords(storage, castle),
+    readFileless(storage, castle),
     storage.list(`${castle}.volumes/snapshots`),
   ]);
   const stored = new Set(files.map(({ name }) => name));
   const kept = records.filter(
-    ({ origin }) => origin !== undefined && backups.some((backup) => isSameOrigin(backup.origin, origin)),
+    ({ origin }) =>
+      origin !== undefined && backups.some((backup) => backup.origin?.hypervisor === origin.hypervisor),
   );
-  return mergeCopies(backups, kept).map((copy) =>
-    stored.has(copy.snapshot) ? copy : { ...copy, isMissing: true },
+  // A renamed backup may have the last full copy. If the newest one is gone, the owner may have deleted it on purpose.
+  const renamed = mergeCopies(fileless).filter(
+    ({ backup, origin, snapshot, taken }) =>
+      stored.has(snapshot) &&
+      backups.every(({ name }) => name !== backup) &&
+      backups.some(
+        (one) => origin !== undefined && isSameOrigin(one.origin, origin) && one.taken.toISOString() > taken,
+      ),
   );
+  return mergeCopies(backups, [...renamed, ...kept]).map((copy) => ({
+    ...copy,
+    ...(!stored.has(copy.snapshot) && { isMissing: true }),
+    ...(renamed.some(({ snapshot }) => snapshot === copy.snapshot) && { isRenamed: true }),
+  }));
 }
 
 /** Newest first. */
@@ -50,7 +63,7 @@ export function findFullerCopy(
     copy && {
       copy,
       message: `${chosen.claim} has lost most of its data: the backup of ${chosen.taken} has ${describeSize(chosen)}, and that of ${copy.taken} has ${describeSize(copy)}`,
-      hint: `castle volumes restore ${copy.claim} --from ${copy.backup}`,
+      hint: `castle volumes restore ${copy.claim} --from ${copy.backup}${chosen.files === 0 ? "" : " (this replaces the claim's current files; --as NAME keeps them)"}`,
     }
   );
 }
@@ -91,6 +104,8 @@ export async function noteRestore(
 ): Promise<void> {
   const copies = await listCopies(storage, castle, await readBackups(storage, castle));
   const sources = copies.filter(({ snapshot }) => restored.some((one) => one.snapshot === snapshot));
+  for (const source of sources.filter(({ decision }) => decision === "replaced"))
+    await writeRecord(storage, castle, { ...source, decision: undefined });
   for (const copy of copies) {
     const source = sources.find((one) => nameData(one) === nameData(copy) && one.taken < copy.taken);
     const isOpen = copy.origin?.hypervisor === hypervisor && copy.decision === undefined;

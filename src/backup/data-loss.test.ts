@@ -90,3 +90,19 @@ it("compares a database's base backups across a change of its primary", () => {
   const nights = [{ claim: "a/db-1", bytes: 900 * MIB }, ...repeat({ claim: "a/db-2", bytes: 40 * MIB }, 2)];
   expect(backUp(nights, common)).toMatchObject({ kept: [0], named: 0 });
 });
+
+it("reports a loss although the owner has replaced a larger copy with an older one", () => {
+  const about = { claim: "a/photos", node: "w", disk: "1", hook: false, origin: writer };
+  const copies = [0, 43, 13].map(
+    (files, age): StoredCopy => ({
+      ...about,
+      files,
+      bytes: files * MIB,
+      snapshot: `${age}`,
+      backup: `${age}`,
+      taken: new Date((9 - age) * 86_400_000).toISOString(),
+      ...(files === 43 && { decision: "replaced" }),
+    }),
+  );
+  expect(listLosses(copies, "0")).toMatchObject([{ hint: expect.stringContaining("--from 2") }]);
+});

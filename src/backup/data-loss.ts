@@ -41,7 +41,9 @@ export function selectFuller(history: readonly StoredCopy[]): readonly StoredCop
     const lostAt = findLossTime(copy, later);
     const isShrinking = !isTiny(copy) && Date.parse(newest.taken) - Date.parse(copy.taken) < SHRINKING_MS;
     if (lostAt === undefined && !isShrinking) return [];
-    if (later.some((one) => one.files >= copy.files && one.bytes >= copy.bytes)) return [];
+    // A copy that the owner has replaced or released does not stand in for this one.
+    const peers = later.filter(({ decision }) => decision === undefined || decision === copy.decision);
+    if (peers.some((one) => one.files >= copy.files && one.bytes >= copy.bytes)) return [];
     return { ...copy, lostAt };
   });
   return candidates.filter((copy) => {

@@ -24,6 +24,8 @@ const recordShape = heldShape.extend({
 export interface StoredCopy extends Readonly<z.infer<typeof recordShape>> {
   /** The repository lacks the snapshot. */
   readonly isMissing?: boolean;
+  /** Its backup has another name now, or only its list is left. That list keeps the snapshot. */
+  readonly isRenamed?: boolean;
 }
 
 export const keptFolder = (castle: string): string => `${castle}.kept`;

@@ -1,7 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { mergeCopies } from "./copies.ts";
 import { backupFileName, parseBackupName } from "./file-name.ts";
-import { findExpired, findLastCopies } from "./retention.ts";
+import { findExpired, isLastCopy } from "./retention.ts";
 import type { StoredBackup } from "./stored-backups.ts";
 
 const DAY_MS = 86_400_000;
@@ -17,6 +18,10 @@ const gone = (backups: readonly StoredBackup[], retention: Parameters<typeof fin
 
 const newest = (some: readonly StoredBackup[]) => Math.max(...some.map(({ taken }) => taken.getTime()));
 const isProved = (one: StoredBackup) => one.proof !== undefined;
+
+function findLastCopies(older: StoredBackup, backups: readonly StoredBackup[]) {
+  return mergeCopies([older]).flatMap((copy) => (isLastCopy(copy, backups) ? copy.claim : []));
+}
 
 describe("retention", () => {
   it("deletes the backups that neither rule keeps", () => {

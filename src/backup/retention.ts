@@ -44,17 +44,16 @@ export function findExpired(
 }
 
 /**
- * The claims of which this backup may hold the last copy: no newer backup has read them from the same disk, or has found
- * them gone from it. Another data disk counts only if this copy was restored to it, because the claim may have started empty.
+ * Whether this may be the last copy of its data: no newer backup has read the claim from the same disk, or has found
+ * it gone from it. Another disk counts only if this copy was restored to it, because the claim may have started empty.
  * A backup that may lack the claim does not count, because the claim may have moved to a node that failed. Nor does
  * one that excludes it, which an outdated checkout may have taken.
  */
-export function findLastCopies(
-  { taken, volumes }: StoredBackup,
-  backups: readonly StoredBackup[],
-): readonly string[] {
-  const newer = backups.flatMap((other) => (other.taken > taken ? (other.volumes ?? []) : []));
-  return (volumes?.held ?? []).filter((volume) => !isSuperseded(volume, newer)).map(({ claim }) => claim);
+export function isLastCopy(copy: StoredCopy, backups: readonly StoredBackup[]): boolean {
+  const newer = backups.flatMap(({ taken, volumes }) =>
+    taken.toISOString() > copy.taken ? (volumes ?? []) : [],
+  );
+  return !isSuperseded(copy, newer);
 }
 
 /** The newest earlier copy of each claim that this backup lacks, and has not found deleted from its disk. */
@@ -137,7 +136,8 @@ export function planRetention(
   const staying = new Set(judged.map(({ name }) => name).filter((name) => !removed.includes(name)));
   // A fuller copy is recorded at once, because an earlier release may delete its backup.
   const records = own.flatMap((copy) => {
-    const isNeeded = staying.has(copy.backup) ? copy.decision !== undefined : last.has(copy);
+    const isNeeded =
+      staying.has(copy.backup) || copy.isRenamed === true ? copy.decision !== undefined : last.has(copy);
     return fuller.get(copy.snapshot) ?? (isNeeded ? copy : []);
   });
   const recorded = new Set(records.map(({ snapshot }) => snapshot));

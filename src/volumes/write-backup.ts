@@ -88,10 +88,11 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   const name = backupFileName({ castle: draft.manifest.castle, taken: new Date(draft.manifest.taken) });
   const survey = cluster && (await surveyBackup({ ...target, ...cluster }, draft.snapshot));
   const { foreign = [], plan = NO_CLAIMS } = survey ?? {};
+  const described = { ...draft, manifest: { ...draft.manifest, claims: survey?.saved } };
   const usesPods = plan.files.length + plan.databases.length > 0;
   if (cluster?.repository === undefined || (cluster.nodes.length === 0 && !usesPods)) {
     const volumes = { held: [], missing: plan.missing, disks: [], foreign };
-    return commit(target, draft, name, foreign.length + plan.missing.length === 0 ? undefined : volumes);
+    return commit(target, described, name, foreign.length + plan.missing.length === 0 ? undefined : volumes);
   }
   const { api, nodes, repository, selection } = cluster;
   const locked = await lockDisks(api, nodes, signal);
@@ -117,8 +118,7 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
       throw error;
     });
     await releaseHolds(api, leftovers, signal);
-    const manifest = { ...draft.manifest, claims: survey?.saved };
-    const written = await commit(target, { ...draft, manifest }, name, { ...volumes, foreign });
+    const written = await commit(target, described, name, { ...volumes, foreign });
     if (node === undefined) return written;
     await pruneRepository(target, session, node, written.expired);
     if (cluster.rereads === true) await rereadData(session, node, target);

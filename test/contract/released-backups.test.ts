@@ -7,7 +7,7 @@ import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { openBackup } from "../../src/backup/archive.ts";
 import { mergeCopies, type StoredCopy } from "../../src/backup/copies.ts";
-import { type findLastCopies, planRetention } from "../../src/backup/retention.ts";
+import { planRetention } from "../../src/backup/retention.ts";
 import type { StoredBackup } from "../../src/backup/stored-backups.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
@@ -86,13 +86,13 @@ function* takeBackups(events: typeof nights extends fc.Arbitrary<infer Nights> ?
   }
 }
 
-it.each(["de5d05f8", "1aecad24"])(
+it.each(["de5d05f8", "2604a265"])(
   "keeps every last copy that the retention of %s keeps",
   async (commit) => {
     const parent = await mkdtemp(join(tmpdir(), "castle-released-"));
     onTestFinished(() => rm(parent, { recursive: true }));
     const released: {
-      findLastCopies: typeof findLastCopies;
+      findLastCopies: (backup: StoredBackup, all: readonly StoredBackup[]) => string[];
       planRetention: (...args: unknown[]) => {
         removed: string[];
         lastCopies: (StoredBackup & { claims: string[] })[];

@@ -1,6 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { formatEmptyClaims } from "../../operations/restore/empty-claims.ts";
 import { restore, type RestoreOptions } from "../../operations/restore/restore.ts";
+import type { VolumesToRestore } from "../../operations/restore/restore-disks.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { createConfirmation } from "../confirm.ts";
@@ -63,7 +64,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     text: [
       `Cluster ${castle.name} is restored to its state from ${taken}${isComplete ? "" : ", except for the data of some claims"}: ${etcd.objects} objects in ${formatElapsed(milliseconds)}.`,
       ...changes,
-      ...formatVolumeResults(volumes, `${common.place}/${location.name}`),
+      ...formatVolumeResults(volumes, source.volumes),
       ...formatEmptyClaims(emptyClaims),
       ...(healthy && isComplete ? ["The nodes, the platform and all workloads are healthy"] : []),
       ...(healthy ? [] : ["Not everything is healthy yet: castle health"]),
@@ -79,7 +80,10 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
   };
 });
 
-function formatVolumeResults(results: readonly VolumeRestore[], backup: string): readonly string[] {
+function formatVolumeResults(
+  results: readonly VolumeRestore[],
+  restored: VolumesToRestore | undefined,
+): readonly string[] {
   const outcomes = {
     restored: "restored to",
     replaced: "replaced on",
@@ -87,8 +91,10 @@ function formatVolumeResults(results: readonly VolumeRestore[], backup: string):
   };
   return [
     ...results.map(({ source, node, action }) => `Volume ${source.claim} was ${outcomes[action]} ${node}.`),
-    ...(results.some(({ action }) => action === "kept")
-      ? [`To use the backup's data instead: castle volumes restore NAME --from ${backup}`]
+    ...(results.some(
+      ({ action, source }) => action === "kept" && restored?.held.some(({ claim }) => claim === source.claim),
+    )
+      ? [`To use the backup's data instead: castle volumes restore NAME --from ${restored?.backup}`]
       : []),
   ];
 }

@@ -1,10 +1,10 @@
 import { applyRetention, readRetentionPlan } from "../../backup/apply-retention.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
-import type { StoredCopy } from "../../backup/copies.ts";
+import { listCopies, type StoredCopy } from "../../backup/copies.ts";
 import { nameData } from "../../backup/data-loss.ts";
 import { listOfRenamed } from "../../backup/needed-snapshots.ts";
 import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
-import { readBackups, readFileless } from "../../backup/stored-backups.ts";
+import { readBackups, readFileless, type StoredBackup } from "../../backup/stored-backups.ts";
 import { addStoredAccess } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findRestic } from "../../context/programs.ts";
@@ -12,9 +12,11 @@ import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { requireSecret } from "../../secrets/require-secret.ts";
+import { known } from "../../spec/known.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { assertRepositoryOpens, isInitialized, openWithStore } from "../../volumes/repository.ts";
 import { readWriters } from "../../volumes/restic-locks.ts";
+import { listClusterIds } from "../change/backup-copies.ts";
 import { freeRepository } from "./free-repository.ts";
 import { type BackupOptions, openTarget } from "./take-backup.ts";
 
@@ -49,18 +51,35 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
       // A backup writes its list before its file.
       (!isRunning || backups.some((other) => other.taken > taken)),
   );
-  const before = await readRetentionPlan(run, backups, deleted);
-  const released = options.release === undefined ? [] : selectReleased(before.kept, options.release);
-  // Also the other copies before the newest backup, which would take their place.
-  const release = (copy: StoredCopy): StoredCopy =>
-    released.some((one) => nameData(one) === nameData(copy)) && copy.backup !== newest
+  const { release } = options;
+  const formerIds = release === undefined ? [] : (await listClusterIds(store)).filter((id) => id !== cluster);
+  // Under a former ID, only the released snapshots are deleted.
+  const runs = [
+    run,
+    ...formerIds.map((id) => ({ ...run, writer: { ...run.writer, cluster: id }, retention: {} })),
+  ];
+  const plans = await Promise.all(runs.map((one) => readRetentionPlan(one, backups, deleted)));
+  const index = Math.max(
+    0,
+    plans.findIndex(({ kept }) => release !== undefined && kept.some((copy) => isNamed(copy, release))),
+  );
+  const [judge, before] = [known(runs[index]), known(plans[index])];
+  const newest = backups.find((backup) => !before.unjudged.includes(backup));
+  const current = findCurrent(await listCopies(storage, castle.name, backups), newest);
+  const released =
+    release === undefined
+      ? []
+      : selectReleased(
+          before.kept.filter(({ snapshot }) => !current.has(snapshot)),
+          release,
+        );
+  // Also the other copies before the current one, which would take their place.
+  const mark = (copy: StoredCopy): StoredCopy =>
+    released.some((one) => nameData(one) === nameData(copy)) && !current.has(copy.snapshot)
       ? { ...copy, decision: "released" }
       : copy;
-  const newest = backups.find((backup) => !before.unjudged.includes(backup))?.name;
   const plan =
-    released.length === 0
-      ? before
-      : await readRetentionPlan(run, backups, deleted, (all) => all.map(release));
+    released.length === 0 ? before : await readRetentionPlan(judge, backups, deleted, (all) => all.map(mark));
 
   /** @returns the number of snapshots that were deleted */
   const apply = async (): Promise<number> => {
@@ -72,8 +91,25 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
   return { storage, retention, plan, released, deleted: deleted.map(({ name }) => name), apply };
 }
 
+/** The snapshots of the newest backup, and the newest one of each claim that it could not read. */
+function findCurrent(copies: readonly StoredCopy[], newest: StoredBackup | undefined): ReadonlySet<string> {
+  const own = copies.filter(({ origin }) => origin !== undefined && isSameOrigin(newest?.origin, origin));
+  const isUnread = (copy: StoredCopy) =>
+    copy === own.find(({ claim }) => claim === copy.claim) &&
+    newest?.volumes?.missing.some(({ claim, node }) =>
+      claim === undefined ? node === copy.node : claim === copy.claim,
+    );
+  return new Set(
+    own.filter((copy) => copy.backup === newest?.name || isUnread(copy)).map(({ snapshot }) => snapshot),
+  );
+}
+
+function isNamed({ claim }: StoredCopy, name: string): boolean {
+  return claim === name || claim.endsWith(`/${name}`);
+}
+
 function selectReleased(kept: readonly StoredCopy[], name: string): readonly StoredCopy[] {
-  const found = kept.filter(({ claim }) => claim === name || claim.endsWith(`/${name}`));
+  const found = kept.filter((copy) => isNamed(copy, name));
   const { size } = new Set(found.map(({ claim }) => claim));
   if (size === 1) return kept.filter((copy) => found.some((one) => nameData(one) === nameData(copy)));
   const claims = [...new Set((size === 0 ? kept : found).map(({ claim }) => claim))].join(", ");

@@ -80,7 +80,7 @@ export async function listOwnCopies(
   const isOwn = ({ origin }: { readonly origin?: Origin | undefined }) =>
     origin === undefined || owners.some((owner) => isSameOrigin(origin, owner));
   const selectable = new Set(
-    [clusters[0], ...clusters].flatMap((id) => selectBackups(context, described, id)),
+    (clusters.length === 0 ? [undefined] : clusters).flatMap((id) => selectBackups(context, described, id)),
   );
   const backups = described.filter((one) => selectable.has(one) || (named !== undefined && isOwn(one)));
   const copies = (await listCopies(storage, castle.name, backups)).map((copy) => ({
@@ -111,7 +111,7 @@ function putOwnFirst<T extends Pick<Copy, "foreignOrigin">>(copies: readonly T[]
 }
 
 /** The cluster's ID, and those that it had before `rebuild --new-cluster-secrets`. */
-async function listClusterIds(store: SecretStore): Promise<readonly string[]> {
+export async function listClusterIds(store: SecretStore): Promise<readonly string[]> {
   return [...(await readSecrets(store))].flatMap(([name, bundle]) =>
     name === "talos-secrets" || name === formerName(bundle) ? clusterIdentity(bundle).id : [],
   );

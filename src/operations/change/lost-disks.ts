@@ -1,5 +1,5 @@
 import type { HeldVolume } from "../../backup/contents.ts";
-import { findLastCopies } from "../../backup/retention.ts";
+import { isLastCopy } from "../../backup/retention.ts";
 import { addStoredAccess, listWithinTimeout, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
@@ -23,8 +23,7 @@ export async function warnOfLostDisks(
   if (disks === undefined || listNodesWithoutDisk(run.castle, { disks }).length === 0) return;
   const listing = await listWithinTimeout(await addStoredAccess(context, run.store));
   if ("silent" in listing) return;
-  const held = listing.backups.flatMap(({ volumes }) => volumes?.held ?? []);
-  const claims = selectOnDataDisks(held).flatMap(({ claim, node }) =>
+  const claims = selectOnDataDisks(listing.copies).flatMap(({ claim, node }) =>
     disks.some((disk) => disk.node === node) ? [] : claim,
   );
   if (claims.length === 0) return;
@@ -41,16 +40,12 @@ async function listBackedUpVolumes(
   store: SecretStore,
 ): Promise<readonly HeldVolume[]> {
   if (!(await mayHaveVolumeBackups(context, store))) return [];
-  const { backups } = await listOwnCopies(
+  const { backups, copies } = await listOwnCopies(
     context,
     store,
     openBackupStorage(await addStoredAccess(context, store)),
   );
-  const held = backups.flatMap((backup) => {
-    const claims = findLastCopies(backup, backups);
-    return (backup.volumes?.held ?? []).filter(({ claim }) => claims.includes(claim));
-  });
-  return selectOnDataDisks(held);
+  return selectOnDataDisks(copies.filter((copy) => isLastCopy(copy, backups)));
 }
 
 /** The newest entry of each claim, if it was read from one of castle's data disks. @param held the newest first */

@@ -1,3 +1,4 @@
+import { NO_CLAIM } from "../../backup/claims.ts";
 import type { BackupContents } from "../../backup/contents.ts";
 import { findFullerCopy, listCopies } from "../../backup/copies.ts";
 import { isSameOrigin } from "../../backup/origin.ts";
@@ -6,8 +7,10 @@ import { readOrigin } from "../../backup/rotated-secrets.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import type { BackupLocation } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
+import { openSecretStore } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
+import { findRestore } from "../../lifecycle/effects.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
@@ -15,6 +18,8 @@ import { STORAGE_CLASS } from "../../volumes/layout.ts";
 import { sumBytes } from "../../volumes/restore-plan.ts";
 import { openRestoreSource } from "../../volumes/restore-source.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
+import { createCopyReader } from "../change/backup-copies.ts";
+import { decideRestores, listRestoreEffects } from "../change/decide-restores.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 
 export interface VolumeFlags {
@@ -31,20 +36,25 @@ const GIB = 1024 ** 3;
  * @throws CastleError volume/no-storage, backup/…
  */
 export async function checkVolumes(
-  { castle, report }: CastleContext,
+  context: CastleContext,
   { storage, name }: BackupLocation,
   contents: BackupContents,
   { overwriteVolumes, skipVolumes }: VolumeFlags,
 ): Promise<VolumesToRestore | undefined> {
   if (skipVolumes) return undefined;
+  const { castle, report } = context;
   const { held = [], missing = [] } = contents.manifest.volumes ?? {};
+  const path = `${storage.description}/${name}`;
+  const earlier = await findEarlierCopies(context, path, contents);
+  const isSupplied = (claim: string | undefined) =>
+    earlier.some((one) => one.claim === claim && one.copy !== undefined);
   const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
   for (const gap of missing)
     warn(
       `This backup is missing ${describeMissing(gap)}`,
-      gap.storageClass === undefined
-        ? `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`
-        : "if its volume has no data, an earlier backup is used",
+      isSupplied(gap.claim)
+        ? "if its volume has no data, an earlier backup is used"
+        : `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
     );
   const origin = readOrigin(contents);
   const backups = (await readBackups(storage, castle.name)).filter((one) => isSameOrigin(one.origin, origin));
@@ -61,15 +71,23 @@ export async function checkVolumes(
   for (const { claim, backup, taken } of findLeftBehind(
     copies,
     backups.find((one) => one.name === name),
-  ))
+  ).filter((copy) => !isSupplied(copy.claim)))
     warn(
       `This backup lacks ${claim}, which the backup of ${taken} has`,
       `castle volumes restore ${claim} --from ${backup}`,
     );
+  for (const message of new Set(earlier.flatMap(({ warnings = [] }) => warnings)))
+    warn(message, "castle backup list");
   const volumes = {
     held,
-    claims: listClaimsOf({ held, missing }),
-    backup: `${storage.description}/${name}`,
+    earlier: listRestoreEffects(earlier).filter((one) => one.kind === "restore-volume"),
+    claims: [
+      ...new Set([
+        ...listClaimsOf({ held, missing }),
+        ...earlier.map(({ claim }) => claim).filter(isSupplied),
+      ]),
+    ],
+    backup: path,
     overwrite: overwriteVolumes,
   };
   if (held.length === 0)
@@ -98,6 +116,19 @@ export async function checkVolumes(
   }
 }
 
+/** The copies in earlier backups of the claims that this one could not read, or did not select. */
+function findEarlierCopies(context: CastleContext, backup: string, { manifest }: BackupContents) {
+  const { missing = [], foreign = [] } = manifest.volumes ?? {};
+  const unselected = foreign.filter(
+    ({ excluded, reason = "" }) => excluded !== true && !reason.endsWith(NO_CLAIM),
+  );
+  const candidates = [...missing, ...unselected].flatMap(({ claim, storageClass }) =>
+    claim === undefined || storageClass === undefined ? [] : { claim, storageClass },
+  );
+  const open = createCopyReader(context, openSecretStore(context));
+  return decideRestores(() => open(backup), undefined, candidates);
+}
+
 export function formatVolumePlan(volumes: VolumesToRestore | undefined): readonly string[] {
   if (volumes === undefined || volumes.held.length === 0) return [];
   return [
@@ -114,5 +145,7 @@ export function omitRestored(
   volumes: VolumesToRestore | undefined,
 ): readonly string[] {
   const restored = listClaimsOf({ held: [...(volumes?.held ?? [])], missing: [] });
-  return claims.filter((claim) => !restored.includes(claim));
+  return claims.filter(
+    (claim) => !restored.includes(claim) && findRestore(volumes?.earlier ?? [], claim) === undefined,
+  );
 }

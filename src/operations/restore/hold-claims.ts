@@ -27,7 +27,7 @@ const WholePods = { ...Pods, shape: savedPodShape };
  * @param lost the claims whose nodes are new or wiped
  */
 export async function holdRestoredClaims(
-  { effects = [], signal }: CastleRun,
+  { effects = [], recovery: progress, signal }: CastleRun,
   api: KubernetesApi,
   { contents, volumes }: RestoreSource,
   lost: readonly string[],
@@ -41,6 +41,9 @@ export async function holdRestoredClaims(
     ...(contents.manifest.claims?.definitions ?? []),
     ...(await readDefinitions(api, signal)),
   ].filter((one) => names.includes(nameSaved(one)));
+  // A backup that was taken without the API also lists the volumes of deleted claims.
+  for (const name of names)
+    if (definitions.every((one) => nameSaved(one) !== name)) progress?.checked.add(name);
   const recoveries: Recovery[] = [];
   for (const saved of mergeClaims(
     definitions,

@@ -148,7 +148,7 @@ function buildPlan(
       ...affectNodes("restart", kept),
       ...affectNodes("create-machine", selectByState(nodes, "missing")),
       ...affectNodes("join", selectByState(nodes, "missing", "empty")),
-      ...(volumes === undefined ? [] : listVolumeEffects(volumes, taken)),
+      ...(volumes === undefined ? [] : [...listVolumeEffects(volumes, taken), ...volumes.earlier]),
     ],
     wipes,
     finishes: () => true,

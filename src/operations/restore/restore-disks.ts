@@ -7,6 +7,7 @@ import { Nodes } from "../../kubernetes/model/core.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { remove } from "../../kubernetes/model/read.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { Effect } from "../../lifecycle/effects.ts";
 import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { restoreAllVolumes } from "../../lifecycle/volumes/restore-volumes.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
@@ -18,6 +19,8 @@ import { planRestore, type VolumeRestore } from "../../volumes/restore-plan.ts";
 
 export interface VolumesToRestore {
   readonly held: readonly HeldVolume[];
+  /** For the claims that only an earlier backup has. */
+  readonly earlier: readonly Effect[];
   /** The claims that are restored under a hold, and the backup's path or address for that. */
   readonly claims: readonly string[];
   readonly backup: string;

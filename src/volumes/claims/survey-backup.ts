@@ -86,7 +86,7 @@ async function surveyCluster(
   const foreign = [...claims.filter(({ choice }) => choice !== "included").map(describeForeign), ...released];
   const plan = repository === undefined ? NO_CLAIMS : await planClaims(api, claims, signal);
   // Earlier backups may have the claims that an outdated checkout does not select.
-  const others = repository === undefined ? [] : claims.filter((one) => !isOnDataDisk(one));
+  const others = claims.filter((one) => !isOnDataDisk(one));
   const names = new Set([...plan.names, ...others.map(({ claim }) => claim)]);
   if (names.size === 0) return { responds: true, foreign, plan };
   const definitions = (await readDefinitions(api, signal))
