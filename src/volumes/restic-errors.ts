@@ -15,7 +15,7 @@ import {
 export const RESTIC_EXIT = { unreadFiles: 3, noRepository: 10, locked: 11, wrongKey: 12 } as const;
 
 const DAMAGED =
-  /ciphertext verification|invalid data returned|hash does not match|wrong data returned|not found in (?:repository|index)|(?<!bucket |provided )does not exist(?!, skipping)|is damaged|too short|repository contains errors|no matching ID|packs from index missing/i;
+  /ciphertext verification|invalid data returned|hash does not match|wrong data returned|not found in (?:repository|index)|(?<!bucket |provided )does not exist(?!, skipping)|is damaged|too short|repository contains errors|no matching ID|packs from index missing|index is not complete/i;
 const BACKEND =
   /\b(?:Save|Load|Stat|List|Remove)\(|unable to open (?:config|repository)|create repository|client\.\w+Object/;
 const LOCK =
