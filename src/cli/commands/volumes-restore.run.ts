@@ -63,6 +63,7 @@ export const restoreVolume = createCommand(
           const { claim, claims, place, replaced, effects } = method;
           const pods = [...new Set((await listStoppablePods(access, claims)).map(({ pod }) => pod))];
           const { source } = backup;
+          await checkSources(castleContext, backup, effects);
           const state = `the backup${claim === source.claim ? "" : ` of ${source.claim}`} taken at ${source.taken} (${formatBytes(source.bytes)})`;
           const names = claims.map(formatClaim).filter((one) => isOverwritten(effects, one));
           const what = [
@@ -204,10 +205,13 @@ async function openSource(
   present: readonly Claim[],
 ) {
   const store = openSecretStore(context);
-  const { backup: named, foreignOrigin } =
-    from === undefined || from === "newest"
-      ? await findNewest(context, name, present)
-      : { backup: from, foreignOrigin: undefined };
+  const {
+    backup: named,
+    foreignOrigin,
+    outdated,
+  } = from === undefined || from === "newest"
+    ? await findNewest(context, name, present)
+    : { backup: from, foreignOrigin: undefined, outdated: [] };
   const {
     copies = [],
     definitions = [],
@@ -217,10 +221,21 @@ async function openSource(
     copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
   );
   const source = selectHeld(held, name, present, posix.basename(named));
-  await assertSnapshotsExist(source.repository, [source.snapshot]);
-  const fuller = findFullerCopy(copies, source);
-  if (fuller !== undefined) context.report({ type: "warning", message: fuller.message, hint: fuller.hint });
-  return { backup: location, held, definitions, source };
+  return { backup: location, copies, held, definitions, source, outdated };
+}
+
+/** Opens each snapshot that the plan writes, and warns of those that have lost most of their data. */
+async function checkSources(
+  { report }: CastleContext,
+  { held, copies }: Awaited<ReturnType<typeof openSource>>,
+  effects: readonly Effect[],
+): Promise<void> {
+  for (const copy of held) {
+    if (!effects.some((one) => one.kind === "restore-volume" && one.snapshot === copy.snapshot)) continue;
+    await assertSnapshotsExist(copy.repository, [copy.snapshot]);
+    const fuller = findFullerCopy(copies, copy);
+    if (fuller !== undefined) report({ type: "warning", message: fuller.message, hint: fuller.hint });
+  }
 }
 
 async function findNewest(given: CastleContext, name: string, present: readonly Claim[]) {
@@ -236,7 +251,10 @@ async function findNewest(given: CastleContext, name: string, present: readonly 
     const message = `A newer backup of ${other.claim} is not used: it is from another origin, ${other.foreignOrigin}`;
     given.report({ type: "warning", message, hint: `to use it, add --from ${other.backup}` });
   }
-  return { ...newest, backup: `${storage.description}/${newest.backup}` };
+  const outdated = copies.flatMap(({ claim, taken, foreignOrigin }) =>
+    taken > newest.taken && foreignOrigin === newest.foreignOrigin ? claim : [],
+  );
+  return { ...newest, outdated, backup: `${storage.description}/${newest.backup}` };
 }
 
 function selectHeld<T extends HeldVolume>(

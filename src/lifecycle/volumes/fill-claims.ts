@@ -25,6 +25,8 @@ export interface FillSession extends RecoverySession {
   readonly results: VolumeRestore[];
   /** The claims that are recovered together. */
   readonly group: readonly string[];
+  /** The node of one of them, for a folder whose own node is unknown. */
+  readonly node: string | undefined;
 }
 
 /** Restores each claim that has no data, or that the user has asked to overwrite. */

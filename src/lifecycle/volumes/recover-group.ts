@@ -73,6 +73,7 @@ export async function recoverGroup(
     .toSorted((one, other) => rankByFolder(one.recovery.saved) - rankByFolder(other.recovery.saved));
   const results: VolumeRestore[] = [];
   const group = holds.map(({ claim }) => formatClaim(claim));
+  const node = holds.find(({ recovery }) => recovery.saved.node !== undefined)?.recovery.saved.node;
   // Their folders are about to move.
   if (holds.some(({ recovery }) => recovery.overwrites === true))
     await withApiRetry(session, () =>
@@ -83,7 +84,9 @@ export async function recoverGroup(
     );
   for (const owner of new Set(sorted.map(({ recovery }) => nameOwner(recovery.saved)))) {
     const own = sorted.filter(({ recovery }) => nameOwner(recovery.saved) === owner);
-    await withApiRetry(session, () => fillGroup({ ...session, results, group }, own));
+    await withApiRetry(session, () =>
+      fillGroup({ ...session, results, group, node: results[0]?.node ?? node }, own),
+    );
   }
   // Retried separately, because the pods may be writing again.
   await withApiRetry(session, () =>
@@ -130,7 +133,7 @@ const STUCK_TIMEOUT_MS = 30_000;
 /** A CSI driver's answer for a volume that it does not have. While it starts, it may not know the node either. */
 const NOT_FOUND = /code = NotFound desc = (?!(?:(?!volume).)*\bnode\b)/i;
 
-async function openMember(session: RecoverySession, given: RecoveryHold): Promise<Member> {
+async function openMember(session: FillSession, given: RecoveryHold): Promise<Member> {
   const { api, pods, report, signal, startAfter, stuckClasses, timeout } = session;
   // Data that has survived needs no backup.
   const copy = await session.findCopy(formatClaim(given.claim)).catch(ignoreFailure);
@@ -142,7 +145,7 @@ async function openMember(session: RecoverySession, given: RecoveryHold): Promis
   try {
     mounted = await mountClaim(pods, {
       claim,
-      node: recovery.saved.node ?? copy?.node,
+      node: recovery.saved.node ?? copy?.node ?? session.node,
       isWritable: true,
       // The driver's images are pulled first.
       timeout: stuckClasses.has(storageClass) ? STUCK_TIMEOUT_MS : 2 * timeout,

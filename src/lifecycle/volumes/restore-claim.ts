@@ -2,6 +2,9 @@ import type { HeldVolume, SavedClaim } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
+import { Nodes } from "../../kubernetes/model/core.ts";
+import { isReady } from "../../kubernetes/model/meta.ts";
+import { listClaimNames, Pods, UNFINISHED } from "../../kubernetes/model/pod.ts";
 import { type Api, list } from "../../kubernetes/model/read.ts";
 import { StorageClasses } from "../../kubernetes/model/storage.ts";
 import { known } from "../../spec/known.ts";
@@ -34,6 +37,8 @@ export interface ClaimRequest {
   readonly source: Copy;
   /** All volumes of its backup. */
   readonly held: readonly Copy[];
+  /** If castle has chosen the backup: the claims that have a newer one. */
+  readonly outdated: readonly string[];
   /** The backup's path or address, and the claims that it has saved. */
   readonly backup: string;
   readonly definitions: readonly SavedClaim[];
@@ -117,8 +122,39 @@ export async function planClaimRestore(
     .filter((one) => targets.every((target) => nameSaved(target) !== nameSaved(one)))
     .map((saved) => planOverlapping(request, saved, formatClaim(claim) === source.claim ? existing : []));
   const all = [...recoveries, ...overlapping];
+  await assertNodesReady({ api, signal }, all, storageClass === undefined ? existing : []);
   const notes = storageClass === undefined ? await describeKeptFolders({ api, signal }, existing, all) : [];
   return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
+}
+
+/** A node that is down neither stops its pods nor mounts its volumes. @param mounted the claims that keep their volumes */
+async function assertNodesReady(
+  { api, signal }: Omit<VolumeAccess, "report">,
+  recoveries: readonly Recovery[],
+  mounted: readonly SavedClaim[],
+): Promise<void> {
+  const down = (await list(api, Nodes, { signal }))
+    .filter((node) => !isReady(node))
+    .map(({ metadata }) => metadata.name);
+  if (down.length === 0) return;
+  const pods = await list(api, Pods, { fieldSelector: UNFINISHED, signal });
+  for (const { saved } of recoveries) {
+    const { namespace, name } = saved.claim.metadata;
+    const users = pods.filter(
+      (pod) => pod.metadata.namespace === namespace && listClaimNames(pod.spec).includes(name),
+    );
+    const nodes = [
+      ...users.map(({ spec }) => spec.nodeName),
+      ...(mounted.includes(saved) ? [saved.node] : []),
+    ];
+    const node = nodes.find((one) => one !== undefined && down.includes(one));
+    if (node !== undefined)
+      throw new CastleError("volume/unreachable", {
+        message: `${nameSaved(saved)} is used on ${node}, which is not Ready`,
+        hint: "castle status shows which machines are on, and castle up starts what is missing",
+        details: { node },
+      });
+  }
 }
 
 /** A `hostPath` volume without a node affinity and without a pod is where its backup was read. */
@@ -151,14 +187,16 @@ async function describeKeptFolders(
 
 /**
  * The files of a claim inside an overwritten one are part of its data, so the same backup supplies both. Any other claim
- * keeps its files, and only its pods stop. So does a database, which is restored only by its own name.
+ * keeps its files, and only its pods stop. So does one with a newer backup, and a database, which is restored only by its own name.
  */
 function planOverlapping(
-  { backup, held }: ClaimRequest,
+  { backup, held, outdated }: ClaimRequest,
   saved: SavedClaim,
   overwritten: readonly SavedClaim[],
 ): Recovery {
-  const isInside = overwritten.some((outer) => findNesting(outer, saved) !== undefined);
+  const isInside =
+    !outdated.includes(nameSaved(saved)) &&
+    overwritten.some((outer) => findNesting(outer, saved) !== undefined);
   const copy =
     isInside && findDatabase(saved.claim.metadata) === undefined ? findCopy(held, saved) : undefined;
   return copy === undefined

@@ -6,9 +6,12 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { runStep } from "../../journal/step.ts";
 import { readProgress, runPhase, saveProgress } from "./progress.ts";
 import { readFormerKeys } from "../../secrets/former-keys.ts";
+import { requireSecret } from "../../secrets/require-secret.ts";
 import { Secret } from "../../support/secret.ts";
+import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { addPassword, removePasswords } from "../../volumes/passwords.ts";
 import { describeRepository, ensureVolumesKey, replaceVolumesKey } from "../../volumes/repository.ts";
+import { readWriters, retryLocked } from "../../volumes/restic-locks.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { findRestic } from "../../context/programs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
@@ -83,8 +86,15 @@ export const volumeBackupKeyRotation: Rotation = {
     // The first scheduled backup may have created the repository in the meantime.
     await addPassword(local, repository, old);
     await recordSecrets(context, run, ["volumes-key", "former-volumes-keys"]);
+    const cluster = clusterIdentity(await requireSecret(run, "talos-secrets")).id;
+    const session = { repository, writer: { cluster, hypervisor: nameHypervisor(run.castle) } };
+    // A backup that failed in a full location has left its lock.
+    const checks = {
+      hasEnded: async () => !(await readWriters(session)).isRunning,
+      unlock: async () => undefined,
+    };
     const { unknown } = await runStep(report, { id: "old-key", title: "Old password removed" }, async () => ({
-      unknown: await removePasswords(local, repository, old),
+      unknown: await retryLocked(session, checks, () => removePasswords(local, repository, old)),
       detail: describeRepository(place),
     }));
     await saveProgress(store, NAME, {});

@@ -77,8 +77,8 @@ async function attach(pods: TemporaryPods, request: MountRequest, users: readonl
   const { api, signal } = pods;
   const { claim } = request;
   const running = users.find((pod) => pod.status.phase === "Running");
-  const former = (running ?? users[0])?.spec.nodeName ?? request.node;
   const [nodes, bound] = await Promise.all([list(api, Nodes, { signal }), readBoundVolume(pods, claim)]);
+  const former = (running ?? users[0])?.spec.nodeName ?? chooseFormer(nodes, request);
   const folder = bound && findFolder(bound);
   const pinned =
     bound !== undefined && (folder ?? running) !== undefined ? chooseNode(nodes, bound, former) : undefined;
@@ -107,6 +107,12 @@ export async function readBoundVolume(
   return name === undefined
     ? undefined
     : find(api, { ...PersistentVolumes, shape: volumeShape }, { name, signal });
+}
+
+/** A restore whose node is unknown goes to the only node on which pods can start, if there is just one. */
+function chooseFormer(nodes: readonly Node[], { node, isWritable }: MountRequest): string | undefined {
+  const [only, other] = nodes.filter(({ spec }) => spec.taints.length === 0);
+  return node ?? (isWritable && other === undefined ? only?.metadata.name : undefined);
 }
 
 function chooseNode(nodes: readonly Node[], { spec }: VolumeObject, former: string | undefined): string {
