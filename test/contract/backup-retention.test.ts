@@ -136,7 +136,9 @@ describe("retention", { timeout: 180_000 }, () => {
     expect(await backUp()).toMatchObject({ removed: [full.name], losses: [{ claim: "home/photos" }] });
     expect(warnings[0]).toMatch(/home\/photos has lost most of its data: .* 2 files .* 20 files/);
     const last = await backUp();
-    expect(last.losses[0]?.hint).toContain(`castle volumes restore home/photos --from ${full.name},`);
+    expect(last.losses[0]?.hint).toContain(
+      `castle volumes restore home/photos --from ${full.name} (this replaces`,
+    );
     const own = [snapshotOf(last), snapshotOf(last, "notes")];
     expect(new Set(await listSnapshots())).toEqual(new Set([snapshotOf(full), ...own]));
     expect(await list()).toMatchObject({ backups: [{}], kept: [{ backup: full.name }], losses: [{}] });

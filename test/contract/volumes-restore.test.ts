@@ -53,6 +53,10 @@ async function backUp(root?: string) {
     api,
     sh,
     held,
+    effects: held.flatMap(({ claim, snapshot }) => [
+      { kind: "restore-volume", claim, snapshot, taken: "", backup: "" } as const,
+      { kind: "overwrite-volume", claim } as const,
+    ]),
     folder,
     repository: { storage: createFolderStorage(folder), castle: "oak", key: new Secret("key") },
   };
@@ -60,11 +64,11 @@ async function backUp(root?: string) {
 
 describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 240_000 }, () => {
   it("replace data only on request, and only if all of them can be read", async () => {
-    const { api, sh, held, repository } = await backUp();
-    const restore = async (overwrite: boolean) => {
+    const { api, sh, held, effects, repository } = await backUp();
+    const restore = async (overwrite: boolean, planned = effects) => {
       const disks = await readDisks(api, { ...run, nodes: ["oak"] });
       await restoreAllVolumes(
-        { ...run, api, repository, disks, command: "" },
+        { ...run, api, repository, disks, effects: planned, command: "" },
         planRestore(held, { disks, bindings: [], consumers: [] }, overwrite),
       );
     };
@@ -73,6 +77,10 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
     // As a kill between two renames leaves it.
     await sh("echo new >$SHOP/small/rows; rm -r $SHOP/large; mv volumes replaced");
     await restore(false);
+    expect(await readState()).toBe(`new ${folders}`);
+
+    const withoutOverwrite = effects.filter(({ kind }) => kind === "restore-volume");
+    await expect(restore(true, withoutOverwrite)).rejects.toMatchObject({ code: "lifecycle/unplanned" });
     expect(await readState()).toBe(`new ${folders}`);
 
     await restore(true);
@@ -91,14 +99,14 @@ describe.skipIf(!canRunLab)("volumes from a real restic repository", { timeout: 
   });
 
   it("leave the data and the free space of a full disk as they were", async () => {
-    const { api, sh, held, repository } = await backUp();
+    const { api, sh, held, effects, repository } = await backUp();
     await sh('mount -t tmpfs -o size=1500k castle-test "$PWD"');
     try {
       await sh("mkdir -p $SHOP/large; head -c 900000 /dev/zero >$SHOP/large/new");
       const disks = await readDisks(api, { ...run, nodes: ["oak"] });
       const overview = { disks, bindings: [], consumers: [], unreadable: [], claims: [], holds: [] };
       expect(() => held.map((volume) => planOneRestore(overview, volume))).toThrow("shop/large needs");
-      const session = { ...run, api, repository, disks, command: "" };
+      const session = { ...run, api, repository, disks, effects, command: "" };
       await expect(restoreAllVolumes(session, planRestore(held, overview, true))).rejects.toMatchObject({
         code: "volume/disk-full",
       });
