@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { noteRestore } from "../../src/backup/copies.ts";
@@ -17,7 +17,6 @@ import { createCopyReader } from "../../src/operations/change/backup-copies.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import * as clusterIdentity from "../../src/talos/cluster-identity.ts";
-import { DISK_PATH } from "../../src/volumes/layout.ts";
 import * as mover from "../../src/volumes/mover.ts";
 import { listIds, resticEnvironment, type VolumeRepository } from "../../src/volumes/repository.ts";
 import { recordHost } from "../../src/volumes/restic-locks.ts";
@@ -26,7 +25,7 @@ import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { checkOutCommit } from "../fixtures/released-castle.ts";
-import { execLocally } from "./backup/local-exec.ts";
+import { openFolderMover } from "./backup/folder-mover.ts";
 
 // Real restic, sh and commands. The data disk of the node w1 is a folder.
 const restic = await part("restic");
@@ -41,14 +40,8 @@ let root: string;
 let repository: VolumeRepository;
 let warnings: string[];
 
-async function openLocalMover(_: KubernetesApi, command: mover.MoverCommand) {
-  const cwd = join(root, command.node);
-  const env: NodeJS.ProcessEnv = { PATH: `${dirname(restic)}:/usr/bin:/bin`, TMPDIR: root };
-  for (const [name, value] of Object.entries(command.env ?? {}))
-    env[name] = value instanceof Secret ? value.reveal() : value;
-  const args = (command.args ?? []).map((word) => word.replace(DISK_PATH, cwd));
-  return execLocally({ ...command, command: ["sh", "-euc", command.script, "sh", ...args] }, { cwd, env });
-}
+const openLocalMover = (_: KubernetesApi, command: mover.MoverCommand) =>
+  openFolderMover(root, restic, command);
 
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), "castle-retention-"));

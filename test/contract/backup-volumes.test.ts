@@ -1,13 +1,11 @@
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
+import { basename, join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { readBackups } from "../../src/backup/stored-backups.ts";
-import { CastleError } from "../../src/errors/castle-error.ts";
 import type { KubernetesApi } from "../../src/kubernetes/api.ts";
 import * as podExec from "../../src/kubernetes/pod-exec.ts";
 import { run } from "../../src/support/run.ts";
@@ -29,6 +27,7 @@ import { takeSnapshot } from "../../src/volumes/snapshot-volumes.ts";
 import { writeBackup } from "../../src/volumes/write-backup.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
+import { openFolderMover } from "./backup/folder-mover.ts";
 import { execLocally } from "./backup/local-exec.ts";
 
 // Real restic and sh. A node's data disk is a folder, and the cluster has no pods or PersistentVolumes.
@@ -41,15 +40,8 @@ const identity = await generateIdentity();
 let root: string;
 let repository: VolumeRepository;
 
-async function openLocalMover(_: KubernetesApi, command: mover.MoverCommand) {
-  const cwd = join(root, command.node);
-  if (!existsSync(cwd)) throw new CastleError("volume/unreachable", { message: "off" });
-  const env: NodeJS.ProcessEnv = { PATH: `${dirname(restic)}:/usr/bin:/bin`, TMPDIR: root };
-  for (const [name, value] of Object.entries(command.env ?? {}))
-    env[name] = value instanceof Secret ? value.reveal() : value;
-  const args = (command.args ?? []).map((word) => word.replace(DISK_PATH, cwd));
-  return execLocally({ ...command, command: ["sh", "-euc", command.script, "sh", ...args] }, { cwd, env });
-}
+const openLocalMover = (_: KubernetesApi, command: mover.MoverCommand) =>
+  openFolderMover(root, restic, command);
 
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), "castle-volumes-"));
