@@ -49,7 +49,7 @@ export interface RestoreEffect {
   readonly snapshot: string;
   /** When the snapshot was taken, ISO 8601. */
   readonly taken: string;
-  /** The path or address of the backup with which the snapshot was opened. */
+  /** The path or address of the backup that took the snapshot. Retention may have kept only the snapshot. */
   readonly backup: string;
   /** The data may have survived. If the volume has files, it keeps them. */
   readonly ifEmpty?: true;

@@ -212,16 +212,13 @@ async function openSource(
   } = from === undefined || from === "newest"
     ? await findNewest(context, name, present)
     : { backup: from, foreignOrigin: undefined, outdated: [] };
-  const {
-    copies = [],
-    definitions = [],
-    location = named,
-  } = (await createCopyReader(context, store)(named)) ?? {};
+  const { copies = [], definitions = [], place } = (await createCopyReader(context, store)(named)) ?? {};
   const held = copies.flatMap((copy) =>
     copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
   );
   const source = selectHeld(held, name, present, posix.basename(named));
-  return { backup: location, copies, held, definitions, source, outdated };
+  const backup = place === undefined ? named : `${place}/${posix.basename(named)}`;
+  return { backup, copies, held, definitions, source, outdated };
 }
 
 /** Opens each snapshot that the plan writes, and warns of those that have lost most of their data. */

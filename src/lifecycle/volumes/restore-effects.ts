@@ -5,7 +5,7 @@ import type { Copy } from "../../volumes/claims/volume-content.ts";
 import type { Recovery } from "../../volumes/holds.ts";
 import { type Effect, findRestore, isOverwritten, type RestoreEffect } from "../effects.ts";
 
-/** @param backup the path or address of the backup with which the caller has opened the snapshot */
+/** @param backup the path or address of the backup that took the snapshot, which the caller has opened */
 export function toRestoreEffect(
   claim: string,
   { snapshot, taken, foreignOrigin }: Pick<Copy, "snapshot" | "taken" | "foreignOrigin">,

@@ -175,7 +175,7 @@ async function openCopies(
   if (copies.length === 0) return undefined;
   const repository = await openRestoreSource(storage, contents, []);
   return {
-    location: `${storage.description}/${name}`,
+    place: storage.description,
     taken,
     cluster: claims?.cluster,
     definitions: claims?.definitions ?? [],

@@ -13,6 +13,7 @@ import {
 } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { notRestoredError } from "../../lifecycle/volumes/recover-claims.ts";
+import { openForSnapshot } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { listRecoveries, type RecoveryHold } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
@@ -65,7 +66,8 @@ export function createRecovery(
     const error = errors.get(claim);
     if (error !== undefined) throw error;
     if (snapshot === undefined) return undefined;
-    const copy = (await openCopies(backup))?.copies.find((one) => one.snapshot === snapshot);
+    const opened = await openForSnapshot(openCopies, backup, snapshot);
+    const copy = opened?.copies.find((one) => one.snapshot === snapshot);
     if (copy === undefined)
       throw new CastleError("backup/not-found", {
         message: `The snapshot ${snapshot.slice(0, 8)} of ${claim} is no longer in the backups`,

@@ -68,7 +68,7 @@ async function plan(
           definitions: [],
           cluster: undefined,
           taken: "",
-          location: "/backups/newest",
+          place: "/backups",
         });
   const decisions = await decideRestores(open, { exclude }, candidates);
   const effects = listRestoreEffects(decisions);

@@ -1,10 +1,10 @@
 import { findFullerCopy } from "../../backup/copies.ts";
 import type { CastleError } from "../../errors/castle-error.ts";
-import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { isFailure } from "../../errors/failure.ts";
 import type { Effect } from "../../lifecycle/effects.ts";
 import { listOverwrites, toRestoreEffect } from "../../lifecycle/volumes/restore-effects.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
-import { findCopy, type OpenCopies } from "../../volumes/claims/copies.ts";
+import { findCopy, type OpenCopies, openForSnapshot } from "../../volumes/claims/copies.ts";
 import { listOverlapping } from "../../volumes/claims/overlap.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
 import { assertSnapshotsExist } from "../../volumes/repository.ts";
@@ -13,7 +13,7 @@ import type { Candidate } from "./lost-claims.ts";
 
 /** What one claim gets. Without `copy` and `error`, it is excluded or in no backup. */
 export interface Decision extends Candidate {
-  /** Its snapshot, which has been opened, and the backup that has opened it. */
+  /** Its snapshot, which has been opened, and the path or address of the backup that took it. */
   readonly copy?: Copy & { readonly location: string };
   /** Why the backups cannot be read. */
   readonly error?: CastleError;
@@ -63,17 +63,12 @@ async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Deci
 
 async function choose(open: OpenCopies, { claim, saved, recovery }: Candidate) {
   const { backup, source, snapshot } = recovery ?? {};
-  const { copies = [], location = "" } =
-    (await open(backup).catch(async (error: unknown) => {
-      // Retention may have deleted the backup's file since the hold was placed.
-      const newest = snapshot === undefined ? undefined : await open().catch(ignoreFailure);
-      if (newest?.copies.some((one) => one.snapshot === snapshot) === true) return newest;
-      throw error;
-    })) ?? {};
+  const { copies = [], place = "" } = (await openForSnapshot(open, backup, snapshot)) ?? {};
+  const locate = (copy: Copy) => ({ ...copy, location: `${place}/${copy.backup}` });
   const named = copies.find((one) =>
     snapshot === undefined ? one.claim === source : one.snapshot === snapshot,
   );
-  if (named !== undefined) return { copy: { ...named, foreignOrigin: undefined, location } };
+  if (named !== undefined) return { copy: locate({ ...named, foreignOrigin: undefined }) };
   const select = (all: readonly Copy[]) =>
     saved === undefined
       ? all.find((one) => one.claim === claim || one.covers?.includes(claim))
@@ -87,14 +82,14 @@ async function choose(open: OpenCopies, { claim, saved, recovery }: Candidate) {
     other === undefined
       ? []
       : [`A newer backup of ${claim} is not used: it is from another origin, ${other.foreignOrigin}.`];
-  if (fuller === undefined) return { copy: { ...newest, location }, warnings };
+  if (fuller === undefined) return { copy: locate(newest), warnings };
   // The application may have written the files that are left, and no other copy has those.
   if (newest.files > 0)
     warnings.push(
       `${fuller.message}. The newer copy is restored; to get the older one instead: ${fuller.hint}`,
     );
   else warnings.push(`${fuller.message}. The older copy is restored.`);
-  return { copy: { ...newest, ...(newest.files === 0 && fuller.copy), location }, warnings };
+  return { copy: locate({ ...newest, ...(newest.files === 0 && fuller.copy) }), warnings };
 }
 
 /** The mount points of a node's system disk. */

@@ -1,4 +1,5 @@
 import type { BackupVolumes, HeldVolume, SavedClaim } from "../../backup/contents.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { findDatabase, isExcluded } from "../selection.ts";
@@ -12,12 +13,29 @@ export interface Copies {
   /** The UID of the cluster that had the claims. */
   readonly cluster: string | undefined;
   readonly taken: string;
-  /** The backup's path or address. */
-  readonly location: string;
+  /** The path or address of the folder that has the backups. */
+  readonly place: string;
 }
 
 /** @param backup a name, a path, or an address; by default the newest. Undefined: there is none. @throws CastleError backup/… */
 export type OpenCopies = (backup?: string) => Promise<Copies | undefined>;
+
+/**
+ * Opens the backup for which a plan or a hold has recorded this snapshot. If that cannot be opened or lacks the snapshot, for example
+ * because retention has deleted it since, the newest backup may still reach it. @throws CastleError backup/…
+ */
+export async function openForSnapshot(
+  open: OpenCopies,
+  backup: string | undefined,
+  snapshot: string | undefined,
+): Promise<Copies | undefined> {
+  const hasIt = (opened: Copies | undefined) =>
+    opened?.copies.some((one) => one.snapshot === snapshot) === true;
+  const named = open(backup);
+  if (snapshot === undefined || hasIt(await named.catch(ignoreFailure))) return named;
+  const newest = await open().catch(ignoreFailure);
+  return hasIt(newest) ? newest : named;
+}
 
 /** A base backup serves every claim of its database, also one that was created later. */
 export function findCopy<T extends HeldVolume>(copies: readonly T[], saved: SavedClaim): T | undefined {
