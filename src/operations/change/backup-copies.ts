@@ -87,10 +87,11 @@ export async function listOwnCopies(
     ...copy,
     foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
   }));
-  return {
-    backups: [...backups.filter(isOwn), ...backups.filter((one) => !isOwn(one))],
-    copies: putOwnFirst(copies),
-  };
+  const own = backups.filter(isOwn);
+  const all = [...own, ...backups.filter((one) => !isOwn(one))];
+  // Another cluster's file may need another identity, so it is not used to open this cluster's snapshots.
+  const keySources = own.length > 0 && copies.some(isOwn) ? own : all;
+  return { backups: all, keySources, copies: putOwnFirst(copies) };
 }
 
 /** Keeps the next backup from reporting a restored older snapshot as a loss of data. A failure only leaves that report. */
@@ -127,7 +128,8 @@ async function readCopies(
   const storage =
     (backup === undefined ? undefined : await findStorage(context, backup)) ?? openBackupStorage(context);
   const listed = await listOwnCopies(context, store, storage);
-  const newest = listed.backups.find(mayHaveClaims)?.name ?? (listed.copies[0] && listed.backups[0]?.name);
+  const newest =
+    listed.keySources.find(mayHaveClaims)?.name ?? (listed.copies[0] && listed.keySources[0]?.name);
   const name = backup === undefined ? newest : posix.basename(backup);
   if (name === undefined) return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
   const place = { storage, name, newest, isNamed: backup !== undefined };
