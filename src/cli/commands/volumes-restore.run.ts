@@ -25,6 +25,7 @@ import { isSameClaim, resolveClaim } from "../../volumes/names.ts";
 import { listVolumes, type Overview } from "../../volumes/overview.ts";
 import { parseHeldClaim } from "../../volumes/restore-plan.ts";
 import { assertSnapshotsExist } from "../../volumes/repository.ts";
+import { locateBackup } from "../../volumes/claims/copies.ts";
 import { listStoppablePods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, type ResultOf } from "../output.ts";
@@ -212,13 +213,12 @@ async function openSource(
   } = from === undefined || from === "newest"
     ? await findNewest(context, name, present)
     : { backup: from, foreignOrigin: undefined, outdated: [] };
-  const { copies = [], definitions = [], place } = (await createCopyReader(context, store)(named)) ?? {};
+  const { copies = [], definitions = [] } = (await createCopyReader(context, store)(named)) ?? {};
   const held = copies.flatMap((copy) =>
     copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
   );
   const source = selectHeld(held, name, present, posix.basename(named));
-  const backup = place === undefined ? named : `${place}/${posix.basename(named)}`;
-  return { backup, copies, held, definitions, source, outdated };
+  return { backup: locateBackup(source), copies, held, definitions, source, outdated };
 }
 
 /** Opens each snapshot that the plan writes, and warns of those that have lost most of their data. */

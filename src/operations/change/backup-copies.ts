@@ -177,7 +177,6 @@ async function openCopies(
   if (copies.length === 0) return undefined;
   const repository = await openRestoreSource(storage, contents, []);
   return {
-    place: storage.description,
     taken,
     cluster: claims?.cluster,
     definitions: claims?.definitions ?? [],

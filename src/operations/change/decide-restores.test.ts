@@ -68,7 +68,6 @@ async function plan(
           definitions: [],
           cluster: undefined,
           taken: "",
-          place: "/backups",
         });
   const decisions = await decideRestores(open, { exclude }, candidates);
   const effects = listRestoreEffects(decisions);

@@ -4,7 +4,7 @@ import { isFailure } from "../../errors/failure.ts";
 import type { Effect } from "../../lifecycle/effects.ts";
 import { listOverwrites, toRestoreEffect } from "../../lifecycle/volumes/restore-effects.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
-import { findCopy, type OpenCopies, openForSnapshot } from "../../volumes/claims/copies.ts";
+import { findCopy, locateBackup, type OpenCopies, openForSnapshot } from "../../volumes/claims/copies.ts";
 import { listOverlapping } from "../../volumes/claims/overlap.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
 import { assertSnapshotsExist } from "../../volumes/repository.ts";
@@ -13,8 +13,8 @@ import type { Candidate } from "./lost-claims.ts";
 
 /** What one claim gets. Without `copy` and `error`, it is excluded or in no backup. */
 export interface Decision extends Candidate {
-  /** Its snapshot, which has been opened, and the path or address of the backup that took it. */
-  readonly copy?: Copy & { readonly location: string };
+  /** Its snapshot, which has been opened. */
+  readonly copy?: Copy;
   /** Why the backups cannot be read. */
   readonly error?: CastleError;
   /** With `error`: a backup is known to list the claim. */
@@ -63,12 +63,11 @@ async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Deci
 
 async function choose(open: OpenCopies, { claim, saved, recovery }: Candidate) {
   const { backup, source, snapshot } = recovery ?? {};
-  const { copies = [], place = "" } = (await openForSnapshot(open, backup, snapshot)) ?? {};
-  const locate = (copy: Copy) => ({ ...copy, location: `${place}/${copy.backup}` });
+  const { copies = [] } = (await openForSnapshot(open, backup, snapshot)) ?? {};
   const named = copies.find((one) =>
     snapshot === undefined ? one.claim === source : one.snapshot === snapshot,
   );
-  if (named !== undefined) return { copy: locate({ ...named, foreignOrigin: undefined }) };
+  if (named !== undefined) return { copy: { ...named, foreignOrigin: undefined } };
   const select = (all: readonly Copy[]) =>
     saved === undefined
       ? all.find((one) => one.claim === claim || one.covers?.includes(claim))
@@ -82,14 +81,14 @@ async function choose(open: OpenCopies, { claim, saved, recovery }: Candidate) {
     other === undefined
       ? []
       : [`A newer backup of ${claim} is not used: it is from another origin, ${other.foreignOrigin}.`];
-  if (fuller === undefined) return { copy: locate(newest), warnings };
+  if (fuller === undefined) return { copy: newest, warnings };
   // The application may have written the files that are left, and no other copy has those.
   if (newest.files > 0)
     warnings.push(
       `${fuller.message}. The newer copy is restored; to get the older one instead: ${fuller.hint}`,
     );
   else warnings.push(`${fuller.message}. The older copy is restored.`);
-  return { copy: locate({ ...newest, ...(newest.files === 0 && fuller.copy) }), warnings };
+  return { copy: { ...newest, ...(newest.files === 0 && fuller.copy) }, warnings };
 }
 
 /** The mount points of a node's system disk. */
@@ -116,7 +115,7 @@ export function listRestoreEffects(decisions: readonly Decision[]): readonly Eff
     ...held.map(({ claim, copy, recovery, isErased }): Effect => {
       if (copy === undefined) return { kind: "check-volume", claim };
       const isGone = isErased?.(copy.node) === true && SYSTEM_DISK.has(copy.source?.mountPoint ?? "");
-      return toRestoreEffect(claim, copy, copy.location, {
+      return toRestoreEffect(claim, copy, locateBackup(copy), {
         ifEmpty: !isGone && recovery?.overwrites !== true,
       });
     }),

@@ -1,5 +1,5 @@
 import type { BackupVolumes, HeldVolume, SavedClaim } from "../../backup/contents.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { findDatabase, isExcluded } from "../selection.ts";
@@ -13,28 +13,31 @@ export interface Copies {
   /** The UID of the cluster that had the claims. */
   readonly cluster: string | undefined;
   readonly taken: string;
-  /** The path or address of the folder that has the backups. */
-  readonly place: string;
 }
 
 /** @param backup a name, a path, or an address; by default the newest. Undefined: there is none. @throws CastleError backup/… */
 export type OpenCopies = (backup?: string) => Promise<Copies | undefined>;
 
 /**
- * Opens the backup for which a plan or a hold has recorded this snapshot. If that cannot be opened or lacks the snapshot, for example
- * because retention has deleted it since, the newest backup may still reach it. @throws CastleError backup/…
+ * Opens the backup for which a plan or a hold has recorded this snapshot. If that fails, for example because retention has deleted
+ * its file since, the newest backup may still reach the snapshot. @throws CastleError backup/…
  */
-export async function openForSnapshot(
+export function openForSnapshot(
   open: OpenCopies,
   backup: string | undefined,
   snapshot: string | undefined,
 ): Promise<Copies | undefined> {
-  const hasIt = (opened: Copies | undefined) =>
-    opened?.copies.some((one) => one.snapshot === snapshot) === true;
-  const named = open(backup);
-  if (snapshot === undefined || hasIt(await named.catch(ignoreFailure))) return named;
-  const newest = await open().catch(ignoreFailure);
-  return hasIt(newest) ? newest : named;
+  return open(backup).catch(async (error: unknown) => {
+    if (snapshot === undefined || !isFailure(error)) throw error;
+    const newest = await open().catch(ignoreFailure);
+    if (newest?.copies.some((one) => one.snapshot === snapshot) === true) return newest;
+    throw error;
+  });
+}
+
+/** The path or address of the backup that took this copy. Its file may have expired. */
+export function locateBackup({ repository, backup }: Copy): string {
+  return `${repository.storage.description}/${backup}`;
 }
 
 /** A base backup serves every claim of its database, also one that was created later. */
