@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath, kill } from "node:process";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { identify } from "./process-identity.ts";
 import { runProgram } from "./program.ts";
 
@@ -25,24 +25,29 @@ it("tolerates a program that does not read its input", async () => {
 });
 
 it("at the timeout, also terminates child processes that hold the program's pipes", async () => {
-  const end = await shell("sleep 600 & echo $!; wait", { timeout: 200 });
-  expect(end).toMatchObject({ stopped: "late", exitCode: undefined, endedBy: "SIGTERM" });
-  expect(await identify(Number(end?.stdout.toString()))).toBeUndefined();
+  const { cwd, waitForChild } = await createChildFolder();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const running = shell("sleep 600 & echo $! > child; wait", { cwd });
+  const child = await waitForChild();
+  expect(await identify(child)).toBeDefined();
+  vi.advanceTimersToNextTimer();
+  expect(await running).toMatchObject({ stopped: "late", exitCode: undefined, endedBy: "SIGTERM" });
+  // The kernel closes the pipes of an exiting process first, so the child can still be listed as running.
+  await expect.poll(() => identify(child)).toBeUndefined();
 });
 
 it("kills a program that ignores SIGTERM, and does not wait for its detached children", async () => {
   const { signal, abort } = interruption();
-  const folder = await mkdtemp(join(tmpdir(), "castle-program-"));
-  onTestFinished(() => rm(folder, { recursive: true }));
+  const { cwd, waitForChild } = await createChildFolder();
   const script = `process.on("SIGTERM", () => {});
     const { pid } = child_process.spawn("sleep", ["600"], { detached: true, stdio: "inherit" });
     fs.writeFileSync("child", String(pid));`;
-  const running = runProgram(execPath, ["-e", script], { cwd: folder, timeout: 60_000, signal });
-  const readChild = async () => Number(await readFile(join(folder, "child"), "utf8"));
-  await expect.poll(readChild).toBeGreaterThan(0);
+  const running = runProgram(execPath, ["-e", script], { cwd, timeout: 60_000, signal });
+  const child = await waitForChild();
   abort();
   expect(await running).toMatchObject({ stopped: "interrupted", endedBy: "SIGKILL" });
-  kill(await readChild(), "SIGKILL");
+  kill(child, "SIGKILL");
 });
 
 it("stops a program when it is interrupted, even before it has started", async () => {
@@ -56,4 +61,16 @@ it("stops a program when it is interrupted, even before it has started", async (
 function interruption() {
   const controller = new AbortController();
   return { signal: controller.signal, abort: () => controller.abort() };
+}
+
+/** A folder in which a program writes its child's pid to the file `child`. */
+async function createChildFolder() {
+  const cwd = await mkdtemp(join(tmpdir(), "castle-program-"));
+  onTestFinished(() => rm(cwd, { recursive: true }));
+  const readChild = async () => Number(await readFile(join(cwd, "child"), "utf8"));
+  const waitForChild = async () => {
+    await expect.poll(readChild).toBeGreaterThan(0);
+    return readChild();
+  };
+  return { cwd, waitForChild };
 }
