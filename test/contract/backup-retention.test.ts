@@ -1,107 +1,38 @@
-import { randomBytes } from "node:crypto";
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { copyFile, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { generateIdentity, identityToRecipient } from "age-encryption";
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { noteRestore } from "../../src/backup/copies.ts";
-import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { documents } from "../../src/cli/documents.ts";
-import * as programs from "../../src/context/programs.ts";
 import * as secretStore from "../../src/context/secret-store.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
-import type { StepEvent } from "../../src/journal/step.ts";
-import type { KubernetesApi } from "../../src/kubernetes/api.ts";
-import * as podExec from "../../src/kubernetes/pod-exec.ts";
 import { createCopyReader } from "../../src/operations/change/backup-copies.ts";
 import { run } from "../../src/support/run.ts";
-import { Secret } from "../../src/support/secret.ts";
-import * as clusterIdentity from "../../src/talos/cluster-identity.ts";
-import * as mover from "../../src/volumes/mover.ts";
-import { listIds, resticEnvironment, type VolumeRepository } from "../../src/volumes/repository.ts";
+import { listIds, resticEnvironment } from "../../src/volumes/repository.ts";
 import { recordHost } from "../../src/volumes/restic-locks.ts";
-import { type WrittenBackup, writeBackup } from "../../src/volumes/write-backup.ts";
-import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
-import { memoryStore } from "../fixtures/memory-store.ts";
-import { canRunLab, part } from "../fixtures/parts.ts";
+import { fakeTerminal } from "../fixtures/cli-context.ts";
+import { canRunLab } from "../fixtures/parts.ts";
 import { checkOutCommit } from "../fixtures/released-castle.ts";
-import { openFolderMover } from "./backup/folder-mover.ts";
+import {
+  api,
+  backUp,
+  command,
+  fill,
+  identity,
+  inPlace,
+  listSnapshots,
+  repository,
+  restic,
+  root,
+  runRestic,
+  setUp,
+  signal,
+  snapshotOf,
+  succeed,
+  warnings,
+  writer,
+} from "./backup/folder-cluster.ts";
 
-// Real restic, sh and commands. The data disk of the node w1 is a folder.
-const restic = await part("restic");
-// oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only lists are requested
-const api = { call: async () => ({ status: 200, body: { items: [] } }) } as unknown as KubernetesApi;
-const { signal } = new AbortController();
-const identity = await generateIdentity();
-const writer = { cluster: "id", hypervisor: "lab:fort" };
-const SPEC = "castle: fort\nhypervisor: lab\n";
-const key = new Secret("the key");
-let root: string;
-let repository: VolumeRepository;
-let warnings: string[];
-
-const openLocalMover = (_: KubernetesApi, command: mover.MoverCommand) =>
-  openFolderMover(root, restic, command);
-
-beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "castle-retention-"));
-  repository = { storage: createFolderStorage(join(root, "fort.backups")), castle: "fort", key };
-  warnings = [];
-  await writeFile(join(root, "castle.yaml"), SPEC);
-  const store = memoryStore();
-  await store.put({ "talos-secrets": new Secret("bundle"), "volumes-key": key });
-  vi.spyOn(secretStore, "openSecretStore").mockReturnValue(store);
-  vi.spyOn(clusterIdentity, "clusterIdentity").mockReturnValue({ id: writer.cluster, authority: "" });
-  vi.spyOn(programs, "findRestic").mockResolvedValue(restic);
-  vi.spyOn(mover, "openInMover").mockImplementation(openLocalMover);
-  vi.spyOn(mover, "runInMover").mockImplementation(
-    async (...call) => (await podExec.collectOutput(await openLocalMover(...call))).stdout,
-  );
-  vi.spyOn(mover, "listMovers").mockResolvedValue([{ node: "w1", pod: "mover-now", ready: true }]);
-});
-afterEach(() => rm(root, { recursive: true }));
-
-const inPlace = (name: string) => join(root, "fort.backups", name);
-const report = (event: StepEvent) => void (event.type === "warning" && warnings.push(event.message));
-const listSnapshots = () => listIds(repository, "snapshots");
-const snapshotOf = ({ volumes }: WrittenBackup, name = "photos") =>
-  volumes?.held.find(({ claim }) => claim === `home/${name}`)?.snapshot ?? "";
-const runRestic = (...args: string[]) =>
-  run(restic, [...args, "--no-cache"], { env: resticEnvironment(repository) });
-
-/** Replaces the claim's files with new ones. */
-async function fill(name: string, files: number, bytes = 10_000) {
-  const folder = join(root, "w1/volumes/home", name);
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder, { recursive: true });
-  for (let index = 0; index < files; index++) await writeFile(join(folder, `${index}`), randomBytes(bytes));
-}
-
-/** As the schedule does it, without an identity. */
-async function backUp(retention: { count?: number } = { count: 1 }) {
-  const about = { authority: "", talos: "", kubernetes: "", etcd: { revision: "1", objects: 0 } };
-  const recipient = await identityToRecipient(identity);
-  const cluster = { api, nodes: ["w1"], repository };
-  return writeBackup(
-    { ...repository, ...writer, retention, recipient, cluster, report, now: () => new Date(), signal },
-    {
-      manifest: { format: 1, castle: "fort", cluster: "id", taken: new Date().toISOString(), ...about },
-      snapshot: Buffer.of(),
-      configuration: { spec: SPEC, files: new Map(), secrets: new Map([["volumes-key", key]]) },
-    },
-  );
-}
-
-function command(line: string) {
-  const env = { HOME: root, CASTLE_AGE_IDENTITY: identity };
-  return castle({ cwd: root, env, now: () => new Date() }, ...line.split(" "));
-}
-
-async function succeed(line: string): Promise<string> {
-  const { exit, stdout, stderr } = await command(line);
-  expect({ exit: exit ?? 0, stderr }).toMatchObject({ exit: 0 });
-  return stdout;
-}
+beforeEach(setUp);
 
 const list = async () => documents.CastleBackups.parse(JSON.parse(await succeed("backup list -o json")));
 
@@ -225,80 +156,19 @@ describe("retention", { timeout: 180_000 }, () => {
   });
 });
 
-async function mountSmall() {
-  const folder = await mkdtemp(join(tmpdir(), "castle-full-"));
-  await run("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", folder]);
-  onTestFinished(() => run("umount", [folder]).then(() => rm(folder, { recursive: true })));
-  repository = { ...repository, storage: createFolderStorage(folder) };
-  const fillUp = () =>
-    writeFile(join(folder, randomBytes(4).toString("hex")), Buffer.alloc(9e6)).catch(() => undefined);
-  const readFree = () => statfs(folder).then(({ bavail, bsize }) => bavail * bsize);
-  return { folder, fillUp, readFree };
+async function leaveLock(host: string, owners: readonly (typeof writer)[]) {
+  await fill("photos", 1);
+  await backUp();
+  for (const owner of owners) await recordHost({ repository, writer: owner }, host);
+  const script = `hostname $1; $0 backup --no-cache --stdin-from-command -- sh -c 'kill -9 $PPID' || true`;
+  await run("unshare", ["--uts", "sh", "-ec", script, restic, host], {
+    env: resticEnvironment(repository),
+  });
+  expect(await listIds(repository, "locks")).toHaveLength(1);
 }
-
-describe.skipIf(!canRunLab)("a full location", { timeout: 180_000 }, () => {
-  it("is freed without a cluster, and keeps the last full copy", async () => {
-    const { folder, fillUp, readFree } = await mountSmall();
-    await fill("photos", 20);
-    await fill("films", 1, 2e6);
-    const full = await backUp({});
-    await fill("photos", 0);
-    for (const _ of [1, 2]) await fill("films", 1, 2e6).then(() => backUp({}));
-    await fill("films", 1, 3e6);
-    const hint = expect.stringContaining("castle backup prune");
-    await expect(backUp()).rejects.toMatchObject({ code: "backup/place", hint });
-    await fillUp();
-    await expect(backUp()).rejects.toMatchObject({ code: "backup/place", hint });
-    expect(await readFree()).toBe(0);
-    await succeed(`backup prune --to ${folder}`);
-    await fillUp();
-    expect((await command(`backup prune --to ${folder}`)).stderr).toMatch(/too little room.*\n.*--keep N/);
-    await succeed(`backup prune --to ${folder} --keep 1`);
-    expect(await readFree()).toBeGreaterThan(3.9e6);
-    expect((await backUp()).volumes?.missing).toEqual([]);
-    expect(await listSnapshots()).toContain(snapshotOf(full));
-    await runRestic("check", "--read-data");
-  });
-
-  it("says so if unused data is mixed with data that it has no room to copy", async () => {
-    const { folder, fillUp } = await mountSmall();
-    await fill("photos", 60, 1e5);
-    await backUp({});
-    const photos = join(root, "w1/volumes/home/photos");
-    for (const name of (await readdir(photos)).slice(40)) await rm(join(photos, name));
-    await backUp({});
-    await succeed(`backup prune --to ${folder} --release home/photos --yes`);
-    await fillUp();
-    const { exit = 0, stderr } = await command(`backup prune --to ${folder} --keep 1`);
-    expect([exit, stderr]).toEqual([
-      0,
-      expect.stringMatching(/too little room for restic to delete [\d.]+ MiB/),
-    ]);
-  });
-
-  it("is freed if there is no room for a second index", async () => {
-    const { folder, fillUp, readFree } = await mountSmall();
-    for (const _ of [1, 2]) await fill("photos", 3_000, 500).then(() => backUp({}));
-    await fillUp();
-    const { exit = 0, stderr } = await command(`backup prune --to ${folder} --keep 1`);
-    expect([exit, stderr]).toEqual([0, expect.stringContaining("no room for a second index")]);
-    expect(await readFree()).toBeGreaterThan(1.5e6);
-    await runRestic("check", "--read-data");
-  });
-});
 
 describe.skipIf(!canRunLab)("the lock of a mover", { timeout: 180_000 }, () => {
   const copy = { ...writer, hypervisor: "proxmox:drill" };
-  async function leaveLock(host: string, owners: readonly (typeof writer)[]) {
-    await fill("photos", 1);
-    await backUp();
-    for (const owner of owners) await recordHost({ repository, writer: owner }, host);
-    const script = `hostname $1; $0 backup --no-cache --stdin-from-command -- sh -c 'kill -9 $PPID' || true`;
-    await run("unshare", ["--uts", "sh", "-ec", script, restic, host], {
-      env: resticEnvironment(repository),
-    });
-    expect(await listIds(repository, "locks")).toHaveLength(1);
-  }
 
   it.each([
     ["this cluster's, and was replaced", [writer], 0],

@@ -23,6 +23,7 @@ import { type BackupOptions, openTarget } from "./take-backup.ts";
 export interface PruneOptions extends BackupOptions {
   /** NAMESPACE/CLAIM, or CLAIM if that is unique. */
   readonly release?: string;
+  readonly yes: boolean;
 }
 
 /**
@@ -51,7 +52,7 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
       // A backup writes its list before its file.
       (!isRunning || backups.some((other) => other.taken > taken)),
   );
-  const { release } = options;
+  const { release, yes } = options;
   const formerIds = release === undefined ? [] : (await listClusterIds(store)).filter((id) => id !== cluster);
   // Under a former ID, only the released snapshots are deleted.
   const runs = [
@@ -86,7 +87,10 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
     const restic = repository && (await findRestic(context));
     await applyRetention(run, plan, deleted);
     if (repository === undefined || restic === undefined) return 0;
-    return freeRepository({ ...context, repository, restic, identity, writer: run.writer }, plan.expired);
+    return freeRepository(
+      { ...context, repository, restic, identity, writer: run.writer, yes },
+      plan.expired,
+    );
   };
   return { storage, retention, plan, released, deleted: deleted.map(({ name }) => name), apply };
 }
