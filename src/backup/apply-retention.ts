@@ -68,7 +68,8 @@ export function warnOfKept(
   for (const copy of kept) {
     const { claim, backup } = copy;
     if (!removed.includes(backup) && !keptWhole.includes(backup)) continue;
-    const what = `${describeSize(copy)} of ${claim}, which newer backups may lack`;
+    const reason = copy.awaitedBy === undefined ? "newer backups may lack" : "an unfinished restore needs";
+    const what = `${describeSize(copy)} of ${claim}, which ${reason}`;
     report({
       type: "warning",
       message: removed.includes(backup)

@@ -20,6 +20,10 @@ export const heldShape = z.object({
   bytes: z.int(),
   diskBytes: z.int().optional().meta({ description: "Space that it used on the disk" }),
   files: z.int(),
+  own: z
+    .object({ files: z.int(), bytes: z.int(), except: z.array(z.string()) })
+    .optional()
+    .meta({ description: "If other volumes have folders in it: what it has outside those folders" }),
   hook: z.boolean().meta({ description: "A pod's backup command ran for it" }),
   stopped: z.boolean().optional().meta({ description: "Its pods were stopped while it was read" }),
   source: sourceShape.optional(),

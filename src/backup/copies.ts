@@ -74,11 +74,22 @@ export interface DataLoss {
   readonly hint: string;
 }
 
-/** The same as a finding about the running claim. Only its own cluster's copies count, which the owner can release. */
+/**
+ * `findFullerCopy` among the copies that the owner can release: those of the same cluster, and those from which its data
+ * comes if it has a new cluster ID.
+ */
+export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy) {
+  const isOwn = ({ origin, disk, snapshot }: StoredCopy) =>
+    origin !== undefined &&
+    origin.hypervisor === newest.origin?.hypervisor &&
+    (origin.cluster === newest.origin.cluster || disk === newest.disk || snapshot === newest.restoredFrom);
+  return findFullerCopy(copies.filter(isOwn), newest);
+}
+
+/** The same as a finding about the running claim. */
 export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): DataLoss | undefined {
-  const own = copies.filter(({ origin }) => origin !== undefined && isSameOrigin(newest.origin, origin));
   const { claim } = newest;
-  const found = findFullerCopy(own, newest);
+  const found = findLostCopy(copies, newest);
   return (
     found && {
       claim,
@@ -94,7 +105,7 @@ export function listLosses(copies: readonly StoredCopy[], backup: string | undef
 
 /**
  * Call this after the owner has restored snapshots to their own claims. If newer copies are larger, they are still kept, but
- * the difference is not reported as a loss.
+ * the difference is not reported as a loss. A restored snapshot is no longer released.
  * @param hypervisor of the cluster that has the claim, as in `Origin`
  */
 export async function noteRestore(
@@ -104,7 +115,7 @@ export async function noteRestore(
 ): Promise<void> {
   const copies = await listCopies(storage, castle, await readBackups(storage, castle));
   const sources = copies.filter(({ snapshot }) => restored.some((one) => one.snapshot === snapshot));
-  for (const source of sources.filter(({ decision }) => decision === "replaced"))
+  for (const source of sources.filter(({ decision }) => decision !== undefined))
     await writeRecord(storage, castle, { ...source, decision: undefined });
   for (const copy of copies) {
     const source = sources.find((one) => nameData(one) === nameData(copy) && one.taken < copy.taken);
@@ -115,6 +126,8 @@ export async function noteRestore(
 }
 
 /** "12 files (2.9 MiB)" */
-export function describeSize({ files, bytes }: HeldVolume): string {
-  return `${files} file${files === 1 ? "" : "s"} (${formatBytes(bytes)})`;
+export function describeSize({ files, bytes, own }: HeldVolume): string {
+  const rest =
+    own === undefined ? "" : `; ${own.files} with ${formatBytes(own.bytes)} outside other volumes' folders`;
+  return `${files} file${files === 1 ? "" : "s"} (${formatBytes(bytes)}${rest})`;
 }

@@ -3,7 +3,7 @@ import type { StoredCopy } from "./kept-copies.ts";
 
 /* Compares the copies of one claim by their numbers of files and bytes. */
 
-type Size = Pick<HeldVolume, "files" | "bytes">;
+type Size = Pick<StoredCopy, "files" | "bytes" | "own" | "lostAt">;
 
 /** Fewer files say nothing: SQLite has three while it runs, and one after it has stopped. */
 const MIN_FILES = 10;
@@ -11,8 +11,35 @@ export const MIN_BYTES = 1024 ** 2;
 /** How long a copy is kept for a claim that has shrunk by less than half, in case it goes on shrinking. */
 const SHRINKING_MS = 90 * 24 * 60 * 60 * 1000;
 
-function isBelow(share: number, now: Size, before: Size): boolean {
-  return now.bytes < before.bytes * share || (before.files >= MIN_FILES && now.files < before.files * share);
+/**
+ * The totals, and what lies outside the folders of other volumes: the films in /media/films must not hide that /media has
+ * lost its photos. A folder that another volume has just taken over is no loss.
+ */
+function pairSizes(now: Size, before: Size): readonly (readonly [now: Size, before: Size])[] {
+  const isComparable =
+    now.own !== undefined &&
+    before.own !== undefined &&
+    (before.lostAt !== undefined || now.own.except.every((folder) => before.own?.except.includes(folder))) &&
+    (!isTiny(before.own) || now.own.bytes === 0);
+  return isComparable
+    ? [
+        [now, before],
+        [now.own, before.own],
+      ]
+    : [[now, before]];
+}
+
+function isBelow(share: number, ...copies: [now: Size, before: Size]): boolean {
+  return pairSizes(...copies).some(
+    ([now, before]) =>
+      now.bytes < before.bytes * share || (before.files >= MIN_FILES && now.files < before.files * share),
+  );
+}
+
+function hasAsMuch(...copies: [now: Size, before: Size]): boolean {
+  return pairSizes(...copies).every(
+    ([now, before]) => now.files >= before.files && now.bytes >= before.bytes,
+  );
 }
 
 const hasLostMost = (now: Size, before: Size): boolean => isBelow(0.5, now, before);
@@ -43,7 +70,7 @@ export function selectFuller(history: readonly StoredCopy[]): readonly StoredCop
     if (lostAt === undefined && !isShrinking) return [];
     // A copy that the owner has replaced or released does not stand in for this one.
     const peers = later.filter(({ decision }) => decision === undefined || decision === copy.decision);
-    if (peers.some((one) => one.files >= copy.files && one.bytes >= copy.bytes)) return [];
+    if (peers.some((one) => hasAsMuch(one, copy))) return [];
     return { ...copy, lostAt };
   });
   return candidates.filter((copy) => {
@@ -53,14 +80,17 @@ export function selectFuller(history: readonly StoredCopy[]): readonly StoredCop
       next === undefined ||
       hasLostMost(next, copy) ||
       (copy.lostAt !== undefined && history.some((one) => one.snapshot === copy.snapshot && one.lostAt)) ||
-      (["bytes", "files"] as const).some((key) => peers.find((one) => isLargest(one, peers, key)) === copy)
+      MEASURES.some(
+        (measure) => peers.find((one) => peers.every((other) => measure(other) <= measure(one))) === copy,
+      )
     );
   });
 }
 
-function isLargest(copy: Size, peers: readonly Size[], key: keyof Size): boolean {
-  return peers.every((other) => other[key] <= copy[key]);
-}
+const MEASURES = (["bytes", "files"] as const).flatMap((key) => [
+  (copy: Size) => copy[key],
+  (copy: Size) => (copy.own ?? copy)[key],
+]);
 
 /** @param later newest first */
 function findLossTime(copy: StoredCopy, later: readonly StoredCopy[]): string | undefined {

@@ -18,6 +18,8 @@ const recordShape = heldShape.extend({
   lostAt: z.iso.datetime().optional(),
   /** `replaced`: the owner has restored an older copy over this data. `released`: it expires with its backup. */
   decision: z.enum(["replaced", "released"]).optional(),
+  /** The claims to which a restore of it has begun, and not ended. */
+  awaitedBy: z.array(z.string()).optional(),
 });
 
 /** One snapshot of a claim. */

@@ -137,7 +137,9 @@ export function planRetention(
   // A fuller copy is recorded at once, because an earlier release may delete its backup.
   const records = own.flatMap((copy) => {
     const isNeeded =
-      staying.has(copy.backup) || copy.isRenamed === true ? copy.decision !== undefined : last.has(copy);
+      staying.has(copy.backup) || copy.isRenamed === true
+        ? (copy.decision ?? copy.awaitedBy) !== undefined
+        : last.has(copy);
     return fuller.get(copy.snapshot) ?? (isNeeded ? copy : []);
   });
   const recorded = new Set(records.map(({ snapshot }) => snapshot));
@@ -146,7 +148,7 @@ export function planRetention(
   return { removed, kept, keptWhole, records, dropped, expired, unjudged };
 }
 
-/** The last copies from each disk, and those with data that the claim has lost since, by snapshot. */
+/** The last copies from each disk with those that a restore awaits, and those with data that the claim has lost since, by snapshot. */
 function selectKept(copies: readonly StoredCopy[], backups: readonly StoredBackup[]) {
   const gone = new Set(copies.flatMap(({ isMissing, snapshot }) => (isMissing === true ? snapshot : [])));
   // A snapshot that is gone replaces nothing.
@@ -162,6 +164,7 @@ function selectKept(copies: readonly StoredCopy[], backups: readonly StoredBacku
   const isLast = (copy: StoredCopy) => {
     const isNewer = ({ taken }: { readonly taken: string }) => taken > copy.taken;
     if (copy.backup === newest || copy.decision === "released") return false;
+    if (copy.awaitedBy !== undefined) return true;
     const isSame = (other: StoredCopy) => other.claim === copy.claim && other.disk === copy.disk;
     if (!names.has(copy.backup) && separate.filter(isNewer).some(isSame)) return false;
     return !isSuperseded(copy, lists.filter(isNewer));

@@ -38,7 +38,7 @@ const VOLUME_ACTIONS = {
   "lose-volume-copy": "delete one copy of the volumes",
   "overwrite-volume": "overwrite the volumes",
   "write-volume": "copy the volumes",
-  "orphan-volume": "leave these volumes without their claims, which the backup lacks:",
+  "orphan-volume": "leave these volumes without their claims:",
   "check-volume": "keep pods waiting until castle has checked the volumes",
 } as const;
 

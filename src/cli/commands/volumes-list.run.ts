@@ -10,7 +10,7 @@ import type { PersistentVolumeClaim } from "../../kubernetes/model/storage.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
 import { formatBytes } from "../../support/format.ts";
 import { findClaimState } from "../../volumes/claim-states.ts";
-import { describeProtection, SELECTION_HINT } from "../../volumes/claim-text.ts";
+import { type ClaimState, describeProtection, SELECTION_HINT } from "../../volumes/claim-text.ts";
 import { formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
 import { isSameClaim } from "../../volumes/names.ts";
 import { type Overview, type Volume, listFolders, listVolumes } from "../../volumes/overview.ts";
@@ -31,6 +31,8 @@ interface Sources {
   readonly backups: readonly StoredBackup[] | undefined;
   readonly copies: readonly StoredCopy[];
 }
+
+const FORMER_FOLDER = "the claim now has a volume of another class, and only that is backed up";
 
 export const showVolumes = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
@@ -67,10 +69,11 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
     ...problems,
     ...rows
       .filter(({ protection }) => protection === "unprotected")
-      .map(({ claim, reason }) => ({
-        message: `${claim} is not protected: ${reason}`,
-        hint: SELECTION_HINT,
-      })),
+      .map(({ claim, node, reason }) =>
+        reason === FORMER_FOLDER
+          ? { message: `The former folder of ${claim} on ${node} is not protected: ${reason}` }
+          : { message: `${claim} is not protected: ${reason}`, hint: SELECTION_HINT },
+      ),
     ...("silent" in stored ? [{ message: `Cannot list the backups: ${stored.silent}` }] : []),
   ];
   const data = {
@@ -87,11 +90,16 @@ function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sou
   const { state, requested, pods, volumes, boundNode } = volume;
   const own = { claim: formatClaim(volume.claim), storageClass: STORAGE_CLASS };
   const bound = requested === undefined ? undefined : surveyed.find(({ claim }) => claim === own.claim);
-  const protection = findClaimState(
-    bound ?? { ...own, choice: isExcluded(own, selection) ? "excluded" : "included" },
-    backups,
-    copies,
-  );
+  // The backups have one volume of each name.
+  const isFormer =
+    bound === undefined && surveyed.some((one) => one.claim === own.claim && one.choice === "included");
+  const protection: ClaimState = isFormer
+    ? { claim: own.claim, protection: "unprotected", reason: FORMER_FOLDER }
+    : findClaimState(
+        bound ?? { ...own, choice: isExcluded(own, selection) ? "excluded" : "included" },
+        backups,
+        copies,
+      );
   const folders =
     volumes.length > 0 ? volumes : [listFolders(volume).at(-1) ?? { node: boundNode, bytes: undefined }];
   const { diskBytes = 0 } = copies.find(({ claim }) => claim === own.claim) ?? {};

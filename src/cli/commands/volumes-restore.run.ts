@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { awaitCopy, endWaiting } from "../../backup/awaited-copies.ts";
 import type { HeldVolume } from "../../backup/contents.ts";
 import { findFullerCopy } from "../../backup/copies.ts";
 import { addStoredAccess, openBackupStorage } from "../../context/backups.ts";
@@ -7,6 +8,7 @@ import { openSecretStore } from "../../context/secret-store.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { assertHasStorage } from "../../context/volumes.ts";
 import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import { find } from "../../kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -16,9 +18,10 @@ import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts
 import { type ClaimRequest, planClaimRestore, restoreClaim } from "../../lifecycle/volumes/restore-claim.ts";
 import { toRestoreEffect } from "../../lifecycle/volumes/restore-effects.ts";
 import { planOneRestore, restoreOneVolume } from "../../lifecycle/volumes/restore-volumes.ts";
-import { createCopyReader, listOwnCopies } from "../../operations/change/backup-copies.ts";
+import { createCopyReader, listOwnCopies, noteRestores } from "../../operations/change/backup-copies.ts";
 import { changeVolumes } from "../../operations/change/change-volumes.ts";
 import type { ChangeFlags } from "../../operations/change/run-change.ts";
+import { known } from "../../spec/known.ts";
 import { formatBytes } from "../../support/format.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
 import { isSameClaim, resolveClaim } from "../../volumes/names.ts";
@@ -75,8 +78,18 @@ export const restoreVolume = createCommand(
           ].join(", and ");
           return { ...backup, ...method, pods, state, what, question: replaced ? what : undefined };
         },
-        apply: async (access, { write }, run) => {
+        apply: async (access, { write, source: { repository }, held, effects }, run) => {
+          const restores = effects.filter((one) => one.kind === "restore-volume");
+          // A location that is read-only or full must not stop a restore.
+          for (const { claim, snapshot } of restores)
+            await awaitCopy(repository, known(held.find((one) => one.snapshot === snapshot)), claim).catch(
+              ignoreFailure,
+            );
           written = await write(access, run);
+          await endWaiting(
+            repository,
+            restores.map(({ claim }) => claim),
+          ).catch(ignoreFailure);
         },
       },
     );
@@ -116,7 +129,14 @@ async function cancelVolumeRestore(
       );
       return { ...planned, effects, isEmpty: planned.holds.length === 0 && planned.folder === undefined };
     },
-    apply: (access, planned, run) => cancelRestore(access, run, planned),
+    apply: async (access, planned, run) => {
+      await cancelRestore(access, run, planned);
+      await noteRestores(
+        context,
+        run,
+        [planned, ...planned.holds].map(({ claim }) => formatClaim(claim)),
+      );
+    },
   });
   const [claim, { dryRun }, { isEmpty, isLate }] = [formatClaim(plan.claim), flags, plan];
   const outcome = isLate

@@ -68,13 +68,23 @@ async function assertCancelable(
       message: `${formatClaim(claim)} is not being overwritten: it gets the backup's data only if its volume is empty`,
       hint: "run castle up. To go on without the backup's data, add the claim to backup.volumes.exclude first",
     });
-  for (const { claim: one, recovery } of holds.filter((hold) => hold.recovery.replaces)) {
-    if ((await readBoundVolume(access, one))?.metadata.name === recovery.replaces) continue;
+  for (const hold of holds) {
+    const left = await findLeftVolume(access, hold);
+    if (left === undefined) continue;
     throw new CastleError("volume/not-restored", {
-      message: `${formatClaim(one)} has already left its former PersistentVolume ${recovery.replaces}, which keeps its data`,
+      message: `${formatClaim(hold.claim)} has already left its former PersistentVolume ${left}, which keeps its data`,
       hint: "castle up --yes finishes the restore to the new volume",
     });
   }
+}
+
+/** The former PersistentVolume of a claim that was moving to another class, unless the claim still has it. */
+export async function findLeftVolume(
+  access: Omit<VolumeAccess, "report">,
+  { claim, recovery: { replaces } }: RecoveryHold,
+): Promise<string | undefined> {
+  if (!replaces) return undefined;
+  return (await readBoundVolume(access, claim))?.metadata.name === replaces ? undefined : replaces;
 }
 
 /** Removes what an interrupted restore has written, and lets the pods start with the data that they had. */

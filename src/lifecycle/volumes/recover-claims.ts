@@ -64,7 +64,7 @@ export async function recoverClaims(
   const planned: (readonly RecoveryHold[])[] = [];
   for (const group of groupHolds(holds)) {
     await attempt(group, async () => {
-      await recovery.planHolds(group);
+      await recovery.planHolds(api, group);
       planned.push(await mapLimit(group, 1, update));
     });
   }

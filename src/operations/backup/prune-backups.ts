@@ -1,9 +1,9 @@
 import { applyRetention, readRetentionPlan } from "../../backup/apply-retention.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
-import { listCopies, type StoredCopy } from "../../backup/copies.ts";
+import { findLostCopy, listCopies, type StoredCopy } from "../../backup/copies.ts";
 import { nameData } from "../../backup/data-loss.ts";
 import { listOfRenamed } from "../../backup/needed-snapshots.ts";
-import { isSameOrigin, nameHypervisor } from "../../backup/origin.ts";
+import { isSameOrigin, nameHypervisor, type Origin } from "../../backup/origin.ts";
 import { readBackups, readFileless, type StoredBackup } from "../../backup/stored-backups.ts";
 import { addStoredAccess } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -53,25 +53,39 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
       (!isRunning || backups.some((other) => other.taken > taken)),
   );
   const { release, yes } = options;
-  const formerIds = release === undefined ? [] : (await listClusterIds(store)).filter((id) => id !== cluster);
+  const copies = await listCopies(storage, castle.name, backups);
+  const lost = listLost(copies, run.writer);
+  const ids = new Set([
+    ...(await listClusterIds(store)),
+    ...lost.flatMap(({ origin }) => origin?.cluster ?? []),
+  ]);
+  const formerIds = release === undefined ? [] : [...ids].filter((id) => id !== cluster);
   // Under a former ID, only the released snapshots are deleted.
   const runs = [
     run,
     ...formerIds.map((id) => ({ ...run, writer: { ...run.writer, cluster: id }, retention: {} })),
   ];
   const plans = await Promise.all(runs.map((one) => readRetentionPlan(one, backups, deleted)));
+  const listLostOf = (index: number) =>
+    lost.filter(({ origin }) => isSameOrigin(origin, known(runs[index]).writer));
   const index = Math.max(
     0,
-    plans.findIndex(({ kept }) => release !== undefined && kept.some((copy) => isNamed(copy, release))),
+    plans.findIndex(
+      ({ kept }, one) =>
+        release !== undefined && [...kept, ...listLostOf(one)].some((copy) => isNamed(copy, release)),
+    ),
   );
   const [judge, before] = [known(runs[index]), known(plans[index])];
   const newest = backups.find((backup) => !before.unjudged.includes(backup));
-  const current = findCurrent(await listCopies(storage, castle.name, backups), newest);
+  const current = findCurrent(copies, newest);
+  // The newest copy under a former ID is not current once the claim has lost its data under the new one.
+  for (const { snapshot } of listLostOf(index)) current.delete(snapshot);
+  const releasable = new Map([...listLostOf(index), ...before.kept].map((copy) => [copy.snapshot, copy]));
   const released =
     release === undefined
       ? []
       : selectReleased(
-          before.kept.filter(({ snapshot }) => !current.has(snapshot)),
+          [...releasable.values()].filter(({ snapshot }) => !current.has(snapshot)),
           release,
         );
   // Also the other copies before the current one, which would take their place.
@@ -95,8 +109,17 @@ export async function planPrune(context: CastleContext, options: PruneOptions) {
   return { storage, retention, plan, released, deleted: deleted.map(({ name }) => name), apply };
 }
 
+/** The full copies that the reports of a loss name. */
+function listLost(copies: readonly StoredCopy[], writer: Origin): readonly StoredCopy[] {
+  const own = copies.filter(({ origin, isMissing }) => isSameOrigin(origin, writer) && isMissing !== true);
+  return own.flatMap(
+    (copy) =>
+      (copy === own.find(({ claim }) => claim === copy.claim) && findLostCopy(copies, copy)?.copy) || [],
+  );
+}
+
 /** The snapshots of the newest backup, and the newest one of each claim that it could not read. */
-function findCurrent(copies: readonly StoredCopy[], newest: StoredBackup | undefined): ReadonlySet<string> {
+function findCurrent(copies: readonly StoredCopy[], newest: StoredBackup | undefined): Set<string> {
   const own = copies.filter(({ origin }) => origin !== undefined && isSameOrigin(newest?.origin, origin));
   const isUnread = (copy: StoredCopy) =>
     copy === own.find(({ claim }) => claim === copy.claim) &&

@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { endWaiting } from "../../backup/awaited-copies.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
 import { listCopies, noteRestore } from "../../backup/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../../backup/origin.ts";
@@ -94,16 +95,28 @@ export async function listOwnCopies(
   return { backups: all, keySources, copies: putOwnFirst(copies) };
 }
 
-/** Keeps the next backup from reporting a restored older snapshot as a loss of data. A failure only leaves that report. */
-export async function noteRestores(context: CastleContext, { store, recovery }: CastleRun): Promise<void> {
-  const restored = (recovery?.results ?? []).flatMap(({ action, claim, source }) =>
+/**
+ * Keeps the next backup from reporting a restored older snapshot as a loss of data, and lets that snapshot expire again.
+ * A failure only leaves the report or the snapshot.
+ * @param canceled the claims whose restores were given up
+ */
+export async function noteRestores(
+  context: CastleContext,
+  { store, recovery }: CastleRun,
+  canceled: readonly string[] = [],
+): Promise<void> {
+  const results = recovery?.results ?? [];
+  const ended = [...canceled, ...results.map(({ claim }) => formatClaim(claim))];
+  const restored = results.flatMap(({ action, claim, source }) =>
     action !== "kept" && source.claim === formatClaim(claim) ? source : [],
   );
   const note = async () => {
     const storage = openBackupStorage(await addStoredAccess(context, store));
-    await noteRestore({ storage, castle: context.castle.name }, nameHypervisor(context.castle), restored);
+    const place = { storage, castle: context.castle.name };
+    await endWaiting(place, ended);
+    if (restored.length > 0) await noteRestore(place, nameHypervisor(context.castle), restored);
   };
-  if (restored.length > 0) await note().catch(ignoreFailure);
+  if (ended.length > 0) await note().catch(ignoreFailure);
 }
 
 function putOwnFirst<T extends Pick<Copy, "foreignOrigin">>(copies: readonly T[]): readonly T[] {

@@ -20,7 +20,7 @@ import { formatClaim } from "../../volumes/layout.ts";
 import { createCopyReader } from "./backup-copies.ts";
 import { decideRestores, listRestoreEffects } from "./decide-restores.ts";
 import { holdClaims, listHeldClaims } from "./hold-claims.ts";
-import { type Candidate, findCandidates, listEmptied } from "./lost-claims.ts";
+import { type Candidate, findCandidates, listEmptied, listHeldCandidates } from "./lost-claims.ts";
 import { describeDecisions, startsEmptyEtcd } from "./plan-restores.ts";
 import type { ChangeReview } from "./review.ts";
 
@@ -44,17 +44,12 @@ export function createRecovery(
   const placed: RecoveryHold[] = [];
   let deferred: readonly Effect[] = [];
 
-  const planHolds = async (holds: readonly RecoveryHold[]) => {
-    const candidates = holds.map(({ claim, recovery }) => ({
-      claim: formatClaim(claim),
-      saved: recovery.saved,
-      recovery,
-    }));
-    const isPlanned = ({ claim, recovery: { overwrites } }: (typeof candidates)[number]) =>
-      findRestore(effects, claim) !== undefined && (overwrites !== true || isOverwritten(effects, claim));
-    const decisions = await decide(
-      candidates.filter((one) => !isPlanned(one)).map((one) => ({ ...one, waits: "always" })),
-    );
+  const planHolds = async (api: KubernetesApi, holds: readonly RecoveryHold[]) => {
+    const candidates = await withApiRetry(run, () => listHeldCandidates(api, holds, signal));
+    const isPlanned = ({ claim, recovery }: Candidate) =>
+      findRestore(effects, claim) !== undefined &&
+      (recovery?.overwrites !== true || isOverwritten(effects, claim));
+    const decisions = await decide(candidates.filter((one) => !isPlanned(one)));
     for (const { claim, error } of decisions) if (error !== undefined) errors.set(claim, error);
     const added = listRestoreEffects(decisions);
     await agree({ effects: added, refusals: [], ...describeDecisions(decisions, added) });

@@ -120,5 +120,10 @@ export function listRestoreEffects(decisions: readonly Decision[]): readonly Eff
       });
     }),
     ...listOverwrites(recoveries),
+    ...held.flatMap(({ claim, isExcluded: isGivenUp, leftVolume }): Effect[] =>
+      isGivenUp === true && leftVolume !== undefined
+        ? [{ kind: "orphan-volume", claim, volume: leftVolume }]
+        : [],
+    ),
   ];
 }

@@ -135,6 +135,8 @@ async function findLostVolumes(
   };
 }
 
+const advise = (claim: string) => `If a newer backup has it: castle volumes restore ${claim}.`;
+
 /** The volumes on the nodes that are newer than the backup to which a restore takes etcd back. */
 async function findOrphanedVolumes(
   context: CastleContext,
@@ -144,25 +146,31 @@ async function findOrphanedVolumes(
   if (backupVolumes === undefined) return { effects: [], notes: [] };
   const { castle } = run ?? context;
   const emptied = listEmptied(castle, effects);
-  if (emptied.length === castle.nodes.length) return { effects: [], notes: [] };
-  const { live } = await queryVolumes(run);
+  const isTotal = emptied.length === castle.nodes.length;
+  const { live } = await queryVolumes(isTotal ? undefined : run);
   const lists = live === undefined ? await recallVolumes(context) : [];
   const isInBackup = ({ claim, volume }: LocatedVolume) =>
     backupVolumes.volumes.some(
       (one) => one.claim === claim && (one.volume ?? volume) === (volume ?? one.volume),
     );
-  const orphans = (live ?? mergeVolumeLists(lists.filter(({ at }) => at > backupVolumes.at))).filter(
-    (one) =>
-      one.place === "nodes" && one.claim !== "unclaimed" && !isInBackup(one) && !isGoneWith(one, emptied),
+  const newer = (live ?? mergeVolumeLists(lists.filter(({ at }) => at > backupVolumes.at))).filter(
+    (one) => one.place === "nodes" && one.claim !== "unclaimed" && !isInBackup(one),
   );
+  const orphans = newer.filter((one) => !isTotal && !isGoneWith(one, emptied));
   return {
     effects: orphans.map(({ claim, volume }) => ({ kind: "orphan-volume", claim, volume })),
     notes: [
       ...orphans.map(({ claim, path, copies }) => {
         const place = `${path === undefined ? "" : ` in ${path}`} on ${copies?.flat().join(", ") ?? "the nodes"}`;
-        return `The volume of ${claim} is newer than the backup. Its data stays${place}, but a new claim may get an empty volume. A newer backup can bring it back: castle volumes restore ${claim}.`;
+        return `The volume of ${claim} is newer than the backup. Its data stays${place}, but a new claim may get an empty volume. ${advise(claim)}`;
       }),
-      ...(live === undefined
+      ...newer
+        .filter((one) => !orphans.includes(one))
+        .map(
+          ({ claim }) =>
+            `The volume of ${claim} is newer than the backup, so its data does not return. ${advise(claim)}`,
+        ),
+      ...(live === undefined && !isTotal
         ? ["The Kubernetes API cannot be asked, so there may be newer volumes that castle does not know of."]
         : []),
     ],

@@ -7,11 +7,13 @@ import { readProtection } from "../../lifecycle/backup/protection.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type Effect, isDestructive, selectAffected } from "../../lifecycle/effects.ts";
 import { readLedger } from "../../lifecycle/infrastructure/ledger/ledger.ts";
+import { findLeftVolume } from "../../lifecycle/volumes/cancel-restore.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { mapLimit } from "../../support/map-limit.ts";
 import { INSTANCE } from "../../volumes/claims/base-backup.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { findNesting } from "../../volumes/claims/overlap.ts";
-import { listRecoveries, type Recovery } from "../../volumes/holds.ts";
+import { listRecoveries, type Recovery, type RecoveryHold } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import { type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
 import { findDatabase, surveyClaims } from "../../volumes/selection.ts";
@@ -24,6 +26,8 @@ export interface Candidate {
   readonly storageClass?: string | undefined;
   /** What an interrupted command has left in its hold. */
   readonly recovery?: Recovery | undefined;
+  /** The PersistentVolume that the claim has already left in an interrupted restore. */
+  readonly leftVolume?: string | undefined;
   /** When its pods wait although nothing is restored: `always`, or only while the backups cannot be read. */
   readonly waits?: "always" | "if-unknown" | undefined;
   /** The plan counts it as lost, and says whether it returns. */
@@ -47,14 +51,16 @@ export function isGoneWith({ copies = [] }: LocatedVolume, nodes: readonly strin
   return copies.some((group) => group.every((node) => nodes.includes(node)));
 }
 
-export async function listHeldCandidates(
+export function listHeldCandidates(
   api: KubernetesApi,
+  holds: readonly RecoveryHold[],
   signal: AbortSignal,
 ): Promise<readonly Candidate[]> {
-  return (await listRecoveries(api, signal)).map(({ claim, recovery }) => ({
-    claim: formatClaim(claim),
-    saved: recovery.saved,
-    recovery,
+  return mapLimit(holds, 1, async (hold) => ({
+    claim: formatClaim(hold.claim),
+    saved: hold.recovery.saved,
+    recovery: hold.recovery,
+    leftVolume: await findLeftVolume({ api, signal }, hold),
     waits: "always",
   }));
 }
@@ -69,7 +75,7 @@ export async function findCandidates(
   effects: readonly Effect[],
 ): Promise<readonly Candidate[]> {
   const { castle, signal } = run;
-  const held = await listHeldCandidates(api, signal);
+  const held = await listHeldCandidates(api, await listRecoveries(api, signal), signal);
   const emptied = listEmptied(castle, effects);
   const volumes = emptied.length === 0 ? [] : await locateVolumes(api, signal);
   const isLost = ({ claim, volume }: LocatedVolume) =>

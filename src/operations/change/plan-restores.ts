@@ -120,6 +120,11 @@ export function describeDecisions(
       ...overwritten.map(
         (claim) => `to keep the current data of ${claim}: castle volumes restore ${claim} --cancel`,
       ),
+      ...effects.flatMap((one) =>
+        one.kind === "orphan-volume"
+          ? `to finish the restore, remove ${one.claim} from backup.volumes.exclude`
+          : [],
+      ),
       ...(effects.some((one) => one.kind === "restore-volume" && one.origin !== undefined)
         ? ["to start without the other cluster's data, add the claims to backup.volumes.exclude"]
         : []),
@@ -129,7 +134,7 @@ export function describeDecisions(
 
 /** A sentence about CLAIMS. */
 function describeFate(
-  { claim, error, isListed, isExcluded, recovery }: Decision,
+  { claim, error, isListed, isExcluded, recovery, leftVolume }: Decision,
   effects: readonly Effect[],
 ) {
   const restore = findRestore(effects, claim);
@@ -139,6 +144,8 @@ function describeFate(
     const condition = restore.ifEmpty ? ", unless it has survived" : "";
     return `The data of CLAIMS returns from the backup of ${restore.taken}${condition}; what was written since then is not in it.`;
   }
+  if (isExcluded === true && leftVolume !== undefined)
+    return `The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it. It has left its former PersistentVolume ${leftVolume}, which keeps the data, so it may start empty.`;
   if (isExcluded === true)
     return recovery?.overwrites === true
       ? "The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it."

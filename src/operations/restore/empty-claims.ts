@@ -124,6 +124,6 @@ async function isMissing(client: TalosClient, folder: string, signal: AbortSigna
 export function formatEmptyClaims(claims: readonly string[]): readonly string[] {
   if (claims.length === 0) return [];
   return [
-    `These claims start empty or cannot be mounted, unless another node or disk has their data: ${claims.join(", ")}. The backup does not have it, and nodes or folders where it was expected are new or gone.`,
+    `These claims start empty or cannot be mounted, unless another node or disk has their data: ${claims.join(", ")}. The restore does not bring it back, and nodes or folders where it was expected are new or gone.`,
   ];
 }

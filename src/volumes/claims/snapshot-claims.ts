@@ -23,7 +23,7 @@ import { type Database, listDatabases, takeBaseBackup } from "./base-backup.ts";
 import { findRestoredSnapshot, identifyData } from "./checked-mark.ts";
 import { asUser, findShareUser, type Mounted, mountClaim, whileResponding } from "./mounts.ts";
 import type { TemporaryPods } from "./temporary-pods.ts";
-import { inspectContent, RESERVED } from "./volume-content.ts";
+import { inspectContent, measureOwnFiles, RESERVED } from "./volume-content.ts";
 /** The selected claims that are read through temporary movers. */
 export interface ClaimPlan {
   readonly files: readonly SurveyedClaim[];
@@ -161,10 +161,13 @@ async function snapshotFiles(run: ClaimRun, mounted: Mounted): Promise<HeldVolum
     });
   const user = isFileShare(volume.spec) ? await findShareUser(run, mounted, before?.source?.user) : undefined;
   const args = [...RESERVED.map((name) => `--exclude=${volumePath(claim)}/${name}`), volumePath(claim)];
-  const read = (reader: Mounted) =>
-    whileResponding(run, reader, (signal) =>
+  const read = async (reader: Mounted) => ({
+    ...(await whileResponding(run, reader, (signal) =>
       takeSnapshot({ ...run, signal }, { ...reader, isFirst: before === undefined }, args),
-    );
+    )),
+    // Afterward, so that a snapshot of an emptied folder never counts as full.
+    own: await measureOwnFiles(run, reader),
+  });
   const taken = await read(asUser(mounted, user)).catch((error: unknown) => {
     // A server that trusts root may have the files of several users.
     if (user === undefined || !isFailure(error) || !/permission denied/i.test(error.message)) throw error;

@@ -11,7 +11,7 @@ import { buildRestoreArguments } from "../restore-source.ts";
 import { isFileShare } from "../selection.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { asUser, findShareUser, type Mounted, runOnVolume, whileResponding } from "./mounts.ts";
-import type { NestedFolder } from "./overlap.ts";
+import { listNestedFolders, type NestedFolder } from "./overlap.ts";
 
 /** The entries of a volume's top folder that are not the application's. */
 export const RESERVED = [
@@ -40,11 +40,12 @@ cd "$VOLUME"
 escape() { printf %s "$1" | sed 's/[][*?\\\\]/\\\\&/g'; }
 entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${OTHER_ENTRIES.map((name) => `! -name '${name}'`).join(" ")} "$@"; }
 has_entries() { found=$(entries "$@") || exit; [ -n "$found" ]; }
-has_files() {
-  top=$1; shift
+find_except() {
+  action=$1 top=$2; shift 2
   for skipped; do set -- "$@" -o -path "$top/$(escape "$skipped")"; shift; done
-  [ -n "$({ find "$top" '(' ${OTHER_ENTRIES.map((name) => `-path './${name}'`).join(" -o ")} "$@" ')' -prune -o ! -type d -print || echo unknown; } | head -n 1)" ]
+  find "$top" '(' ${OTHER_ENTRIES.map((name) => `-path './${name}'`).join(" -o ")} "$@" ')' -prune -o $action
 }
+has_files() { [ -n "$({ find_except '! -type d -print' "$@" || echo unknown; } | head -n 1)" ]; }
 move() {
   source=$1 target=$2; shift 2
   [ $(id -u) = 0 ] || entries "$source" "$@" -type d ! -perm -200 -exec sh -c 'chmod u+w "$1" && mv "$1" "$0" && chmod u-w "$0/\${1##*/}"' "$target" {} ';'
@@ -126,6 +127,17 @@ export async function inspectContent(
     needsWal: found.includes("wal"),
     isStandby: found.includes("standby"),
   };
+}
+
+/** A file that the application deletes meanwhile is no error. */
+const MEASURE = `{ find_except '-type f -exec stat -c %s {} +' . "$@" || true; } | awk '{ bytes += $1 } END { printf "%d %.0f", NR, bytes }'`;
+
+/** Counts the files outside the folders of other volumes. Undefined if there are no such folders. */
+export async function measureOwnFiles(access: VolumeAccess, mounted: Mounted): Promise<StoredCopy["own"]> {
+  const except = (await listNestedFolders(access.api, mounted, access.signal)).map(({ folder }) => folder);
+  if (except.length === 0) return undefined;
+  const [files, bytes] = (await runOnVolume(access, mounted, `${PRELUDE}${MEASURE}`, except)).split(" ");
+  return { files: Number(files), bytes: Number(bytes), except };
 }
 
 const TRUSTS_ROOT = `cd "$VOLUME" && mkdir -p .castle-incoming || exit 0
