@@ -72,6 +72,29 @@ describe.each([{}, { source }])("a claim with %j", (common) => {
   });
 });
 
+/** This many files of the claim itself, and of other volumes in these folders. */
+const nest = (own: number, others: number, except = ["films"]): Night => ({
+  files: own + others,
+  bytes: (own + others) * MIB,
+  own: { files: own, bytes: own * MIB, except },
+});
+
+it.each<[string, Night[], number[], number | undefined]>([
+  ["loses its own files", [nest(20, 1000), nest(0, 1000), nest(0, 2000)], [0], 0],
+  ["gets them back", [nest(20, 1000), nest(0, 1000), nest(20, 1000)], [], undefined],
+  [
+    "loses them, and gets a further volume",
+    [nest(20, 1000), nest(0, 1000), nest(0, 1000, ["films", "tv"])],
+    [0],
+    0,
+  ],
+  ["loses them, and takes over the other folder", [nest(20, 1000), nest(0, 1000), 1000], [0], 0],
+  ["hands a folder to a new volume", [nest(100, 10), nest(10, 100, ["films", "tv"])], [], undefined],
+  ["has no files of its own", [nest(0, 100), nest(0, 100)], [], undefined],
+])("a claim with another volume in its folder that %s", (_, nights, kept, named) => {
+  expect(backUp(nights, { source })).toEqual({ backups: 1, kept, named });
+});
+
 it("keeps only the snapshot of a deleted claim, and reports a claim that is created again empty", () => {
   expect(backUp([5, 5, "deleted", "deleted"], { source })).toEqual({ backups: 1, kept: [1] });
   expect(backUp([5, "deleted", { disk: "2" }], { source })).toEqual({ backups: 1, kept: [0], named: 0 });

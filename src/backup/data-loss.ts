@@ -16,17 +16,17 @@ const SHRINKING_MS = 90 * 24 * 60 * 60 * 1000;
  * lost its photos. A folder that another volume has just taken over is no loss.
  */
 function pairSizes(now: Size, before: Size): readonly (readonly [now: Size, before: Size])[] {
-  const isComparable =
-    now.own !== undefined &&
-    before.own !== undefined &&
-    (before.lostAt !== undefined || now.own.except.every((folder) => before.own?.except.includes(folder))) &&
-    (!isTiny(before.own) || now.own.bytes === 0);
-  return isComparable
-    ? [
-        [now, before],
-        [now.own, before.own],
-      ]
-    : [[now, before]];
+  const totals = [now, before] as const;
+  const { own, lostAt } = before;
+  if (own === undefined) return [totals];
+  const hasSameFolders = now.own?.except.every((folder) => own.except.includes(folder)) === true;
+  // A known loss does not end when the other volumes are deleted, and leave their files.
+  const ownNow = now.own ?? {
+    files: Math.max(0, now.files - before.files + own.files),
+    bytes: Math.max(0, now.bytes - before.bytes + own.bytes),
+  };
+  const isComparable = lostAt !== undefined || (hasSameFolders && (!isTiny(own) || ownNow.bytes === 0));
+  return isComparable ? [totals, [ownNow, own]] : [totals];
 }
 
 function isBelow(share: number, ...copies: [now: Size, before: Size]): boolean {

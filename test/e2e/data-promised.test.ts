@@ -91,7 +91,9 @@ describe.skipIf(!canRunLab)("the data of hostPath volumes without a node affinit
     await new NodeVolume(castle, "inbox").deploy(WORKER, { path: "/var/photos/inbox", isPinned: false });
     await write("inbox", "scan.jpg");
     const saved = [await hash("photos"), await hash("inbox")];
-    await castle.run("backup");
+    const { volumes } = JSON.parse(await castle.run("backup", "-o", "json"));
+    const [inbox, { files, bytes, own }] = volumes.held;
+    expect(own).toEqual({ files: files - inbox.files, bytes: bytes - inbox.bytes, except: ["inbox"] });
     await castle.run("replace", WORKER, "--yes");
     expect([await hash("photos"), await hash("inbox")]).toEqual(saved);
   });
