@@ -15,10 +15,18 @@ const BUFFER_BYTES = 1024 * 1024;
 /**
  * Serves a repository's folder on one HTTP/2 connection. Source: restic's references, "REST Backend".
  * @param onFailure gets errors of the file system, which restic would retry for minutes
+ * @returns a function that stops serving, and removes the locks that restic can then no longer use or remove
  */
-export function serveFolder(folder: string, connection: Duplex, onFailure: (error: Error) => void): void {
+export function serveFolder(folder: string, connection: Duplex, onFailure: (error: Error) => void) {
+  const locks = new Set<string>();
+  let isStopped = false;
   const settings = { initialWindowSize: BUFFER_BYTES, maxFrameSize: BUFFER_BYTES };
   createServer({ settings, maxSessionMemory: 64 }, (request, response) => {
+    if (isStopped) {
+      response.writeHead(503).end();
+      return;
+    }
+    if (request.method === "POST" && PATH.exec(request.url)?.[1] === "locks") locks.add(request.url);
     respond(folder, request, response).catch((error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" && request.method !== "POST";
       if (!isMissing && error.syscall !== undefined) onFailure(error);
@@ -28,6 +36,10 @@ export function serveFolder(folder: string, connection: Duplex, onFailure: (erro
   })
     .on("session", (session) => session.setLocalWindowSize(8 * BUFFER_BYTES))
     .emit("connection", connection);
+  return async (): Promise<void> => {
+    isStopped = true;
+    await Promise.allSettled([...locks].map((lock) => rm(join(folder, lock))));
+  };
 }
 
 /** Removes the partial files that a killed backup left. */

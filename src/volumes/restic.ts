@@ -92,11 +92,12 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
     signal: AbortSignal.any([command.signal, failure.signal]),
   });
   exec.stdin.write(authorities);
-  if (isFolder) {
-    const folder = describeRepository(repository);
-    const connection = Duplex.from({ readable: exec.stdout, writable: exec.stdin });
-    serveFolder(folder, connection, (cause) => failure.abort(folderError(folder, cause)));
-  }
+  const folder = describeRepository(repository);
+  const stopServing = isFolder
+    ? serveFolder(folder, Duplex.from({ readable: exec.stdout, writable: exec.stdin }), (cause) =>
+        failure.abort(folderError(folder, cause)),
+      )
+    : undefined;
   try {
     const { exitCode } = await exec.finished;
     const isHarmless =
@@ -110,6 +111,7 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
         .catch(ignoreFailure);
     throw output.toError(exitCode);
   } catch (error) {
+    await stopServing?.();
     failure.signal.throwIfAborted();
     throw error;
   }
