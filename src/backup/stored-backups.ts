@@ -29,6 +29,8 @@ export interface StoredBackup {
   readonly proof: Proof | undefined;
   readonly volumes?: BackupVolumes | undefined;
   readonly origin?: z.infer<typeof originFileShape> | undefined;
+  /** Its origin is not the reader's hypervisor: it is of a restored copy, or from before a move. */
+  readonly isFromOtherHosts?: boolean;
 }
 
 /** Precedes the cluster ID of a pinned backup. Earlier releases take it for another cluster's, and so keep it too. */

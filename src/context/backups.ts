@@ -321,7 +321,10 @@ export async function listWithinTimeout(
     const preferred = preferOwnBackups(context, selectBackups(context, stored), cluster);
     const verified = withVerified ? preferred.find(({ proof }) => proof !== undefined) : undefined;
     const wanted = new Set([...preferred.slice(0, detailed ?? 0), verified]);
-    const backups = await addVolumes(storage, preferred, wanted);
+    const hypervisor = nameHypervisor(context.castle);
+    const backups = (await addVolumes(storage, preferred, wanted)).map((one) =>
+      (one.origin?.hypervisor ?? hypervisor) === hypervisor ? one : { ...one, isFromOtherHosts: true },
+    );
     const copies = detailed === 0 ? [] : await listCopies(storage, context.castle.name, backups);
     return { place: storage.description, backups, copies };
   };

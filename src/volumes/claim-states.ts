@@ -1,5 +1,5 @@
 import { describeSize, findLoss, mergeCopies, type StoredCopy } from "../backup/copies.ts";
-import { isSameOrigin } from "../backup/origin.ts";
+import { describeOrigin, isSameOrigin } from "../backup/origin.ts";
 import type { StoredBackup } from "../backup/stored-backups.ts";
 import type { ClaimState } from "./claim-text.ts";
 import { isChecked } from "./claims/checked-mark.ts";
@@ -48,7 +48,7 @@ export function findClaimState(
   if (problem !== undefined) return { ...found, protection, ...problem };
   if (newest !== undefined && current.length === 0)
     return { ...found, protection, ...judgeRecreated(subject, newest) };
-  return { ...found, protection, ...judgeNewest(claim, backups[0], newest !== undefined) };
+  return { ...found, protection, ...judgeNewest(claim, backups, newest) };
 }
 
 /** @param listed the claim's copies, of which `newest` is the first that exists */
@@ -79,9 +79,12 @@ function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
   return { reason, finding: { message, hint } };
 }
 
-function judgeNewest(claim: string, backup: StoredBackup | undefined, hasCopy: boolean) {
-  const { volumes, origin } = backup ?? {};
-  if (!hasCopy && origin?.hasVolumes === true && volumes === undefined)
+function judgeNewest(claim: string, backups: readonly StoredBackup[], copy: StoredCopy | undefined) {
+  const { volumes, origin } = backups[0] ?? {};
+  const source = copy?.origin;
+  if (source && backups.some((one) => one.isFromOtherHosts && one.origin?.hypervisor === source.hypervisor))
+    return { reason: `that backup is from another origin, ${describeOrigin(source)}` };
+  if (copy === undefined && origin?.hasVolumes === true && volumes === undefined)
     return { protection: "unknown", reason: "the newest backup's list of volumes cannot be read" } as const;
   const hasFailed = volumes?.missing.some((gap) => gap.claim === claim) === true;
   return { reason: hasFailed ? "the newest backup could not read it" : undefined };
