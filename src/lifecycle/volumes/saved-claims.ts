@@ -183,6 +183,17 @@ export async function listAwaitedClaims(
   return addBackupClaims(await readSaved(run), backup);
 }
 
+/** Set if the running etcd has not been given the saved claims yet, for example after an interrupted rebuild. */
+export async function findEtcdWithoutClaims(
+  { store, signal }: Pick<CastleRun, "store" | "signal">,
+  api: Api,
+) {
+  const saved = await readSaved({ store });
+  const cluster = saved.cluster && (await readClusterUid(api, signal));
+  if (cluster === saved.cluster || (await hasClaims(api, signal))) return undefined;
+  return { cluster, present: (await list(api, PersistentVolumeClaims, { signal })).map(formatId) };
+}
+
 function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefined): readonly SavedClaim[] {
   return backup === undefined || wiped > backup.taken ? claims : mergeClaims(backup.definitions, claims);
 }

@@ -5,7 +5,7 @@ import { ignoreFailure } from "../../errors/failure.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type Effect, findRestore, hasEffect, selectAffected } from "../../lifecycle/effects.ts";
 import { queryRunningCluster } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { listAwaitedClaims } from "../../lifecycle/volumes/saved-claims.ts";
+import { findEtcdWithoutClaims, listAwaitedClaims } from "../../lifecycle/volumes/saved-claims.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { OpenCopies } from "../../volumes/claims/copies.ts";
@@ -44,8 +44,10 @@ export async function planRestores(
   const store = run?.store ?? openSecretStore(context);
   const open = createCopyReader(context, store, true);
   const isNewEtcd = startsEmptyEtcd(castle, effects);
+  const queried = await queryCandidates(run, effects);
+  const uncreated = run && queried && isRaised && !isNewEtcd ? await listUncreated(run, open, queried) : [];
   const candidates =
-    (await queryCandidates(run, effects)) ??
+    queried?.concat(uncreated) ??
     (isNewEtcd && (run !== undefined || lost.length > 0)
       ? await listSavedCandidates(store, open, lost)
       : lost.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true })));
@@ -76,6 +78,18 @@ async function queryCandidates(run: CastleRun | undefined, effects: readonly Eff
     return undefined;
   return queryRunningCluster(run, (api, signal) => findCandidates({ ...run, signal }, api, effects)).catch(
     ignoreFailure,
+  );
+}
+
+/** The saved claims that an interrupted command has not created in its new etcd, and not held either. */
+async function listUncreated(run: CastleRun, open: OpenCopies, held: readonly Candidate[]) {
+  const etcd = await queryRunningCluster(run, (api, signal) =>
+    findEtcdWithoutClaims({ ...run, signal }, api),
+  ).catch(ignoreFailure);
+  // If it has been backed up, it is not new, and this checkout's list is outdated.
+  if (etcd === undefined || (await open().catch(ignoreFailure))?.cluster === etcd.cluster) return [];
+  return (await listSavedCandidates(run.store, open, [])).filter(
+    ({ claim }) => !etcd.present.includes(claim) && held.every((one) => one.claim !== claim),
   );
 }
 
