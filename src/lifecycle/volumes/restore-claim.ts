@@ -124,6 +124,10 @@ export async function planClaimRestore(
   const all = [...recoveries, ...overlapping];
   await assertNodesReady({ api, signal }, all, storageClass === undefined ? existing : []);
   const notes = storageClass === undefined ? await describeKeptFolders({ api, signal }, existing, all) : [];
+  if (existing.length === 0 && recoveries.some(({ saved }) => saved.volume !== undefined))
+    notes.push(
+      `${formatClaim(claim)} is created on its former volume. If that still has data, castle keeps the data and restores nothing.`,
+    );
   return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
 }
 
@@ -168,7 +172,7 @@ async function describeKeptFolders(
   { api, signal }: Omit<VolumeAccess, "report">,
   targets: readonly SavedClaim[],
   recoveries: readonly Recovery[],
-): Promise<readonly string[]> {
+): Promise<string[]> {
   const restored = new Set(
     recoveries.flatMap(({ saved, snapshot }) => (snapshot === undefined ? [] : nameSaved(saved))),
   );
