@@ -12,22 +12,28 @@ const PATH = new RegExp(`^/(${KINDS.join("|")})/([0-9a-f]{64})?$`);
 const UPLOADS = "uploads";
 const BUFFER_BYTES = 1024 * 1024;
 
+/** Runs what adds or deletes a file of the repository. */
+type Change = (work: () => Promise<void>) => Promise<void>;
+
 /**
  * Serves a repository's folder on one HTTP/2 connection. Source: restic's references, "REST Backend".
  * @param onFailure gets errors of the file system, which restic would retry for minutes
- * @returns a function that stops serving, and removes the locks that restic can then no longer use or remove
+ * @returns a function that refuses further changes, and removes the locks that restic can then no longer use or remove
  */
 export function serveFolder(folder: string, connection: Duplex, onFailure: (error: Error) => void) {
   const locks = new Set<string>();
+  const changes = new Set<Promise<void>>();
   let isStopped = false;
+  const change: Change = async (work) => {
+    if (isStopped) throw new Error("stopped");
+    const done = work().finally(() => changes.delete(done));
+    changes.add(done);
+    await done;
+  };
   const settings = { initialWindowSize: BUFFER_BYTES, maxFrameSize: BUFFER_BYTES };
   createServer({ settings, maxSessionMemory: 64 }, (request, response) => {
-    if (isStopped) {
-      response.writeHead(503).end();
-      return;
-    }
     if (request.method === "POST" && PATH.exec(request.url)?.[1] === "locks") locks.add(request.url);
-    respond(folder, request, response).catch((error: NodeJS.ErrnoException) => {
+    respond(folder, change, request, response).catch((error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" && request.method !== "POST";
       if (!isMissing && error.syscall !== undefined) onFailure(error);
       if (response.headersSent) response.destroy();
@@ -38,6 +44,7 @@ export function serveFolder(folder: string, connection: Duplex, onFailure: (erro
     .emit("connection", connection);
   return async (): Promise<void> => {
     isStopped = true;
+    await Promise.allSettled(changes);
     await Promise.allSettled([...locks].map((lock) => rm(join(folder, lock))));
   };
 }
@@ -49,6 +56,7 @@ export async function removePartialUploads(folder: string): Promise<void> {
 
 async function respond(
   folder: string,
+  change: Change,
   request: Http2ServerRequest,
   response: Http2ServerResponse,
 ): Promise<void> {
@@ -65,8 +73,8 @@ async function respond(
     response.write(JSON.stringify(files));
   } else if (!isFile) response.writeHead(404);
   else if (method === "HEAD") response.setHeader("content-length", (await stat(path)).size);
-  else if (method === "POST") await receiveFile(request, path, join(folder, UPLOADS, randomUUID()));
-  else if (method === "DELETE") await rm(path);
+  else if (method === "POST") await receiveFile(request, path, join(folder, UPLOADS, randomUUID()), change);
+  else if (method === "DELETE") await change(() => rm(path));
   else await sendFile(path, request.headers.range, response);
   response.end();
 }
@@ -102,7 +110,12 @@ async function sendFile(
 }
 
 /** The file gets its name only when it is complete and on the disk. Each name but `config` is the content's hash. */
-async function receiveFile(request: Http2ServerRequest, path: string, temporary: string): Promise<void> {
+async function receiveFile(
+  request: Http2ServerRequest,
+  path: string,
+  temporary: string,
+  change: Change,
+): Promise<void> {
   await makeFolder(dirname(temporary));
   try {
     const hash = createHash("sha256");
@@ -116,7 +129,7 @@ async function receiveFile(request: Http2ServerRequest, path: string, temporary:
       throw new Error("incomplete upload");
     await sync(temporary);
     await makeFolder(dirname(path));
-    await rename(temporary, path);
+    await change(() => rename(temporary, path));
     await sync(dirname(path));
   } finally {
     await rm(temporary, { force: true });
