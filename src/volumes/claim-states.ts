@@ -81,13 +81,18 @@ function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
 
 function judgeNewest(claim: string, backups: readonly StoredBackup[], copy: StoredCopy | undefined) {
   const { volumes, origin } = backups[0] ?? {};
-  const source = copy?.origin;
-  if (source && backups.some((one) => one.isFromOtherHosts && one.origin?.hypervisor === source.hypervisor))
-    return { reason: `that backup is from another origin, ${describeOrigin(source)}` };
   if (copy === undefined && origin?.hasVolumes === true && volumes === undefined)
     return { protection: "unknown", reason: "the newest backup's list of volumes cannot be read" } as const;
   const hasFailed = volumes?.missing.some((gap) => gap.claim === claim) === true;
-  return { reason: hasFailed ? "the newest backup could not read it" : undefined };
+  const source = copy?.origin;
+  const isOther = backups.some(
+    (one) => one.isFromOtherHosts && one.origin?.hypervisor === source?.hypervisor,
+  );
+  const reasons = [
+    source && isOther && `that backup is from another origin, ${describeOrigin(source)}`,
+    hasFailed && "the newest backup could not read it",
+  ];
+  return { reason: reasons.filter(Boolean).join("; ") || undefined };
 }
 
 /** A claim that is created again may have started empty, except on a data disk, where its name finds its folder. */

@@ -107,8 +107,10 @@ function buildRows(volume: Volume, { surveyed, selection, backups, copies }: Sou
   return folders.map(({ node, bytes }) => ({
     ...protection,
     ...(protection.protection === "backed-up" &&
-      protection.reason === undefined &&
-      isEmptied(bytes) && { reason: "it has lost most of its data since" }),
+      protection.finding === undefined &&
+      isEmptied(bytes) && {
+        reason: ["it has lost most of its data since", protection.reason ?? []].flat().join("; "),
+      }),
     // A hold alone does not tell the class.
     storageClass: (node ?? requested) === undefined ? undefined : STORAGE_CLASS,
     node,

@@ -1,0 +1,23 @@
+import { expect, it } from "vitest";
+import { findClaimState } from "./claim-states.ts";
+
+const claim = "default/photos";
+const buildBackup = (day: number, hypervisor: string, volumes: object) => ({
+  name: `day-${day}`,
+  taken: new Date(Date.UTC(2027, 0, day)),
+  bytes: 1,
+  proof: undefined,
+  origin: { cluster: "12345678", hypervisor, hasVolumes: true },
+  volumes: { held: [], missing: [], disks: [], ...volumes },
+  isFromOtherHosts: hypervisor === "proxmox:old",
+});
+
+it("names both reasons if a moved cluster cannot read a claim that only its former hosts have backed up", () => {
+  const backups = [
+    buildBackup(2, "proxmox:new", { missing: [{ claim, node: "worker", reason: "timeout" }] }),
+    buildBackup(1, "proxmox:old", { held: [{ claim, snapshot: "a", bytes: 1, files: 1, node: "worker" }] }),
+  ];
+  expect(findClaimState({ claim, choice: "included" }, backups).reason).toBe(
+    "that backup is from another origin, cluster ID 12345678 on proxmox:old; the newest backup could not read it",
+  );
+});
