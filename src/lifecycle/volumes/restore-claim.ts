@@ -126,7 +126,7 @@ export async function planClaimRestore(
   const notes = storageClass === undefined ? await describeKeptFolders({ api, signal }, existing, all) : [];
   if (existing.length === 0 && recoveries.some(({ saved }) => saved.volume !== undefined))
     notes.push(
-      `${formatClaim(claim)} is created on its former volume. If that still has data, castle keeps the data and restores nothing.`,
+      `If ${formatClaim(claim)} gets its former volume back, and that still has data, castle keeps the data and restores nothing.`,
     );
   return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
 }

@@ -184,14 +184,16 @@ export async function listAwaitedClaims(
 }
 
 /** Set if the running etcd has not been given the saved claims yet, for example after an interrupted rebuild. */
-export async function findEtcdWithoutClaims(
-  { store, signal }: Pick<CastleRun, "store" | "signal">,
-  api: Api,
-) {
-  const saved = await readSaved({ store });
-  const cluster = saved.cluster && (await readClusterUid(api, signal));
+export async function findEtcdWithoutClaims(run: StoreRun, api: Api) {
+  const { castle, store, signal } = run;
+  const saved = await readSaved(run);
+  const isUnsaved = saved.cluster === undefined;
+  if (isUnsaved && (!backsUpVolumes(castle) || (await store.get("volumes-key")) === undefined))
+    return undefined;
+  const cluster = await readClusterUid(api, signal);
   if (cluster === saved.cluster || (await hasClaims(api, signal))) return undefined;
-  return { cluster, present: (await list(api, PersistentVolumeClaims, { signal })).map(formatId) };
+  const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);
+  return isUnsaved && present.length > 0 ? undefined : { cluster, present };
 }
 
 function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefined): readonly SavedClaim[] {
