@@ -8,7 +8,7 @@ const buildBackup = (day: number, hypervisor: string, volumes: object) => ({
   bytes: 1,
   proof: undefined,
   origin: { cluster: "12345678", hypervisor, hasVolumes: true },
-  volumes: { held: [], missing: [], disks: [], ...volumes },
+  volumes: { held: [], missing: [], disks: [], foreign: [], ...volumes },
   isFromOtherHosts: hypervisor === "proxmox:old",
 });
 
