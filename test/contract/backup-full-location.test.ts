@@ -61,11 +61,11 @@ describe.skipIf(!canRunLab)("a full location", { timeout: 180_000 }, () => {
     await fill("films", 1, 3e6);
     const hint = expect.stringContaining("castle backup prune");
     await expect(backUp()).rejects.toMatchObject({ code: "backup/place", hint });
+    expect(await readdir(join(folder, "fort.volumes/locks"))).toEqual([]);
+    await succeed(`backup prune --to ${folder}`);
     await fillUp();
     await expect(backUp()).rejects.toMatchObject({ code: "backup/place", hint });
     expect(await readFree()).toBe(0);
-    await succeed(`backup prune --to ${folder}`);
-    await fillUp();
     expect((await command(`backup prune --to ${folder}`)).stderr).toMatch(/too little room.*\n.*--keep N/);
     await succeed(`backup prune --to ${folder} --keep 1`);
     expect(await readFree()).toBeGreaterThan(3.9e6);
