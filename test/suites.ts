@@ -192,7 +192,7 @@ const regularSuites: readonly Suite[] = [
   {
     name: "volumes",
     tests: [
-      "test/contract/backup-full-location",
+      "test/contract/backup-{folder-server,full-location}",
       "test/contract/backup-retention",
       "test/contract/{released-backups,storage-class,*volume*}",
       "test/e2e/volumes*",

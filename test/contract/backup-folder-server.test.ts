@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { duplexPair } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { sha256 } from "../support/sha256.ts";
-import { serveFolder } from "./restic-folder.ts";
+import { sha256 } from "../../src/support/sha256.ts";
+import { serveFolder } from "../../src/volumes/restic-folder.ts";
 
 vi.mock("node:fs/promises", { spy: true });
 
