@@ -68,7 +68,10 @@ export function warnOfKept(
   for (const copy of kept) {
     const { claim, backup } = copy;
     if (!removed.includes(backup) && !keptWhole.includes(backup)) continue;
-    const reason = copy.awaitedBy === undefined ? "newer backups may lack" : "an unfinished restore needs";
+    const reason =
+      copy.awaitedBy === undefined
+        ? "newer backups may lack"
+        : "was chosen for a restore that has not finished";
     const what = `${describeSize(copy)} of ${claim}, which ${reason}`;
     report({
       type: "warning",

@@ -32,7 +32,7 @@ interface Sources {
   readonly copies: readonly StoredCopy[];
 }
 
-const FORMER_FOLDER = "the claim now has a volume of another class, and only that is backed up";
+const FORMER_FOLDER = "the claim now has a volume of another class, and backups now copy only that";
 
 export const showVolumes = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);

@@ -72,7 +72,7 @@ async function assertCancelable(
     const left = await findLeftVolume(access, hold);
     if (left === undefined) continue;
     throw new CastleError("volume/not-restored", {
-      message: `${formatClaim(hold.claim)} has already left its former PersistentVolume ${left}, which keeps its data`,
+      message: `${formatClaim(hold.claim)} has already left its former PersistentVolume ${left}, which castle does not delete`,
       hint: "castle up --yes finishes the restore to the new volume",
     });
   }

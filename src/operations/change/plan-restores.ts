@@ -159,7 +159,7 @@ function describeFate(
     return `The data of CLAIMS returns from the backup of ${restore.taken}${condition}; what was written since then is not in it.`;
   }
   if (isExcluded === true && leftVolume !== undefined)
-    return `The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it. It has left its former PersistentVolume ${leftVolume}, which keeps the data, so it may start empty.`;
+    return `The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it. It has left its former PersistentVolume ${leftVolume}, which castle does not delete, and may start empty.`;
   if (isExcluded === true)
     return recovery?.overwrites === true
       ? "The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it."
