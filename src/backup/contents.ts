@@ -83,6 +83,21 @@ const metadata = z.object({
 
 export const savedPodShape = z.object({ metadata, spec: z.unknown() });
 
+const walArchiveShape = z.object({
+  name: z.string(),
+  /** How many instances the database has. */
+  instances: z.int(),
+  /** Why the archive may not lead to the database's current data. */
+  defect: z.string().optional(),
+  /** Why the operator would not recover from it. */
+  obstacle: z.string().optional(),
+  /** The owner wants castle's backup instead. */
+  isBypassed: z.boolean().optional(),
+});
+
+/** Where a CloudNativePG cluster archives its write-ahead log. */
+export type WalArchive = z.infer<typeof walArchiveShape>;
+
 export const savedClaimShape = z.object({
   claim: z.object({
     metadata,
@@ -95,6 +110,8 @@ export const savedClaimShape = z.object({
   place: z.enum(["data-disk", "user-volume", "external"]).optional(),
   /** Its node, unless any node can mount it. */
   node: z.string().optional(),
+  /** That of its database. */
+  walArchive: walArchiveShape.optional(),
 });
 
 /** What is needed to create a claim again. */

@@ -29,6 +29,7 @@ import { listVolumes, type Overview } from "../../volumes/overview.ts";
 import { parseHeldClaim } from "../../volumes/restore-plan.ts";
 import { assertSnapshotsExist } from "../../volumes/repository.ts";
 import { locateBackup } from "../../volumes/claims/copies.ts";
+import { findDatabase } from "../../volumes/selection.ts";
 import { listStoppablePods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, type ResultOf } from "../output.ts";
@@ -173,10 +174,10 @@ async function isFolderRestore(
   if ((request.source.source ?? request.as ?? request.class) !== undefined) return false;
   const claim = parseHeldClaim(request.source);
   if (holds.some((hold) => hold.recovery !== undefined && isSameClaim(hold.claim, claim))) return false;
-  return (
-    claims.some((one) => isSameClaim(one.claim, claim)) ||
-    (await find(api, PersistentVolumeClaims, { ...claim, signal })) === undefined
-  );
+  const found = await find(api, PersistentVolumeClaims, { ...claim, signal });
+  // The claims of a database are restored together, and on a new timeline.
+  if (found !== undefined && findDatabase(found.metadata) !== undefined) return false;
+  return found === undefined || claims.some((one) => isSameClaim(one.claim, claim));
 }
 
 function planFolder(

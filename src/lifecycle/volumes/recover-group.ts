@@ -32,7 +32,8 @@ import { findDatabase } from "../../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun, ClaimRecovery } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
-import { type FillSession, fillMembers, recoverDatabase } from "./fill-claims.ts";
+import { type FillSession, fillMembers } from "./fill-claims.ts";
+import { recoverDatabase } from "./recover-database.ts";
 
 export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "effects" | "timeout"> {
   readonly pods: TemporaryPods;

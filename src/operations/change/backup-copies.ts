@@ -1,9 +1,11 @@
 import { posix } from "node:path";
 import { endWaiting } from "../../backup/awaited-copies.ts";
 import { completeBackups } from "../../backup/complete-backups.ts";
+import type { BackupContents } from "../../backup/contents.ts";
 import { listCopies, noteRestore } from "../../backup/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../../backup/origin.ts";
 import { openStoredBackup, readOrigin } from "../../backup/rotated-secrets.ts";
+import { createSnapshotApi } from "../../backup/snapshot/objects.ts";
 import type { BackupStorage } from "../../backup/storage/storage.ts";
 import { isDescribed, readBackups, type StoredBackup } from "../../backup/stored-backups.ts";
 import {
@@ -19,12 +21,15 @@ import type { CastleContext } from "../../context/context.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
 import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
+import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { formerName, type SecretStore } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { type Copies, listClaimsOf, type OpenCopies } from "../../volumes/claims/copies.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
+import { addArchives } from "../../volumes/claims/wal-archive.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import { openRestoreSource } from "../../volumes/restore-source.ts";
 
@@ -189,12 +194,20 @@ async function openCopies(
   ]);
   if (copies.length === 0) return undefined;
   const repository = await openRestoreSource(storage, contents, []);
+  const saved = claims?.definitions ?? [];
+  // Backups of earlier releases have the archives only in their objects, which etcd may have encrypted.
+  const definitions =
+    (await addArchives(saved, () => openObjects(contents), context.signal).catch(ignoreFailure)) ?? saved;
   return {
     taken,
     cluster: claims?.cluster,
-    definitions: claims?.definitions ?? [],
+    definitions,
     copies: copies.map((one) => ({ ...one, repository })),
   };
+}
+
+export function openObjects({ snapshot }: BackupContents): Api {
+  return createSnapshotApi(parseHistory(snapshot, "the backup").keysAt());
 }
 
 /** The location of a backup that is given by its path or address, also if its file was deleted. */

@@ -1,11 +1,13 @@
 import { expect, it } from "vitest";
-import { savedClaimShape } from "../../backup/contents.ts";
+import { savedClaimShape, type WalArchive } from "../../backup/contents.ts";
 import { createFolderStorage } from "../../backup/storage/folder.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { assertRestorePlanned, isDestructive } from "../../lifecycle/effects.ts";
 import { Secret } from "../../support/secret.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
+import { NO_RECOVERY } from "../../volumes/claims/wal-archive.ts";
+import { refuseUnrecoverable } from "./archived-databases.ts";
 import { assertClaimsRestored } from "./claim-recovery.ts";
 import { decideRestores, listRestoreEffects } from "./decide-restores.ts";
 import type { Candidate } from "./lost-claims.ts";
@@ -71,7 +73,7 @@ async function plan(
         });
   const decisions = await decideRestores(open, { exclude }, candidates);
   const effects = listRestoreEffects(decisions);
-  return { effects, ...describeDecisions(decisions, effects) };
+  return { effects, ...describeDecisions(decisions, effects), refusals: refuseUnrecoverable(decisions) };
 }
 
 it("promises the newest snapshot, and allows no other write", async () => {
@@ -179,5 +181,46 @@ it.each([{}, { snapshot: sha256("2027-01-02") }])(
     expect((await plan([createCopy("2027-01-02")], held, [photos.claim])).effects).toEqual([
       { kind: "check-volume", claim: photos.claim },
     ]);
+  },
+);
+
+function createInstance(archive: Partial<WalArchive>): Candidate & Required<Pick<Candidate, "saved">> {
+  const { saved, ...candidate } = createCandidate("pg-1");
+  const labels = { "cnpg.io/cluster": "pg", "cnpg.io/pvcRole": "PG_DATA" };
+  const claim = { ...saved.claim, metadata: { ...saved.claim.metadata, labels } };
+  const walArchive = { name: "s3://wal/pg", instances: 1, ...archive };
+  return { ...candidate, isReachable: true, saved: { ...saved, claim, walArchive } };
+}
+
+const database = [createCopy("2027-01-01", { claim: "home/pg-1" })];
+
+it("leaves a database with a WAL archive to its own recovery, unless the owner asks", async () => {
+  const instance = createInstance({});
+  expect(await plan(database, [instance])).toMatchObject({
+    effects: [{ kind: "check-volume", claim: "home/pg-1" }],
+    notes: [expect.stringContaining("CloudNativePG recovers it from its WAL archive s3://wal/pg")],
+    refusals: [],
+  });
+  const asked = { ...instance, recovery: { saved: instance.saved, source: "home/pg-1" } };
+  for (const candidate of [asked, createInstance({ isBypassed: true, obstacle: NO_RECOVERY })])
+    expect(await plan(database, [candidate])).toMatchObject({
+      effects: [{ kind: "restore-volume" }],
+      notes: [expect.stringContaining("returns from"), expect.stringContaining("starts a new timeline")],
+      refusals: [],
+    });
+});
+
+it.each([
+  [{ obstacle: NO_RECOVERY }, true, 1],
+  [{ defect: "its WAL archiving does not work" }, true, 1],
+  [{ obstacle: NO_RECOVERY }, false, 0],
+  [{ obstacle: NO_RECOVERY, instances: 2 }, true, 0],
+  [{ obstacle: "its Cluster needs a new serverName to archive to" }, true, 0],
+])(
+  "refuses to destroy a running database that would not recover: %o",
+  async (archive, isReachable, count) => {
+    const { notes, refusals } = await plan(database, [{ ...createInstance(archive), isReachable }]);
+    expect(notes).toEqual([expect.stringContaining("it does not start until you choose")]);
+    expect(refusals).toHaveLength(count);
   },
 );

@@ -1,3 +1,4 @@
+import type { WalArchive } from "../../backup/contents.ts";
 import { findFullerCopy } from "../../backup/copies.ts";
 import type { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
@@ -7,11 +8,12 @@ import type { VolumeSelection } from "../../spec/castle.ts";
 import { findCopy, locateBackup, type OpenCopies, openForSnapshot } from "../../volumes/claims/copies.ts";
 import { listOverlapping } from "../../volumes/claims/overlap.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
+import { findOwnArchive } from "../../volumes/claims/wal-archive.ts";
 import { assertSnapshotsExist } from "../../volumes/repository.ts";
 import { isExcluded } from "../../volumes/selection.ts";
 import type { Candidate } from "./lost-claims.ts";
 
-/** What one claim gets. Without `copy` and `error`, it is excluded or in no backup. */
+/** What one claim gets. Without `copy` and `error`, it is excluded, in no backup, or has an `archive`. */
 export interface Decision extends Candidate {
   /** Its snapshot, which has been opened. */
   readonly copy?: Copy;
@@ -20,6 +22,8 @@ export interface Decision extends Candidate {
   /** With `error`: a backup is known to list the claim. */
   readonly isListed?: boolean;
   readonly isExcluded?: boolean;
+  /** Its database is left to a recovery from this archive. */
+  readonly archive?: WalArchive;
   /** Why the user may want another copy. */
   readonly warnings?: readonly string[];
 }
@@ -46,6 +50,10 @@ export async function decideRestores(
 }
 
 async function decide(open: OpenCopies, candidate: Candidate): Promise<Omit<Decision, "claim">> {
+  const { saved, recovery } = candidate;
+  const archive = findOwnArchive(saved?.walArchive);
+  const isRequested = recovery?.source !== undefined || recovery?.overwrites === true;
+  if (archive !== undefined && !isRequested) return { archive };
   let chosen: Awaited<ReturnType<typeof choose>>;
   try {
     chosen = await choose(open, candidate);
@@ -97,8 +105,8 @@ const SYSTEM_DISK = new Set(["/", "/var"]);
 /** The claims in these effects get a hold. */
 export function listRestoreEffects(decisions: readonly Decision[]): readonly Effect[] {
   const waiting = decisions.filter(
-    ({ copy, error, isListed, waits }) =>
-      copy !== undefined ||
+    ({ archive, copy, error, isListed, waits }) =>
+      (copy ?? archive) !== undefined ||
       waits === "always" ||
       isListed === true ||
       (waits !== undefined && error !== undefined),

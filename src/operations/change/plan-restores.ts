@@ -11,6 +11,7 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import type { OpenCopies } from "../../volumes/claims/copies.ts";
 import { nameSaved } from "../../volumes/claims/definitions.ts";
 import type { LocatedVolume } from "../../volumes/locations.ts";
+import { describeArchives, refuseUnrecoverable } from "./archived-databases.ts";
 import { createCopyReader } from "./backup-copies.ts";
 import { checkCopies } from "./check-copies.ts";
 import { type Decision, decideRestores, listRestoreEffects } from "./decide-restores.ts";
@@ -65,7 +66,7 @@ export async function planRestores(
   return {
     effects: restores,
     ...describeDecisions(decisions, restores),
-    refusals: isRaised ? refuseUnopened(decisions) : [],
+    refusals: isRaised ? [...refuseUnopened(decisions), ...refuseUnrecoverable(decisions)] : [],
   };
 }
 
@@ -128,7 +129,11 @@ export function describeDecisions(
     one.kind === "overwrite-volume" && !one.folder ? one.claim : [],
   );
   return {
-    notes: [...[...fates].map(([fate, claims]) => fate.replace("CLAIMS", claims.join(", "))), ...warnings],
+    notes: [
+      ...[...fates].map(([fate, claims]) => fate.replace("CLAIMS", claims.join(", "))),
+      ...describeArchives(decisions),
+      ...warnings,
+    ],
     differences: warnings,
     alternatives: [
       ...overwritten.map(

@@ -10,7 +10,7 @@ import type { CastleContext } from "../../context/context.ts";
 import { openSecretStore } from "../../context/secret-store.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
-import { findRestore } from "../../lifecycle/effects.ts";
+import type { Effect } from "../../lifecycle/effects.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
@@ -20,11 +20,18 @@ import { openRestoreSource } from "../../volumes/restore-source.ts";
 import { describeMissing } from "../../volumes/write-backup.ts";
 import { createCopyReader } from "../change/backup-copies.ts";
 import { decideRestores, listRestoreEffects } from "../change/decide-restores.ts";
+import { listHeldClaims } from "../change/hold-claims.ts";
+import { planDatabases } from "./plan-databases.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 
 export interface VolumeFlags {
   readonly overwriteVolumes: boolean;
   readonly skipVolumes: boolean;
+}
+
+interface CheckedVolumes extends VolumesToRestore {
+  /** About the databases with a WAL archive. */
+  readonly notes: readonly string[];
 }
 
 const SKIP_HINT = "--skip-volumes restores the objects only";
@@ -40,16 +47,23 @@ export async function checkVolumes(
   { storage, name }: BackupLocation,
   contents: BackupContents,
   { overwriteVolumes, skipVolumes }: VolumeFlags,
-): Promise<VolumesToRestore | undefined> {
+): Promise<CheckedVolumes | undefined> {
   if (skipVolumes) return undefined;
   const { castle, report } = context;
-  const { held = [], missing = [] } = contents.manifest.volumes ?? {};
+  const { missing = [] } = contents.manifest.volumes ?? {};
+  const { held, left, notes, hasOwnRecovery } = await planDatabases(
+    contents,
+    overwriteVolumes,
+    context.signal,
+  );
   const path = `${storage.description}/${name}`;
-  const earlier = await findEarlierCopies(context, path, contents);
+  const earlier = (await findEarlierCopies(context, path, contents)).filter(
+    ({ claim }) => !hasOwnRecovery(claim),
+  );
   const isSupplied = (claim: string | undefined) =>
     earlier.some((one) => one.claim === claim && one.copy !== undefined);
   const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
-  for (const gap of missing)
+  for (const gap of missing.filter(({ claim = "" }) => !left.includes(claim)))
     warn(
       `This backup is missing ${describeMissing(gap)}`,
       isSupplied(gap.claim)
@@ -71,7 +85,7 @@ export async function checkVolumes(
   for (const { claim, backup, taken } of findLeftBehind(
     copies,
     backups.find((one) => one.name === name),
-  ).filter((copy) => !isSupplied(copy.claim)))
+  ).filter(({ claim }) => !isSupplied(claim) && !left.includes(claim)))
     warn(
       `This backup lacks ${claim}, which the backup of ${taken} has`,
       `castle volumes restore ${claim} --from ${backup}`,
@@ -80,11 +94,16 @@ export async function checkVolumes(
     warn(message, "castle backup list");
   const volumes = {
     held,
-    earlier: listRestoreEffects(earlier).filter((one) => one.kind === "restore-volume"),
+    notes,
+    earlier: [
+      ...listRestoreEffects(earlier).filter((one) => one.kind === "restore-volume"),
+      ...left.map((claim): Effect => ({ kind: "check-volume", claim })),
+    ],
     claims: [
       ...new Set([
         ...listClaimsOf({ held, missing }),
         ...earlier.map(({ claim }) => claim).filter(isSupplied),
+        ...left,
       ]),
     ],
     backup: path,
@@ -129,23 +148,23 @@ function findEarlierCopies(context: CastleContext, backup: string, { manifest }:
   return decideRestores(() => open(backup), undefined, candidates);
 }
 
-export function formatVolumePlan(volumes: VolumesToRestore | undefined): readonly string[] {
-  if (volumes === undefined || volumes.held.length === 0) return [];
+export function formatVolumePlan(volumes: CheckedVolumes | undefined): readonly string[] {
+  if (volumes === undefined || volumes.held.length === 0) return volumes?.notes ?? [];
   return [
     `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
     volumes.overwrite
       ? "They replace the data on the disks: everything written to them since the backup is lost."
       : "Volumes that have lost their data are restored. The others keep their data, unless you add --overwrite-volumes.",
+    ...volumes.notes,
   ];
 }
 
-/** Those of the claims without data that the backup cannot fill. */
+/** Those of the claims without data that neither a backup nor a WAL archive can fill. */
 export function omitRestored(
   claims: readonly string[],
   volumes: VolumesToRestore | undefined,
 ): readonly string[] {
   const restored = listClaimsOf({ held: [...(volumes?.held ?? [])], missing: [] });
-  return claims.filter(
-    (claim) => !restored.includes(claim) && findRestore(volumes?.earlier ?? [], claim) === undefined,
-  );
+  const others = listHeldClaims(volumes?.earlier ?? []);
+  return claims.filter((claim) => !restored.includes(claim) && !others.includes(claim));
 }

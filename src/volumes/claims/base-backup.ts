@@ -55,11 +55,12 @@ function isTablespace({ request }: SurveyedClaim): boolean {
 }
 
 /**
- * Writes to a pipe in the pod's scratch volume, so that the data stays on the node. The temporary slot keeps the
- * write-ahead log until the backup has fetched it. The socket refuses replication, so this connects as a replica does.
+ * Writes to a pipe in the only volume that is an emptyDir in every such pod, so that the data stays on the node. The
+ * temporary slot keeps the write-ahead log until the backup has fetched it. The socket refuses replication, so this
+ * connects as a replica does.
  */
 const WRITE = String.raw`
-cd /controller; rm -rf castle-backup; mkdir castle-backup; cd castle-backup; mkfifo -m 600 tar
+cd /dev/shm; rm -rf castle-backup; mkdir castle-backup; cd castle-backup; mkfifo -m 600 tar
 system=$(psql -U postgres -XAtc 'select system_identifier from pg_control_system()')
 exec 4<&0
 { cat <&4; kill -TERM -$$; } >/dev/null 2>&1 &
@@ -111,7 +112,7 @@ export async function takeBaseBackup(
     const line = await createInterface({ input: exec.stdout })[Symbol.asyncIterator]().next();
     if (line.done === true) throw failedError("psql failed");
     const [user = "", system] = line.value.split(" ");
-    const source = `${HOST}${podFolder(primary)}/kubernetes.io~empty-dir/scratch-data`;
+    const source = `${HOST}${podFolder(primary)}/kubernetes.io~empty-dir/shm`;
     const taken = await takeSnapshot(
       { ...run, signal: AbortSignal.any([signal, gone.signal]) },
       { claim, node, via: { pod: mover, bind: { source, target: volumePath(claim), user } } },

@@ -20,6 +20,7 @@ import {
 } from "../foreign.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../layout.ts";
 import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
+import { addArchives } from "./wal-archive.ts";
 
 const Claims = { ...PersistentVolumeClaims, shape: savedClaimShape.shape.claim };
 /** The annotations that describe a claim's binding to one volume. */
@@ -40,7 +41,7 @@ export async function readDefinitions(api: Api, signal: AbortSignal): Promise<re
     list(api, Pods, { signal }),
   ]);
   const external = await selectExternal(api, volumes, signal);
-  return claims.map(({ metadata, spec }): SavedClaim => {
+  const definitions = claims.map(({ metadata, spec }): SavedClaim => {
     const { labels = {}, annotations = {} } =
       namespaces.find((one) => one.metadata.name === metadata.namespace)?.metadata ?? {};
     const volume = volumes.find(({ name }) => name === spec.volumeName);
@@ -70,6 +71,7 @@ export async function readDefinitions(api: Api, signal: AbortSignal): Promise<re
       volume: toPortable(volume.object),
     };
   });
+  return addArchives(definitions, () => api, signal);
 }
 
 /** The same claim for another etcd, which has neither its owners nor the volumes of the cluster's own drivers. */
@@ -84,7 +86,7 @@ export function detachDefinition(saved: SavedClaim): SavedClaim {
 
 /** The same claim with a new, empty volume. */
 export function renewDefinition(
-  { claim: { metadata, spec }, namespace, node }: SavedClaim,
+  { claim: { metadata, spec }, namespace, node, walArchive }: SavedClaim,
   storageClassName = spec.storageClassName,
 ): SavedClaim {
   const origin =
@@ -92,6 +94,7 @@ export function renewDefinition(
   return {
     namespace,
     node,
+    walArchive,
     claim: {
       metadata,
       spec: { ...spec, ...origin, storageClassName, volumeName: undefined, selector: undefined },

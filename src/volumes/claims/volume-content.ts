@@ -11,6 +11,7 @@ import { buildRestoreArguments } from "../restore-source.ts";
 import { isFileShare } from "../selection.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { asUser, findShareUser, type Mounted, runOnVolume, whileResponding } from "./mounts.ts";
+import { buildNewTimeline } from "./new-timeline.ts";
 import { listNestedFolders, type NestedFolder } from "./overlap.ts";
 
 /** The entries of a volume's top folder that are not the application's. */
@@ -91,7 +92,8 @@ if has_files . "$@"; then echo data; fi
 if has_entries .; then echo entries; fi
 if [ -e pgdata/global/pg_control ]; then echo control; fi
 if [ -L pgdata/pg_wal ]; then echo wal; fi
-if [ -e pgdata/standby.signal ]; then echo standby; fi`;
+if [ -e pgdata/standby.signal ]; then echo standby; fi
+if [ -e pgdata/recovery.signal ]; then echo recovering; fi`;
 
 export interface Content {
   /** It has files. Empty folders do not count, because mounting another claim may create them. */
@@ -103,6 +105,8 @@ export interface Content {
   /** For PostgreSQL: its write-ahead log is on another volume. */
   readonly needsWal: boolean;
   readonly isStandby: boolean;
+  /** For PostgreSQL: it has been restored, and begins a new timeline when it starts. */
+  readonly isRecovering: boolean;
 }
 
 /**
@@ -126,6 +130,7 @@ export async function inspectContent(
     isDatabase: found.includes("control"),
     needsWal: found.includes("wal"),
     isStandby: found.includes("standby"),
+    isRecovering: found.includes("recovering"),
   };
 }
 
@@ -193,13 +198,15 @@ interface Write {
   readonly nested: readonly (NestedFolder & { readonly isRestored: boolean })[];
   /** Is called before the old content is touched. */
   readonly onSwap: () => Promise<void>;
+  /** Set for a claim of a CloudNativePG cluster: the last timeline that is known to be in use. */
+  readonly timeline?: number | undefined;
 }
 
 /** Replaces the volume's content with the copy. The old content stays until the new one is complete. */
 export async function writeContent(
   access: VolumeAccess,
   mounted: Mounted,
-  { copy, nested, onSwap }: Write,
+  { copy, nested, onSwap, timeline }: Write,
 ): Promise<void> {
   const { api, report } = access;
   const { node, via, claim } = mounted;
@@ -242,9 +249,12 @@ export async function writeContent(
     // A pod may have written to a nested folder during the transfer.
     await listKept();
     await onSwap();
-    await change(
-      `${isDatabase ? FINISH_DATABASE : ""}\nsync -f .; mv ".castle-incoming/$1" .castle-complete; settle`,
-    );
+    const steps = [
+      isDatabase && FINISH_DATABASE,
+      timeline !== undefined && `data=".castle-incoming/$1/pgdata"\n${buildNewTimeline(timeline)}`,
+      'sync -f .; mv ".castle-incoming/$1" .castle-complete; settle',
+    ];
+    await change(steps.filter(Boolean).join("\n"));
     return { detail: `${formatBytes(copy.bytes)} from ${copy.taken}` };
   });
 }

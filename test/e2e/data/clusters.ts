@@ -89,13 +89,13 @@ export async function createOwnCluster(castle: CastleCommand): Promise<void> {
   );
 }
 
-async function writeManifests(castle: CastleCommand, objects: readonly object[]): Promise<string[]> {
+export async function writeManifests(castle: CastleCommand, objects: readonly object[]): Promise<string[]> {
   const files = { "operator.yaml": await renderOperator(), "applications.yaml": joinObjects(objects) };
   for (const [name, text] of Object.entries(files)) await writeFile(join(castle.folder, name), text);
   return Object.keys(files);
 }
 
-async function bootstrap(castle: CastleCommand, files: readonly string[]): Promise<void> {
+export async function bootstrap(castle: CastleCommand, files: readonly string[]): Promise<void> {
   await setSection(
     castle,
     "bootstrap",

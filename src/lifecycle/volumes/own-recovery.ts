@@ -1,0 +1,56 @@
+import type { WalArchive } from "../../backup/contents.ts";
+import { CastleError } from "../../errors/castle-error.ts";
+import type { Api } from "../../kubernetes/model/read.ts";
+import { tryPoll } from "../../support/poll.ts";
+import { readRecovery } from "../../volumes/claims/wal-archive.ts";
+import { type Claim, formatClaim } from "../../volumes/layout.ts";
+import type { RecoverySession } from "./recover-group.ts";
+
+interface LostDatabase {
+  readonly cluster: Claim;
+  /** One of its claims. */
+  readonly claim: Claim;
+  readonly archive: WalArchive;
+}
+
+const POLL_INTERVAL_MS = 2_000;
+
+/**
+ * Returns if the operator would recover the database from its archive, and not start it empty or with older data.
+ * The owner may have changed the Cluster in Git, so this waits until that has been applied.
+ * @throws CastleError volume/not-restored
+ */
+export async function awaitOwnRecovery(
+  {
+    api,
+    report,
+    signal,
+    startAfter = Promise.resolve(),
+    timeout,
+  }: Pick<RecoverySession, "report" | "signal" | "startAfter" | "timeout"> & { readonly api: Api },
+  { cluster, claim, archive }: LostDatabase,
+): Promise<void> {
+  const [name, restore] = [formatClaim(cluster), `castle volumes restore ${formatClaim(claim)}`];
+  if (archive.defect !== undefined)
+    throw new CastleError("volume/not-restored", {
+      message: `The WAL archive ${archive.name} of the database ${name} may be older than castle's backup: ${archive.defect}`,
+      hint: `to get castle's backup, which leaves the archive as it is: ${restore}`,
+    });
+  let { obstacle } = archive;
+  let isApplied = false;
+  void startAfter.then(() => (isApplied = true));
+  const check = async () => {
+    const isFinal = isApplied;
+    const found = await readRecovery(api, cluster, archive.name, signal);
+    obstacle = (found ?? archive).obstacle;
+    if (obstacle === undefined || (found !== undefined && isFinal)) return true;
+    report({ type: "progress", id: "recover-claims", message: `waiting for the Cluster ${name}` });
+    return undefined;
+  };
+  await tryPoll(check, { interval: POLL_INTERVAL_MS, timeout, startAfter, signal });
+  if (obstacle === undefined) return;
+  throw new CastleError("volume/not-restored", {
+    message: `The database ${name} would not recover from its WAL archive ${archive.name}: ${obstacle}`,
+    hint: `to get castle's older backup: ${restore}. To get the newest data, give the Cluster a bootstrap.recovery from that archive, and a new serverName to archive to`,
+  });
+}
