@@ -5,8 +5,8 @@ import { extractDatabase } from "../backup/snapshot/integrity.ts";
 import { type Message, readStoredObject } from "../backup/snapshot/protobuf.ts";
 import { Leases } from "../kubernetes/model/core.ts";
 import type { ResourceKind } from "../kubernetes/model/kind.ts";
-import { type Api, find, remove } from "../kubernetes/model/read.ts";
-import { formatClaim, NODE_STATE_PATH, STORAGE_NAMESPACE } from "./layout.ts";
+import { type Api, find, list, remove } from "../kubernetes/model/read.ts";
+import { NODE_STATE_PATH, STORAGE_NAMESPACE } from "./layout.ts";
 import { SETTINGS_FOLDER } from "./schedule/settings.ts";
 
 /*
@@ -28,11 +28,11 @@ const WORKLOADS = new RegExp(
 
 /**
  * A copy of the snapshot in which both are paused until castle applies them again.
- * @param claims no pod starts with one of these, and no new pod is scheduled, until `resumeScheduler`
+ * @param claims no pod starts with one of these, no new pod is scheduled, and Helm waits, until `resumeScheduler`
  */
 export function pauseWorkloads(snapshot: Buffer, claims: readonly string[] = []): Buffer {
   return editSnapshot(snapshot, (key, value) => {
-    if (claims.length > 0 && key === `/registry/leases/${formatClaim(SCHEDULER)}`) pauseScheduler(value);
+    if (claims.length > 0 && LEADERS.test(key)) pauseScheduler(value);
     if (key.startsWith("/registry/pods/")) hideClaims(value, key.split("/")[3], claims);
     if (!WORKLOADS.test(key)) return;
     for (const [path, paused] of PAUSES)
@@ -61,12 +61,14 @@ function hideClaims(pod: Buffer, namespace: string | undefined, claims: readonly
   }
 }
 
-const SCHEDULER = { namespace: "kube-system", name: "kube-scheduler" };
+/** helm-controller would remediate a release whose pods cannot start, which may delete its claims. */
+const LEADERS =
+  /^\/registry\/leases\/(?:kube-system\/kube-scheduler|[^/]+\/helm-controller-leader-election)$/;
 const HOLDER = "castle-restore";
 /** The field leaseDurationSeconds with 2^21, which is 24 days. */
 const LONG_DURATION = Buffer.of(0x10, 0x80, 0x80, 0x80, 0x01);
 
-/** Gives the scheduler's Lease to a holder that does not exist. Its shorter name makes room for the longer duration. */
+/** Gives a leader's Lease to a holder that does not exist. Its shorter name makes room for the longer duration. */
 export function pauseScheduler(lease: Buffer): void {
   const spec = readSpec(lease);
   const [holder] = spec?.list(1) ?? [];
@@ -86,9 +88,8 @@ export function pauseScheduler(lease: Buffer): void {
 }
 
 export async function resumeScheduler(api: Api, signal: AbortSignal): Promise<void> {
-  const key = { ...SCHEDULER, signal };
-  if ((await find(api, Leases, key))?.spec.holderIdentity.startsWith(HOLDER) === true)
-    await remove(api, Leases, key);
+  for (const { metadata, spec } of await list(api, Leases, { signal }))
+    if (spec.holderIdentity.startsWith(HOLDER)) await remove(api, Leases, { ...metadata, signal });
 }
 
 const specShape = z.object({ spec: z.unknown() });
