@@ -34,6 +34,9 @@ const VOLUME_RULES = [
     verbs: ["list", "create", "patch", "delete"],
   },
   { apiGroups: [""], resources: ["pods/exec"], verbs: ["get", "create"] },
+  // A backup records each database's WAL archive.
+  { apiGroups: ["postgresql.cnpg.io"], resources: ["clusters", "backups"], verbs: ["list"] },
+  { apiGroups: ["barmancloud.cnpg.io"], resources: ["objectstores"], verbs: ["list"] },
 ];
 
 /** The CronJob and what it needs, except for its Secret. */
