@@ -2,6 +2,7 @@ import { createDecipheriv, randomBytes, scryptSync } from "node:crypto";
 import { z } from "zod";
 import { type BackupPlace, openStoredBackup, readRotatedVolumesKey } from "../backup/rotated-secrets.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
+import { assertNoEndpointPath } from "../backup/storage/s3/s3.ts";
 import { readBackups } from "../backup/stored-backups.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
@@ -114,6 +115,7 @@ export function resticEnvironment(
   if ("folder" in storage.location)
     return { RESTIC_REPOSITORY: describeRepository(repository), RESTIC_PASSWORD: key };
   const { s3 } = storage.location;
+  assertNoEndpointPath(s3);
   const { accessKey, secretKey, sessionToken, region } = s3.credentials;
   return {
     RESTIC_REPOSITORY: `s3:${endpoint ?? s3.endpoint}/${s3.bucket}/${s3.prefix}${castle}.volumes`,

@@ -32,6 +32,7 @@ function bucket(address: string, change: { secret?: string; endpoint?: string } 
     },
     now: () => new Date(),
     signal: new AbortController().signal,
+    pause: () => Promise.resolve(),
   });
 }
 
@@ -96,7 +97,7 @@ describe("a bucket's server", () => {
     s3.busy = 2;
     await shelf.write("a", Buffer.from("x"));
     expect((await shelf.read("a"))?.toString()).toBe("x");
-    s3.busy = 3;
+    s3.busy = 8;
     await expect(shelf.list()).rejects.toMatchObject({ message: expect.stringContaining("503") });
   });
 
@@ -108,6 +109,9 @@ describe("a bucket's server", () => {
     await expect(nobody.list()).rejects.toMatchObject({
       message: expect.stringContaining("does not respond"),
     });
+    await expect(bucket("s3://backups", { endpoint: `${s3.endpoint}/backups` }).list()).rejects.toThrow(
+      "has the path /backups",
+    );
     expect(() => parseS3Address("s3://No_Bucket/x")).toThrow(
       expect.objectContaining({ code: "backup/place" }),
     );

@@ -1,3 +1,4 @@
+import { CastleError } from "../../errors/castle-error.ts";
 import type { S3Credentials } from "./s3/signature.ts";
 
 export const FULL_HINT = "If the location is full, castle backup prune frees space";
@@ -14,7 +15,7 @@ export interface BackupStorage {
    * Returns undefined if the file does not exist.
    * @throws CastleError backup/place
    */
-  read(name: string): Promise<Buffer | undefined>;
+  read(name: string, range?: ByteRange): Promise<Buffer | undefined>;
   /**
    * Writes atomically.
    * @throws CastleError backup/place
@@ -37,4 +38,22 @@ export interface S3Location {
 export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
+  /** When it was last written, in milliseconds since 1970. */
+  readonly modified?: number | undefined;
+  /** Changes with its content. In S3 it is the ETag, which is usually the content's MD5. */
+  readonly tag?: string | undefined;
+}
+
+/** Both ends are included. `end` may be past the end of the file. */
+export interface ByteRange {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** @param deadline milliseconds */
+export function lateError(deadline: number): CastleError {
+  return new CastleError("backup/place", {
+    message: `the backup storage did not respond within ${deadline / 1000} s`,
+    hint: "castle backup list waits longer",
+  });
 }

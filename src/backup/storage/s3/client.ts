@@ -1,29 +1,45 @@
-import { createHash } from "node:crypto";
+import { env } from "node:process";
+import { Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../../errors/castle-error.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
+import { CHUNK_BYTES, joinChunks, splitChunks } from "../../../support/chunks.ts";
 import { LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../../../support/http.ts";
+import { interruptible } from "../../../support/interruptible.ts";
+import { computeDigest } from "../../../support/sha256.ts";
+import { type ByteRange, FULL_HINT, lateError } from "../storage.ts";
+import { choosePause, isTransient, MAX_WAIT_MS, readRetryAfter } from "./retry.ts";
 import { type S3Credentials, type S3Request, signHeaders, encodeStrict } from "./signature.ts";
-import { env } from "node:process";
 
 export interface S3Connection {
-  /** https://host:port, without a path. */
+  /** https://host:port. A few servers have their API below a path. */
   readonly endpoint: string;
   readonly bucket: string;
   readonly credentials: S3Credentials;
   readonly now: () => Date;
   readonly signal: AbortSignal;
+  /** Milliseconds for each request, with its retries. */
+  readonly deadline?: number | undefined;
+  /** Waits between two attempts. */
+  readonly pause?: ((milliseconds: number) => Promise<void>) | undefined;
 }
 
 export interface S3Response {
   readonly status: number;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly bytes: Buffer;
 }
 
-/** Long enough to transfer a whole backup. */
-const REQUEST_TIMEOUT_MS = 300_000;
-/** The delays before retrying a request if the server is busy or does not respond. */
-const RETRY_DELAYS_MS = [200, 1_000] as const;
+interface CallOptions {
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  readonly range?: ByteRange | undefined;
+}
+
+/** A transfer may take any time, as long as it does not stall for this long. */
+const IDLE_TIMEOUT_MS = 300_000;
+/** A larger body is streamed. */
+const LARGE_BYTES = 16 * CHUNK_BYTES;
 
 /** A minimal S3 client. It uses path-style URLs, which all servers support. */
 export class S3Client {
@@ -41,45 +57,67 @@ export class S3Client {
   async call(
     method: S3Request["method"],
     key: string | undefined,
-    {
-      query = {},
-      body,
-    }: { readonly query?: Readonly<Record<string, string>>; readonly body?: Uint8Array } = {},
+    { query = {}, body, range }: CallOptions = {},
   ): Promise<S3Response> {
-    const { endpoint, bucket } = this.#place;
+    const { endpoint, bucket, deadline, signal } = this.#place;
     const path = [bucket, ...(key?.split("/") ?? [])].map(encodeStrict).join("/");
     const url = new URL(`${endpoint}/${path}`);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
-    for (const retryDelay of [...RETRY_DELAYS_MS, undefined]) {
-      const answer = await this.#once({ method, url, body }).catch((error: unknown) => {
-        this.#place.signal.throwIfAborted();
+    const headers = {
+      // A bucket with Object Lock rejects uploads without this checksum.
+      ...(body && { "content-md5": computeDigest("md5", body).toString("base64") }),
+      ...(range && { range: `bytes=${range.start}-${range.end}` }),
+    };
+    const request = { method, url, headers, body };
+    if (deadline === undefined) return this.#retry(request, MAX_WAIT_MS, signal);
+    const limited = abortAfter(signal, deadline);
+    // The other half is for the attempts, so that a busy server is reported with its status.
+    return interruptible(limited, this.#retry(request, deadline / 2, limited)).catch((error: unknown) => {
+      throw limited.aborted && !signal.aborted ? lateError(deadline) : error;
+    });
+  }
+
+  async #retry(request: S3Request, maxWait: number, signal: AbortSignal): Promise<S3Response> {
+    const { now, pause = (milliseconds: number) => delay(milliseconds, undefined, { signal }) } = this.#place;
+    for (let retries = 0, waited = 0; ; retries += 1) {
+      const answer = await this.#once(request, signal).catch((error: unknown) => {
+        signal.throwIfAborted();
         return { cause: error };
       });
       if ("status" in answer && (answer.status < 300 || answer.status === 404)) return answer;
-      const failure = "status" in answer ? this.#refused(method, url, answer) : this.#silent(answer.cause);
-      if (retryDelay === undefined || ("status" in answer && answer.status < 500)) throw failure;
-      await delay(retryDelay, undefined, { signal: this.#place.signal });
+      const next = choosePause("status" in answer ? answer : undefined, retries, now());
+      if (next === undefined || waited + next > maxWait)
+        throw "status" in answer ? this.#refused(request, answer) : this.#silent(answer.cause);
+      waited += next;
+      await pause(next);
     }
-    throw new Error("unreachable: the last attempt returns or throws");
   }
 
-  async #once(request: S3Request): Promise<S3Response> {
-    const { credentials, now, signal } = this.#place;
+  async #once(request: S3Request, signal: AbortSignal): Promise<S3Response> {
+    const { credentials, now } = this.#place;
     const { body } = request;
-    // A bucket with Object Lock rejects uploads without this checksum.
-    const sum = body === undefined ? {} : { "content-md5": createHash("md5").update(body).digest("base64") };
-    const headers = signHeaders({ ...request, headers: sum }, credentials, now());
+    const isLarge = body !== undefined && body.byteLength > LARGE_BYTES;
     const response = await sendRequest(request.url, {
       method: request.method,
-      headers,
-      body: body ?? null,
+      headers: {
+        ...signHeaders(request, credentials, now()),
+        ...(isLarge && { "content-length": `${body.byteLength}` }),
+      },
+      body: isLarge ? Readable.from(splitChunks(body)) : (body ?? null),
       env,
       connectTimeout: LONG_CONNECT_TIMEOUT_MS,
-      headersTimeout: REQUEST_TIMEOUT_MS,
-      bodyTimeout: REQUEST_TIMEOUT_MS,
-      signal: abortAfter(signal, REQUEST_TIMEOUT_MS),
+      headersTimeout: IDLE_TIMEOUT_MS,
+      bodyTimeout: IDLE_TIMEOUT_MS,
+      // Each request adds a listener to its signal.
+      signal: AbortSignal.any([signal]),
     });
-    return { status: response.statusCode, bytes: Buffer.from(await response.body.arrayBuffer()) };
+    const headers = { ...response.headers };
+    const length = Number(headers["content-length"]);
+    const bytes =
+      length > LARGE_BYTES
+        ? await joinChunks(response.body, length)
+        : Buffer.from(await response.body.arrayBuffer());
+    return { status: response.statusCode, headers, bytes };
   }
 
   #silent(cause: unknown): CastleError {
@@ -90,18 +128,29 @@ export class S3Client {
     });
   }
 
-  #refused(method: string, url: URL, { status, bytes }: S3Response): CastleError {
-    const { endpoint, bucket } = this.#place;
+  #refused({ method, url }: S3Request, response: S3Response): CastleError {
+    const { endpoint, bucket, now } = this.#place;
+    const { status, bytes } = response;
     const text = bytes.toString("utf8");
     const reported = [elementText(text, "Code"), elementText(text, "Message")].filter(
       (part) => part !== undefined,
     );
     return new CastleError("backup/place", {
       message: `${endpoint} rejected ${method} in bucket ${bucket}: ${status}${reported.length === 0 ? "" : ` ${reported.join(": ")}`}`,
-      hint: "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION",
+      hint: chooseHint(status, readRetryAfter(response, now())),
       details: { status, path: url.pathname },
     });
   }
+}
+
+/** @param retryAfter milliseconds */
+function chooseHint(status: number, retryAfter: number): string {
+  if (status === 400 || status === 403)
+    return "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION";
+  if (status === 507) return FULL_HINT;
+  if (!isTransient(status)) return "check AWS_ENDPOINT_URL_S3, AWS_REGION, and who may use the bucket";
+  const when = retryAfter > 0 ? `in ${Math.ceil(retryAfter / 1000)} s` : "later";
+  return `the server is busy or has a fault; run the command again ${when}`;
 }
 
 /** The text of the first XML element of that name. */

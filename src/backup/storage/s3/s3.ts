@@ -23,9 +23,19 @@ export function parseS3Address(text: string): S3Address {
 }
 
 /** Objects of a bucket whose keys begin with the prefix and have no further slash. */
-export function createS3Storage({ now, signal, ...place }: S3Connection & S3Location): BackupStorage {
-  const { prefix } = place;
-  const client = new S3Client({ ...place, now, signal });
+export function createS3Storage(connection: S3Connection & S3Location): BackupStorage {
+  const { endpoint, bucket, prefix, credentials, authorityFile } = connection;
+  const place = { endpoint, bucket, prefix, credentials, authorityFile };
+  const client = new S3Client(connection);
+  let checked: Promise<void> | undefined;
+  const call: S3Client["call"] = async (...request) => {
+    checked ??= checkEndpointPath(client, place).catch((error: unknown) => {
+      checked = undefined;
+      throw error;
+    });
+    await checked;
+    return client.call(...request);
+  };
   const description = `s3://${place.bucket}/${prefix}`.replace(/\/$/, "");
   const missingBucketError = () =>
     new CastleError("backup/place", {
@@ -51,7 +61,7 @@ export function createS3Storage({ now, signal, ...place }: S3Connection & S3Loca
           delimiter: "/",
           ...(next === undefined ? {} : { "continuation-token": next }),
         };
-        const { status, bytes } = await client.call("GET", undefined, { query });
+        const { status, bytes } = await call("GET", undefined, { query });
         if (status === 404) throw missingBucketError();
         const xml = bytes.toString("utf8");
         items.push(...parseItems(xml, listed));
@@ -61,24 +71,56 @@ export function createS3Storage({ now, signal, ...place }: S3Connection & S3Loca
       } while (next !== undefined);
       return items;
     },
-    read: async (name) => {
-      const { status, bytes } = await client.call("GET", `${prefix}${name}`);
-      return status === 404 ? undefined : bytes;
+    read: async (name, range) => {
+      const { status, bytes } = await call("GET", `${prefix}${name}`, { range });
+      if (status === 404) return undefined;
+      return range === undefined || status === 206 ? bytes : bytes.subarray(range.start, range.end + 1);
     },
     write: async (name, content) => {
-      const { status } = await client.call("PUT", `${prefix}${name}`, { body: content });
+      const { status } = await call("PUT", `${prefix}${name}`, { body: content });
       if (status === 404) throw missingBucketError();
     },
     remove: async (name) => {
-      await client.call("DELETE", `${prefix}${name}`);
+      await call("DELETE", `${prefix}${name}`);
     },
   };
+}
+
+/**
+ * A path is valid only if the server has its API there. After https://HOST/BUCKET, a server would take uploads, but
+ * store them under keys that no listing finds.
+ */
+async function checkEndpointPath(client: S3Client, { endpoint, bucket, prefix }: S3Location): Promise<void> {
+  const { origin, pathname } = new URL(endpoint);
+  if (pathname === "/") return;
+  const query = { "list-type": "2", prefix, "max-keys": "1" };
+  const { bytes } = await client.call("GET", undefined, { query });
+  if (bytes.includes("<ListBucket")) return;
+  throw new CastleError("backup/place", {
+    message: `The S3 endpoint has the path ${pathname}, and the server has no bucket ${bucket} below that path`,
+    hint: `export AWS_ENDPOINT_URL_S3=${origin}, and name the bucket only in s3://BUCKET/PREFIX`,
+  });
+}
+
+/** restic takes the first part of a path for the bucket. @throws CastleError backup/place */
+export function assertNoEndpointPath({ endpoint }: S3Location): void {
+  const { origin, pathname } = new URL(endpoint);
+  if (pathname === "/") return;
+  throw new CastleError("backup/place", {
+    message: `The S3 endpoint has the path ${pathname}, which restic cannot use for the backups of volumes`,
+    hint: `set AWS_ENDPOINT_URL_S3 to an address without a path, such as ${origin}, or choose another location: castle backup --to PLACE`,
+  });
 }
 
 function parseItems(xml: string, prefix: string): readonly StoredFile[] {
   return [...xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)].flatMap(([, inner = ""]) => {
     const key = elementText(inner, "Key");
     if (key === undefined || !key.startsWith(prefix)) return [];
-    return [{ name: key.slice(prefix.length), bytes: Number(elementText(inner, "Size") ?? 0) }];
+    return {
+      name: key.slice(prefix.length),
+      bytes: Number(elementText(inner, "Size") ?? 0),
+      modified: Date.parse(elementText(inner, "LastModified") ?? "") || undefined,
+      tag: elementText(inner, "ETag")?.replaceAll(/"|&#34;/g, "") || undefined,
+    };
   });
 }
