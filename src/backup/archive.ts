@@ -1,10 +1,11 @@
 import { basename } from "node:path";
-import { promisify } from "node:util";
-import { gunzip, gzip } from "node:zlib";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { tarStream } from "../image/tar-stream.ts";
-import { decryptAge, encryptAge } from "../secrets/age.ts";
+import { decryptAgeStream, encryptAgeStream } from "../secrets/age.ts";
+import { joinChunks, splitChunks } from "../support/chunks.ts";
 import { Secret } from "../support/secret.ts";
 import { type BackupContents, type Manifest, manifestShape } from "./contents.ts";
 import { readTarFiles } from "./tar-files.ts";
@@ -24,8 +25,7 @@ const FILES = {
   /** In a scheduled backup: the spec, its files and the secrets, in an archive of the same kind. */
   configuration: "configuration.age",
 };
-const zip = promisify(gzip);
-const unzip = promisify(gunzip);
+const ZLIB = { chunkSize: 256 * 1024 };
 
 type Configuration = Pick<BackupContents, "spec" | "files" | "secrets">;
 type Entries = readonly (readonly [string, Buffer])[];
@@ -66,12 +66,18 @@ async function seal(
   modified: number,
   onFileKey?: (key: Secret) => void,
 ): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
   const entries = contents.map(
     ([path, content]) => ({ type: "file", path, mode: 0o600, content, modified }) as const,
   );
-  for await (const part of tarStream(entries)) parts.push(part);
-  return encryptAge(await zip(Buffer.concat(parts)), recipient, onFileKey);
+  // tar, gzip, and age add a little to data that cannot be compressed.
+  const maxBytes = contents.reduce((sum, [, { length }]) => sum + Math.ceil(length * 1.01) + 4096, 0);
+  return pipeline(
+    async function* () {
+      for await (const part of tarStream(entries)) yield* splitChunks(part);
+    },
+    createGzip(ZLIB),
+    (zipped: AsyncIterable<Buffer>) => joinChunks(encryptAgeStream(zipped, recipient, onFileKey), maxBytes),
+  );
 }
 
 function packConfiguration({ spec, secrets, files }: Configuration): Entries {
@@ -111,7 +117,7 @@ export async function openBackup(
   identity: Secret,
   name: string,
 ): Promise<BackupContents> {
-  const files = await unpack(await decrypt(sealed, identity, name), name);
+  const files = await unpack(decrypt(sealed, identity, name), name);
   const manifest = parse(manifestShape, files.get(FILES.manifest), name);
   const takeListed = (file: string): Buffer => {
     const content = files.get(file);
@@ -122,7 +128,7 @@ export async function openBackup(
   };
   const inner =
     FILES.configuration in manifest.files
-      ? await unpack(await decrypt(takeListed(FILES.configuration), identity, name), name)
+      ? await unpack(decrypt(takeListed(FILES.configuration), identity, name), name)
       : new Map<string, Buffer>();
   const take = (file: string) => inner.get(file) ?? takeListed(file);
   const takeEntries = (file: string) =>
@@ -137,9 +143,9 @@ export async function openBackup(
   };
 }
 
-async function decrypt(sealed: Uint8Array, identity: Secret, name: string): Promise<Uint8Array> {
+async function* decrypt(sealed: Uint8Array, identity: Secret, name: string): AsyncGenerator<Uint8Array> {
   try {
-    return await decryptAge(sealed, identity);
+    yield* decryptAgeStream(splitChunks(sealed), identity);
   } catch (cause) {
     if (cause instanceof Error && /no identity matched/i.test(cause.message)) {
       throw new CastleError("backup/key", {
@@ -152,10 +158,11 @@ async function decrypt(sealed: Uint8Array, identity: Secret, name: string): Prom
   }
 }
 
-async function unpack(zipped: Uint8Array, name: string): Promise<ReadonlyMap<string, Buffer>> {
+async function unpack(zipped: AsyncIterable<Uint8Array>, name: string): Promise<ReadonlyMap<string, Buffer>> {
   try {
-    return readTarFiles(await unzip(zipped));
+    return await pipeline(zipped, createGunzip(ZLIB), readTarFiles);
   } catch (cause) {
+    if (cause instanceof CastleError) throw cause;
     throw damagedError(name, "the decrypted content is not a castle archive", cause);
   }
 }

@@ -1,3 +1,4 @@
+import { ReadableStream } from "node:stream/web";
 import { Secret } from "../support/secret.ts";
 import { splitKeys } from "./former-keys.ts";
 
@@ -26,6 +27,19 @@ export async function encryptAge(
   recipient: string,
   onFileKey?: (key: Secret) => void,
 ): Promise<Uint8Array> {
+  return (await createEncrypter(recipient, onFileKey)).encrypt(content);
+}
+
+/** Like `encryptAge`, without holding the content. */
+export async function* encryptAgeStream(
+  content: AsyncIterable<Uint8Array>,
+  recipient: string,
+  onFileKey?: (key: Secret) => void,
+): AsyncGenerator<Uint8Array> {
+  yield* await (await createEncrypter(recipient, onFileKey)).encrypt(ReadableStream.from(content));
+}
+
+async function createEncrypter(recipient: string, onFileKey?: (key: Secret) => void) {
   const encrypter = new (await import("age-encryption")).Encrypter();
   for (const one of recipient.split(" ")) encrypter.addRecipient(one);
   encrypter.addRecipient({
@@ -34,18 +48,30 @@ export async function encryptAge(
       return [];
     },
   });
-  return encrypter.encrypt(content);
+  return encrypter;
 }
 
 /** @throws Error if no key fits, or the content is damaged */
 export async function decryptAge(encrypted: Uint8Array, identity: Secret): Promise<Buffer> {
+  const { buffer, byteOffset, byteLength } = await (await createDecrypter(identity)).decrypt(encrypted);
+  return Buffer.from(buffer, byteOffset, byteLength);
+}
+
+/** Like `decryptAge`. The content is known to be complete only when the stream has ended. */
+export async function* decryptAgeStream(
+  encrypted: Iterable<Uint8Array>,
+  identity: Secret,
+): AsyncGenerator<Uint8Array> {
+  yield* await (await createDecrypter(identity)).decrypt(ReadableStream.from(encrypted));
+}
+
+async function createDecrypter(identity: Secret) {
   const decrypter = new (await import("age-encryption")).Decrypter();
   for (const key of splitKeys(identity).map((one) => one.reveal())) {
     const unwrapFileKey = () => Buffer.from(key.slice(FILE_KEY.length), "hex");
     decrypter.addIdentity(key.startsWith(FILE_KEY) ? { unwrapFileKey } : key);
   }
-  const { buffer, byteOffset, byteLength } = await decrypter.decrypt(encrypted);
-  return Buffer.from(buffer, byteOffset, byteLength);
+  return decrypter;
 }
 
 /** The keys of the identity that have one of these recipients. */

@@ -1,3 +1,4 @@
+import { joinChunks } from "../support/chunks.ts";
 import { singleResponse } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
@@ -6,17 +7,25 @@ import type { CallSettings, TalosClient } from "./client.ts";
 const TRANSFER_TIMEOUT_MS = 600_000;
 /** Bytes per message; gRPC accepts at most 4 MiB by default. */
 const MESSAGE_BYTES = 512 * 1024;
+/** Room for what is written between the status and the snapshot. */
+const GROWTH_BYTES = 32 * 1024 ** 2;
 
 /**
  * This control plane's etcd database, followed by its SHA-256. The caller must verify the hash, because a truncated
  * stream can look complete.
+ * @param databaseBytes from the member's status
  * @throws CastleError talos/…
  */
-export async function etcdSnapshot(client: TalosClient, settings: CallSettings = {}): Promise<Buffer> {
-  const parts: Buffer[] = [];
+export async function etcdSnapshot(
+  client: TalosClient,
+  databaseBytes: number,
+  settings: CallSettings = {},
+): Promise<Buffer> {
   const given = { deadline: TRANSFER_TIMEOUT_MS, ...settings };
-  for await (const { bytes } of client.stream(calls.etcdSnapshot, {}, given)) parts.push(bytes);
-  return Buffer.concat(parts);
+  async function* receive() {
+    for await (const { bytes } of client.stream(calls.etcdSnapshot, {}, given)) yield bytes;
+  }
+  return joinChunks(receive(), databaseBytes + GROWTH_BYTES);
 }
 
 /**

@@ -1,5 +1,5 @@
-import { createHash } from "node:crypto";
 import { CastleError } from "../../errors/castle-error.ts";
+import { computeDigest } from "../../support/sha256.ts";
 
 /** etcd appends the database's SHA-256 to what it streams; the database itself is whole pages. */
 const HASH_BYTES = 32;
@@ -16,7 +16,7 @@ export function extractDatabase(snapshot: Buffer, name: string): Buffer {
     throw damagedError(name, `${snapshot.byteLength} bytes is not a valid size for a database with its hash`);
   }
   const database = snapshot.subarray(0, size);
-  const hash = createHash("sha256").update(database).digest();
+  const hash = computeDigest("sha256", database);
   if (!hash.equals(snapshot.subarray(size))) throw damagedError(name, "its SHA-256 does not match");
   return database;
 }

@@ -22,6 +22,7 @@ export const backupErrors = {
     meaning: "Another backup or restic process is using the volumes' repository.",
   },
   "backup/hook": { exit: 1, meaning: "A pod's backup command failed." },
+  "backup/too-large": { exit: 1, meaning: "etcd's database is too large for a backup." },
   "backup/schedule": { exit: 1, meaning: "Scheduled backups cannot be set up." },
   "backup/metrics": { exit: 1, meaning: "The backup alerts cannot be added to your own Prometheus." },
   "backup/unproven": { exit: 1, meaning: "A backup could not be verified on this machine." },

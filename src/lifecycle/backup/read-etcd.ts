@@ -1,5 +1,6 @@
 import { extractDatabase } from "../../backup/snapshot/integrity.ts";
 import { EtcdHistory } from "../../backup/snapshot/history.ts";
+import { assertSnapshotFits, MAX_SNAPSHOT_BYTES } from "../../backup/snapshot/size.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
@@ -21,20 +22,20 @@ export interface EtcdReading {
 /**
  * Reads etcd from the member with the highest Raft index, which works without quorum too. If the transfer breaks off,
  * the next member is tried.
- * @throws CastleError talos/unreachable if no member responds, backup/damaged if none sent a complete snapshot
+ * @throws CastleError talos/unreachable if no member responds, backup/damaged if none sent a complete snapshot,
+ *   backup/too-large
  */
 export function readEtcd(castle: Castle, clients: NodeClients, signal: AbortSignal): Promise<EtcdReading> {
   return readEtcdFrom(castle.name, controlPlanes(castle), clients, signal);
 }
 
-/** Checks that `readEtcd` would find a member. @throws CastleError talos/unreachable */
+/** Checks that `readEtcd` would find a member. @throws CastleError talos/unreachable, backup/too-large */
 export async function assertEtcdReadable(
   castle: Castle,
   clients: NodeClients,
   signal: AbortSignal,
 ): Promise<void> {
-  if ((await sortByRaftIndex(controlPlanes(castle), clients, signal)).length === 0)
-    throw noMemberError(castle.name);
+  await selectMembers(castle.name, controlPlanes(castle), clients, signal);
 }
 
 /** Like `readEtcd`, without a spec. */
@@ -44,11 +45,10 @@ export async function readEtcdFrom(
   clients: NodeClients,
   signal: AbortSignal,
 ): Promise<EtcdReading> {
-  const members = await sortByRaftIndex(nodes, clients, signal);
   let failure: unknown;
-  for (const node of members) {
+  for (const { node, size } of await selectMembers(castle, nodes, clients, signal)) {
     try {
-      const snapshot = await etcdSnapshot(await clients.trusted(node), { signal });
+      const snapshot = await etcdSnapshot(await clients.trusted(node), size, { signal });
       return { node, snapshot, history: parseHistory(snapshot, node.name) };
     } catch (error) {
       if (!isFailure(error)) throw error;
@@ -72,21 +72,31 @@ export function parseHistory(snapshot: Buffer, name: string): EtcdHistory {
   }
 }
 
-async function sortByRaftIndex(
+async function selectMembers(
+  castle: string,
   nodes: readonly ControlPlane[],
   clients: NodeClients,
   signal: AbortSignal,
-): Promise<readonly ControlPlane[]> {
+) {
+  const members = await listMembers(nodes, clients, signal);
+  const [first] = members;
+  if (first === undefined) throw noMemberError(castle);
+  // A member that has lost its peers may be both smaller and far behind, so it is no substitute.
+  assertSnapshotFits(first.node.name, first.size);
+  return members.filter(({ size }) => size <= MAX_SNAPSHOT_BYTES);
+}
+
+/** The voting members that respond, with the bytes of their databases. The highest Raft index comes first. */
+export async function listMembers(nodes: readonly ControlPlane[], clients: NodeClients, signal: AbortSignal) {
   const candidates = await Promise.all(
     nodes.map(async (node) => {
       const status = await readMemberStatus(clients, node, signal);
-      return status === undefined || status.learner ? [] : [{ node, index: status.raftIndex }];
+      return status === undefined || status.learner
+        ? []
+        : [{ node, index: status.raftIndex, size: status.size }];
     }),
   );
-  return candidates
-    .flat()
-    .toSorted((one, other) => Number(other.index - one.index))
-    .map(({ node }) => node);
+  return candidates.flat().toSorted((one, other) => Number(other.index - one.index));
 }
 
 function noMemberError(castle: string): CastleError {
