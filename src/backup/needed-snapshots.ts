@@ -4,6 +4,7 @@ import type { Secret } from "../support/secret.ts";
 import { originFileName, parseBackupName, volumesFileName } from "./file-name.ts";
 import { keptFolder } from "./kept-copies.ts";
 import { type BackupPlace, openStoredBackup } from "./rotated-secrets.ts";
+import { readListed } from "./storage/listed-files.ts";
 import { PARALLEL_READS } from "./stored-backups.ts";
 
 const ID = /[\da-f]{64}/g;
@@ -21,8 +22,8 @@ export async function listNeededSnapshots(
 ): Promise<ReadonlySet<string>> {
   const { storage, castle } = place;
   const lists = (await storage.list()).filter(({ name }) => name.endsWith(volumesFileName("")));
-  const listed = await mapLimit(lists, PARALLEL_READS, async ({ name }) =>
-    findIds(await storage.read(name), LISTED_ID),
+  const listed = await mapLimit(lists, PARALLEL_READS, async (file) =>
+    findIds(await readListed(storage, file), LISTED_ID),
   );
   // After the lists, because retention writes a record before it deletes the list.
   const kept = (await storage.list(keptFolder(castle))).flatMap(({ name }) => findIds(name));

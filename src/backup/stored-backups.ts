@@ -2,6 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import { type BackupVolumes, volumesShape } from "./contents.ts";
 import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
+import { readListed } from "./storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "./storage/storage.ts";
 import { parseJson } from "../support/json.ts";
 import { mapLimit } from "../support/map-limit.ts";
@@ -79,44 +80,78 @@ export async function readBackups(
   castle: string,
   detailed = Infinity,
 ): Promise<readonly StoredBackup[]> {
-  const items = await storage.list();
-  return describeBackups({ storage, castle, items }, items, detailed);
+  const catalog = await openCatalog(storage, castle);
+  return describeBackups(catalog, catalog.backups, detailed);
 }
 
 /** The backups whose files were deleted, renamed, or never written, but whose lists of volumes are there. */
 export async function readFileless(storage: BackupStorage, castle: string): Promise<readonly StoredBackup[]> {
-  const items = await storage.list();
-  const names = new Set(items.map(({ name }) => name));
-  const files = items.flatMap(({ name: list }) => {
+  const catalog = await openCatalog(storage, castle);
+  const files = [...catalog.files.keys()].flatMap((list) => {
     const name = list.slice(0, -volumesFileName("").length);
-    return list === volumesFileName(name) && !names.has(name) ? { name, bytes: 0 } : [];
+    return list === volumesFileName(name) && !catalog.files.has(name) ? { name, bytes: 0 } : [];
   });
-  return describeBackups({ storage, castle, items }, files, Infinity);
+  return describeBackups(catalog, findBackups(files, castle), Infinity);
+}
+
+/** The backups that lack the file with their origin, or that with their volumes. */
+export async function readPartlyDescribed(
+  storage: BackupStorage,
+  castle: string,
+): Promise<readonly StoredBackup[]> {
+  const catalog = await openCatalog(storage, castle);
+  const lacksFile = ({ name }: StoredBackup) =>
+    !catalog.files.has(originFileName(name)) || !catalog.files.has(volumesFileName(name));
+  return describeBackups(catalog, catalog.backups.filter(lacksFile), Infinity);
+}
+
+/** Lists the storage. Its `backups`, newest first, have only what the listing shows; each `add…` reads one file. */
+export async function openCatalog(storage: BackupStorage, castle: string) {
+  const items = await storage.list();
+  const files = new Map(items.map((file) => [file.name, file]));
+  /** A file that cannot be parsed does not count. */
+  const readSidecar = async <T>(name: string, shape: z.ZodType<T>) => {
+    const file = files.get(name);
+    const text = file && (await readListed(storage, file));
+    return text && shape.safeParse(parseJson(text.toString("utf8"))).data;
+  };
+  return {
+    files,
+    backups: findBackups(items, castle),
+    addProof: async (backup: StoredBackup): Promise<StoredBackup> => ({
+      ...backup,
+      proof: await readSidecar(proofFileName(backup.name), proofShape),
+    }),
+    addVolumes: async (backup: StoredBackup): Promise<StoredBackup> => ({
+      ...backup,
+      volumes: await readSidecar(volumesFileName(backup.name), volumesShape),
+    }),
+    addOrigin: async (backup: StoredBackup): Promise<StoredBackup> => ({
+      ...backup,
+      origin: await readSidecar(originFileName(backup.name), originFileShape),
+    }),
+  };
+}
+
+export type Catalog = Awaited<ReturnType<typeof openCatalog>>;
+
+function findBackups(files: readonly StoredFile[], castle: string): readonly StoredBackup[] {
+  return files
+    .flatMap(({ name, bytes }) => {
+      const parsed = parseBackupName(name);
+      return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes, proof: undefined }] : [];
+    })
+    .toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
 }
 
 function describeBackups(
-  { storage, castle, items }: { storage: BackupStorage; castle: string; items: readonly StoredFile[] },
-  files: readonly StoredFile[],
+  { addProof, addVolumes, addOrigin }: Catalog,
+  backups: readonly StoredBackup[],
   detailed: number,
 ): Promise<readonly StoredBackup[]> {
-  const names = new Set(items.map(({ name }) => name));
-  /** A file that cannot be parsed does not count. */
-  const readSidecar = async <T>(name: string, shape: z.ZodType<T>) => {
-    const text = names.has(name) ? await storage.read(name) : undefined;
-    return shape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
-  };
-  const found = files
-    .flatMap(({ name, bytes }) => {
-      const parsed = parseBackupName(name);
-      return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes }] : [];
-    })
-    .toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
-  return mapLimit([...found.entries()], PARALLEL_READS, async ([index, backup]) => ({
-    ...backup,
-    proof: await readSidecar(proofFileName(backup.name), proofShape),
-    volumes: index < detailed ? await readSidecar(volumesFileName(backup.name), volumesShape) : undefined,
-    origin: await readSidecar(originFileName(backup.name), originFileShape),
-  }));
+  return mapLimit([...backups.entries()], PARALLEL_READS, async ([index, backup]) =>
+    addOrigin(await addProof(index < detailed ? await addVolumes(backup) : backup)),
+  );
 }
 
 export function removeProof(storage: BackupStorage, name: string): Promise<void> {
@@ -142,6 +177,9 @@ export async function removeBackup(storage: BackupStorage, name: string): Promis
   await removeProof(storage, name);
 }
 
+/** A larger file is read back in parts, so that it is not in memory twice. */
+const COMPARED_BYTES = 32 * 1024 ** 2;
+
 /** Reads the file back, so that broken storage is found now and not on the day of the restore. */
 export async function storeVerified(
   storage: BackupStorage,
@@ -149,10 +187,14 @@ export async function storeVerified(
   content: Uint8Array,
 ): Promise<void> {
   await storage.write(name, content);
-  const stored = await storage.read(name);
-  if (stored?.equals(content) === true) return;
-  throw new CastleError("backup/place", {
-    message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is missing" : "differs from what was written"}`,
-    hint: "choose another location: castle backup --to FOLDER",
-  });
+  for (let start = 0; start === 0 || start < content.byteLength; start += COMPARED_BYTES) {
+    // Neighbors share one byte. In the last range, that byte shows if the stored file is longer.
+    const range = { start, end: start + COMPARED_BYTES };
+    const stored = await storage.read(name, content.byteLength > COMPARED_BYTES ? range : undefined);
+    if (stored?.equals(content.subarray(start, range.end + 1)) === true) continue;
+    throw new CastleError("backup/place", {
+      message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is missing" : "differs from what was written"}`,
+      hint: "choose another location: castle backup --to FOLDER",
+    });
+  }
 }

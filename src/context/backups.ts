@@ -1,10 +1,9 @@
 import { basename, dirname, resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import { volumesShape } from "../backup/contents.ts";
 import { listCopies, type StoredCopy } from "../backup/copies.ts";
-import { volumesFileName } from "../backup/file-name.ts";
+import { type NewestBackups, readNewestBackups } from "../backup/newest-backups.ts";
 import { isOld } from "../backup/restorable.ts";
 import { createFolderStorage } from "../backup/storage/folder.ts";
+import { cacheReads } from "../backup/storage/listed-files.ts";
 import { createS3Storage, parseS3Address } from "../backup/storage/s3/s3.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import { readBackups, type StoredBackup } from "../backup/stored-backups.ts";
@@ -13,7 +12,6 @@ import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import { exists } from "../support/exists.ts";
-import { parseJson } from "../support/json.ts";
 import { Secret } from "../support/secret.ts";
 import { clusterIdentity } from "../talos/cluster-identity.ts";
 import type { ClaimState } from "../volumes/claim-text.ts";
@@ -30,16 +28,23 @@ import {
 } from "../backup/origin.ts";
 import { isFromFuture } from "../backup/retention.ts";
 
-/** The given place, else that of the spec, else NAME.backups next to the spec. @throws CastleError backup/place */
-export function openBackupStorage(context: CastleContext, place?: string): BackupStorage {
+/** Milliseconds for each request of a command that only looks, and must not take long. */
+export const LOOK_DEADLINE_MS = 4_000;
+
+/**
+ * The given place, else that of the spec, else NAME.backups next to the spec.
+ * @param deadline milliseconds for each request; without one, a busy server gets a minute
+ * @throws CastleError backup/place
+ */
+export function openBackupStorage(context: CastleContext, place?: string, deadline?: number): BackupStorage {
   const { castle, cwd, folder } = context;
-  if (place !== undefined) return openStorageAt(context, place, cwd);
+  if (place !== undefined) return openStorageAt(context, place, cwd, deadline);
   if (castle.backup?.to?.startsWith("s3://") === true)
-    return openStorageAt(context, castle.backup.to, folder);
+    return openStorageAt(context, castle.backup.to, folder, deadline);
   // A mistake in castle.yaml stops only new backups.
   const { path, problem } = locateUsualFolder(context);
   if (problem !== undefined) context.report({ type: "warning", ...problem });
-  return createFolderStorage(path);
+  return createFolderStorage(path, deadline);
 }
 
 /** Without a key in the environment, the backups are listed with that of the schedule. */
@@ -192,12 +197,13 @@ export function openStorageAt(
   { env, now, report, signal }: HostContext,
   place: string,
   folder: string,
+  deadline?: number,
 ): BackupStorage {
   if (!place.startsWith("s3://")) {
     const found = locateFolder({ env }, place, folder);
     assertAccepted(found);
     if (found.problem !== undefined) report({ type: "warning", ...found.problem });
-    return createFolderStorage(found.path);
+    return createFolderStorage(found.path, deadline);
   }
   const region = readVariable(env, "AWS_REGION") ?? readVariable(env, "AWS_DEFAULT_REGION") ?? "us-east-1";
   const endpoint =
@@ -223,6 +229,7 @@ export function openStorageAt(
     },
     now,
     signal,
+    deadline,
   });
 }
 
@@ -240,9 +247,6 @@ function requireVariable(env: HostContext["env"], name: string): string {
     details: { lacksKey: true },
   });
 }
-
-/** Milliseconds for the list of a bucket: an examination must not take long. */
-const LIST_TIMEOUT_MS = 4_000;
 
 /** @param claims those that the cluster has now */
 export function summarizeBackups(listing: BackupListing, claims: readonly ClaimState[]): BackupsExamination {
@@ -283,54 +287,47 @@ export async function findNewestBackup(context: CastleContext): Promise<string |
   return isOld(newest.taken, context.now()) ? `${newest.name} --allow-old` : newest.name;
 }
 
-type BackupListing =
-  | {
-      readonly place: string;
-      readonly backups: readonly StoredBackup[];
-      readonly copies: readonly StoredCopy[];
-    }
-  | { readonly silent: string };
-
-/** Reads the volumes of the wanted backups. */
-function addVolumes(
-  storage: BackupStorage,
-  backups: readonly StoredBackup[],
-  wanted: ReadonlySet<StoredBackup | undefined>,
-): Promise<readonly StoredBackup[]> {
-  const complete = async (backup: StoredBackup) => {
-    if (!wanted.has(backup) || backup.volumes !== undefined) return backup;
-    const text = await storage.read(volumesFileName(backup.name));
-    return { ...backup, volumes: volumesShape.safeParse(parseJson(text?.toString() ?? "")).data };
+/** Selects as `preferOwnBackups` does, and warns only once. */
+export async function prepareSearch(context: CastleContext) {
+  const reader = { hypervisor: nameHypervisor(context.castle), cluster: await readClusterId(context) };
+  let { report } = context;
+  const select = (stored: readonly StoredBackup[]) => {
+    const preferred = preferOwnBackups(
+      { ...context, report },
+      selectBackups(context, stored),
+      reader.cluster,
+    );
+    report = () => undefined;
+    return preferred.map((one) =>
+      (one.origin ?? reader).hypervisor === reader.hypervisor ? one : { ...one, isFromOtherHosts: true },
+    );
   };
-  return Promise.all(backups.map(complete));
+  return { reader, now: context.now(), select };
 }
 
-/** In the order of `preferOwnBackups`. @param detailed how many of them get their `volumes`; by default, all */
+type BackupListing =
+  | (NewestBackups & { readonly place: string; readonly copies: readonly StoredCopy[] })
+  | { readonly silent: string };
+
+/**
+ * In the order of `preferOwnBackups`. Each request has a short deadline.
+ * @param count how many of them get their `volumes`; by default, all
+ * @param forClaims as in `BackupSearch`; without it, there are no `copies`
+ */
 export async function listWithinTimeout(
   context: CastleContext,
-  detailed?: number,
-  { withVerified = false } = {},
+  count = Infinity,
+  { forClaims = count === Infinity } = {},
 ): Promise<BackupListing> {
-  const cluster = await readClusterId(context);
-  const timeout = AbortSignal.timeout(LIST_TIMEOUT_MS);
-  const silent = { silent: `the backup storage did not respond within ${LIST_TIMEOUT_MS / 1000} s` };
-  const list = async (): Promise<BackupListing> => {
-    const signal = AbortSignal.any([context.signal, timeout]);
-    const storage = openBackupStorage({ ...context, signal });
-    const stored = await readBackups(storage, context.castle.name, detailed);
-    const preferred = preferOwnBackups(context, selectBackups(context, stored), cluster);
-    const verified = withVerified ? preferred.find(({ proof }) => proof !== undefined) : undefined;
-    const wanted = new Set([...preferred.slice(0, detailed ?? 0), verified]);
-    const hypervisor = nameHypervisor(context.castle);
-    const backups = (await addVolumes(storage, preferred, wanted)).map((one) =>
-      (one.origin?.hypervisor ?? hypervisor) === hypervisor ? one : { ...one, isFromOtherHosts: true },
-    );
-    const copies = detailed === 0 ? [] : await listCopies(storage, context.castle.name, backups);
-    return { place: storage.description, backups, copies };
-  };
-  return Promise.race([list(), delay(LIST_TIMEOUT_MS, silent, { ref: false })]).catch((error: unknown) => {
-    if (error instanceof CastleError && !context.signal.aborted) return { silent: error.message };
-    if (timeout.aborted) return silent;
+  const { castle, signal } = context;
+  const search = { ...(await prepareSearch(context)), count, forClaims };
+  try {
+    const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
+    const found = await readNewestBackups({ storage, castle: castle.name }, search);
+    const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
+    return { ...found, place: storage.description, copies };
+  } catch (error) {
+    if (error instanceof CastleError && !signal.aborted) return { silent: error.message };
     throw error;
-  });
+  }
 }

@@ -1,3 +1,4 @@
+import { mayBeUnread } from "../backup/newest-backups.ts";
 import { type Examination, runningVersions } from "../doctor/examination.ts";
 import { examineClaims } from "../doctor/examine/examine.ts";
 import { selectObjects } from "../doctor/manifests/live-objects.ts";
@@ -97,15 +98,18 @@ export async function examineData(
   probes: Parameters<typeof examineClaims>[0],
 ): Promise<Pick<Examination, "backups" | "volumes">> {
   const [listing, found] = await Promise.all([
-    listWithinTimeout(context, DETAILED_BACKUPS, { withVerified: true }),
+    listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true }),
     examineClaims(probes),
   ]);
   if ("silent" in found) return { backups: summarizeBackups(listing, []), volumes: found };
-  const claims = found.claims.map((claim) =>
-    "silent" in listing
-      ? findClaimState(claim, undefined)
-      : findClaimState(claim, listing.backups, listing.copies),
-  );
+  const claims = found.claims.map((claim) => {
+    if ("silent" in listing) return findClaimState(claim, undefined);
+    const state = findClaimState(claim, listing.backups, listing.copies);
+    if (state.protection !== "selected" || state.backup !== undefined || !mayBeUnread(listing, claim))
+      return state;
+    const unread = "none of the newest backups has it; castle volumes looks at all";
+    return { ...state, reason: state.reason === undefined ? unread : `${state.reason}; ${unread}` };
+  });
   return { backups: summarizeBackups(listing, claims), volumes: { claims, holds: found.holds } };
 }
 

@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { completeBackups } from "../../backup/complete-backups.ts";
-import { addAccess, listWithinTimeout, openBackupStorage } from "../../context/backups.ts";
+import { readPartlyDescribed } from "../../backup/stored-backups.ts";
+import { addAccess, LOOK_DEADLINE_MS, openBackupStorage } from "../../context/backups.ts";
 import type { CastleContext, SpecFile } from "../../context/context.ts";
 import { loadUserIdentity, openSecretStore } from "../../context/secret-store.ts";
 import { parseSpecFile, readSpecText } from "../../context/spec-file.ts";
@@ -121,7 +122,7 @@ async function updateSchedule(
         : agreeOnRecipients(context, run, before, identity));
       await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
       // The cluster cannot decrypt earlier backups to find out whether they are its own.
-      if (checked !== undefined) await describeBackups(context, access, identity).catch(ignoreFailure);
+      if (checked !== undefined) await warnOnFailure(report, describeBackups(context, access, identity));
       if (checked !== undefined) warnIfUnwatched(edited);
       return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
     });
@@ -134,9 +135,12 @@ function warnIfUnwatched({ castle, report }: CastleRun): void {
 }
 
 async function describeBackups(context: CastleContext, access: S3Access, identity: Secret): Promise<void> {
-  const listing = await listWithinTimeout(addAccess(context, access));
   const storage = openBackupStorage(addAccess(context, access));
-  if ("backups" in listing) await completeBackups(storage, listing.backups, { identity, saves: true });
+  const quick = openBackupStorage(addAccess(context, access), undefined, LOOK_DEADLINE_MS);
+  await completeBackups(storage, await readPartlyDescribed(quick, context.castle.name), {
+    identity,
+    saves: true,
+  });
 }
 
 /**

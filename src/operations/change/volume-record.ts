@@ -69,8 +69,12 @@ async function readNewestList(context: CastleContext): Promise<VolumeList | unde
     await addStoredAccess(context, openSecretStore(context)),
     READ_BACKUPS,
   );
-  const backup =
-    "backups" in listing ? listing.backups.find(({ volumes }) => volumes !== undefined) : undefined;
+  if ("silent" in listing) {
+    const message = `The volumes in the newest backup are unknown: ${listing.silent}`;
+    context.report({ type: "warning", message, hint: "castle backup list" });
+    return undefined;
+  }
+  const backup = listing.backups.find(({ volumes }) => volumes !== undefined);
   return backup?.volumes && listBackupVolumes(backup.taken.toISOString(), backup.volumes);
 }
 

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { mayBeUnread } from "../../backup/newest-backups.ts";
 import type { HostContext } from "../../context/context.ts";
 import type { DataChange, DiffReport } from "../../diff/report.ts";
 import type { Trees } from "../../diff/trees.ts";
@@ -86,21 +87,24 @@ export async function addVolumes<Entry extends DataChange>(
   access: ClusterAccess,
   data: readonly Entry[],
 ): Promise<readonly (Entry & { readonly volumes: readonly LiveClaim[] })[]> {
-  const hasClaims = data.some(({ claims }) => claims.length > 0);
-  const live = hasClaims ? await lookUp(context, trees, access) : {};
+  const patterns = data.flatMap(listPatterns);
+  const live = patterns.length > 0 ? await lookUp(context, trees, access, patterns) : {};
   return data.map((entry) => {
     const source = isSameCluster(entry, live) ? live : { reason: "it may be in another cluster" };
-    const found = entry.claims.flatMap(({ namespace, name = "*" }) =>
-      findClaims(`${namespace}/${name}`, source),
-    );
+    const found = listPatterns(entry).flatMap((pattern) => findClaims(pattern, source));
     return { ...entry, volumes: [...new Map(found.map((one) => [one.claim, one])).values()] };
   });
+}
+
+function listPatterns({ claims }: DataChange): readonly string[] {
+  return claims.map(({ namespace, name = "*" }) => `${namespace}/${name}`);
 }
 
 async function lookUp(
   context: HostContext,
   trees: Pick<Trees, "findTrusted">,
   access: ClusterAccess,
+  patterns: readonly string[],
 ): Promise<LiveCluster> {
   if (access.rehearse || (access.offline && access.kubeconfig === undefined))
     return { reason: `--${access.rehearse ? "rehearse" : "offline"} does not contact the cluster` };
@@ -111,7 +115,7 @@ async function lookUp(
     context.report,
     { id: "claims", title: "Looking up the claims and their backups" },
     async () => {
-      const live = await queryCluster(context, trees, access);
+      const live = await queryCluster(context, trees, access, patterns);
       return {
         ...live,
         reason: UNREADABLE,
@@ -132,18 +136,25 @@ function findClaims(pattern: string, { claims, backups, reason }: LiveCluster): 
   const bound = (claims ?? []).filter(({ claim }) => matchesPattern(claim, pattern));
   if (bound.length > 0) {
     return bound.map((one) => ({
-      // Without the backups, the selection is unknown too.
-      ...findClaimState(backups === undefined ? { claim: one.claim, choice: "included" } : one, backups),
+      ...findState(one, backups),
       reclaimPolicy: one.object.spec.persistentVolumeReclaimPolicy,
     }));
   }
-  const saved = (backups ?? [])
-    .flatMap(({ volumes }) => volumes?.held ?? [])
+  const saved = (backups?.copies ?? [])
     .flatMap(({ claim, covers = [] }) => [claim, ...covers])
     .filter((claim) => matchesPattern(claim, pattern));
   const missing = claims === undefined ? reason : "the cluster has no such bound claim";
   return [
-    ...[...new Set(saved)].map((claim) => findClaimState({ claim, choice: "included" }, backups)),
+    ...[...new Set(saved)].map((claim) => findState({ claim, choice: "included" }, backups)),
     ...(saved.includes(pattern) ? [] : [{ claim: pattern, protection: "unknown", reason: missing } as const]),
   ];
+}
+
+function findState(subject: Parameters<typeof findClaimState>[0], found: LiveCluster["backups"]): ClaimState {
+  // Without the backups, the selection is unknown too.
+  if (found === undefined) return findClaimState({ claim: subject.claim, choice: "included" }, undefined);
+  const state = findClaimState(subject, found.backups, found.copies);
+  return state.protection === "selected" && state.backup === undefined && mayBeUnread(found, subject)
+    ? { ...state, protection: "unknown", reason: "the older backups could not be read" }
+    : state;
 }

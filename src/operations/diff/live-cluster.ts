@@ -2,9 +2,16 @@ import { copyFile, readFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import type { z } from "zod";
 import { isSelectable } from "../../backup/origin.ts";
-import { readBackups, type StoredBackup } from "../../backup/stored-backups.ts";
+import type { StoredBackup } from "../../backup/stored-backups.ts";
 import { prepareAccessFile } from "../../context/access.ts";
-import { addAccess, addStoredAccess, listWithinTimeout, openStorageAt } from "../../context/backups.ts";
+import {
+  addAccess,
+  addStoredAccess,
+  LOOK_DEADLINE_MS,
+  openBackupStorage,
+  openStorageAt,
+  prepareSearch,
+} from "../../context/backups.ts";
 import type { CastleContext, HostContext } from "../../context/context.ts";
 import { listStoreFiles, openSecretStore } from "../../context/secret-store.ts";
 import { parseSpecFile, readSpecText } from "../../context/spec-file.ts";
@@ -26,6 +33,7 @@ import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { type SurveyedClaim, surveyClaims } from "../../volumes/selection.ts";
 import { FILES, settingsShape } from "../../volumes/schedule/settings.ts";
+import { type ClaimSearch, type LiveBackups, searchBackups } from "./live-backups.ts";
 
 export interface AccessFiles {
   readonly file: string;
@@ -37,7 +45,7 @@ export interface LiveCluster {
   readonly claims?: readonly SurveyedClaim[] | undefined;
   /** Why the claims are unknown. It is published, so it has no addresses. */
   readonly reason?: string;
-  readonly backups?: readonly StoredBackup[] | undefined;
+  readonly backups?: LiveBackups | undefined;
   /** The cluster's name, and the folders that its Flux applies. */
   readonly names?: readonly string[];
 }
@@ -46,11 +54,15 @@ type Trust = Pick<Trees, "findTrusted">;
 
 const TIMEOUT_MS = 10_000;
 
-/** Reads the bound claims and the backups. A failure is only a warning. */
+/**
+ * Reads the bound claims and the backups. A failure is only a warning.
+ * @param patterns the claims whose backups are wanted
+ */
 export async function queryCluster(
   host: HostContext,
   trust: Trust,
   files: AccessFiles,
+  patterns: readonly string[],
 ): Promise<LiveCluster> {
   const signal = abortAfter(host.signal, TIMEOUT_MS);
   const context = { ...host, signal };
@@ -75,20 +87,22 @@ export async function queryCluster(
       kubeconfig === undefined
         ? own && prepareAccessFile(own, "kubeconfig").then(({ content }) => content)
         : readKubeconfig(context, trust, resolve(host.cwd, kubeconfig));
-    const [cluster, stored] = await Promise.all([
-      credentials
-        ?.then((secret) => readCluster(secret, own?.castle.backup?.volumes, kubeconfig !== undefined, signal))
-        .catch(warn("the claims")),
-      own &&
-        listConfigured(own, dirname(file), kubeconfig === undefined ? undefined : credentials).catch(
-          warn("the backups"),
-        ),
+    const reading = credentials
+      ?.then((secret) => readCluster(secret, own?.castle.backup?.volumes, kubeconfig !== undefined, signal))
+      .catch(warn("the claims"));
+    const bound = Promise.resolve(reading).then((read) => read?.claims);
+    const wanted = { patterns, bound, warn: warn("the older backups") };
+    const given = kubeconfig === undefined ? undefined : credentials;
+    const [cluster, stored, scheduled] = await Promise.all([
+      reading,
+      own && listConfigured(own, dirname(file), given, wanted).catch(warn("the backups")),
+      reading?.then(
+        (read) => read?.schedule && listScheduled(context, read.schedule, wanted).catch(warn("the backups")),
+      ),
     ]);
     return {
       claims: cluster?.claims,
-      backups: cluster?.schedule
-        ? await listScheduled(context, cluster.schedule).catch(warn("the backups"))
-        : stored,
+      backups: cluster?.schedule ? scheduled : stored,
       names: [cluster?.paths ?? [], own?.castle.name ?? []].flat(),
     };
   } finally {
@@ -182,23 +196,30 @@ async function listConfigured(
   own: CastleContext,
   folder: string,
   given: Promise<Secret> | undefined,
-): Promise<readonly StoredBackup[]> {
+  wanted: ClaimSearch,
+): Promise<LiveBackups> {
   if (given !== undefined) await assertSameCluster(own, await given);
-  const listing = await listWithinTimeout({ ...(await addStoredAccess(own, openSecretStore(own))), folder });
-  if ("silent" in listing) throw new CastleError("backup/place", { message: listing.silent });
-  if (listing.backups.length > 0 || own.castle.backup?.to?.startsWith("s3://")) return listing.backups;
+  const context = { ...(await addStoredAccess(own, openSecretStore(own))), folder };
+  const storage = openBackupStorage(context, undefined, LOOK_DEADLINE_MS);
+  const found = await searchBackups(
+    { storage, castle: own.castle.name },
+    await prepareSearch(context),
+    wanted,
+  );
+  if (found.backups.length > 0 || "s3" in storage.location) return found;
   throw new CastleError("backup/not-found", {
-    message: `${listing.place} has none, but another computer may`,
+    message: `${storage.description} has none, but another computer may`,
   });
 }
 
 async function listScheduled(
   context: HostContext,
   { s3, place, manifest, hypervisor }: z.infer<typeof scheduleShape>,
-): Promise<readonly StoredBackup[]> {
-  const backups = await readBackups(
-    openStorageAt(addAccess(context, s3), place, context.cwd),
-    manifest.castle,
-  );
-  return backups.filter(({ origin }) => isSelectable(origin, { hypervisor, cluster: manifest.cluster }));
+  wanted: ClaimSearch,
+): Promise<LiveBackups> {
+  const storage = openStorageAt(addAccess(context, s3), place, context.cwd, LOOK_DEADLINE_MS);
+  const reader = { hypervisor, cluster: manifest.cluster };
+  const select = (backups: readonly StoredBackup[]) =>
+    backups.filter(({ origin }) => isSelectable(origin, reader));
+  return searchBackups({ storage, castle: manifest.castle }, { reader, now: context.now(), select }, wanted);
 }
