@@ -60,10 +60,10 @@ async function backUp(signal: AbortSignal): Promise<WrittenBackup | undefined> {
   return undefined;
 }
 
-async function ping(call: (url: Secret) => Promise<PingResult>): Promise<void> {
-  const { ping: url } = await readSettings(SETTINGS_FOLDER);
+async function ping(call: (url: Secret, token?: Secret) => Promise<PingResult>): Promise<void> {
+  const { ping: url, pingToken } = await readSettings(SETTINGS_FOLDER);
   if (url === undefined) return;
-  const result = await call(new Secret(url));
+  const result = await call(new Secret(url), pingToken === undefined ? undefined : new Secret(pingToken));
   if ("reason" in result) report(warnOfPing(result));
   else process.stdout.write(`ping: ${result.state}\n`);
   await record(result);
@@ -76,7 +76,7 @@ if (process.argv.includes(TEST_PING)) {
 } else {
   const backup = await backUp(stop.signal);
   if (backup !== undefined) {
-    await ping((url) => sendPing(url, backup, stop.signal)).catch(() =>
+    await ping((url, token) => sendPing(url, backup, stop.signal, token)).catch(() =>
       report(warnOfPing({ state: "failed", reason: "an unexpected error" })),
     );
   }

@@ -21,6 +21,17 @@ it("repeats a ping after a server's error, with the URL's login", async () => {
   ]);
 });
 
+it("posts with a bearer token, as Gatus requires", async () => {
+  const { url } = await serveOnLoopback(({ method, headers }, response) => {
+    const status = headers.authorization === "Bearer hunter2" ? 200 : 401;
+    response.writeHead(method === "POST" ? status : 405).end();
+  });
+  const address = new Secret(`${url}/api/v1/endpoints/home_backup/external?success=true`);
+  const send = (token: string) => sendPing(address, undefined, signal, new Secret(token));
+  expect(await send("hunter2")).toEqual({ state: "accepted" });
+  expect(await send("other")).toEqual({ state: "failed", reason: "HTTP 401" });
+});
+
 it.each([
   [404, "Cannot GET /hunter2", "HTTP 404"],
   [302, "", "HTTP 302"],

@@ -38,15 +38,19 @@ export function withholdPing({ volumes, losses }: Outcome): PingResult | undefin
   return reason === undefined ? undefined : { state: "withheld", reason, ...(loss && { loss }) };
 }
 
-/** Reports a backup to an outside monitor, unless `withholdPing` objects. Never throws. */
+/**
+ * Reports a backup to an outside monitor, unless `withholdPing` objects. Never throws.
+ * @param token makes the request a POST with this bearer token
+ */
 export async function sendPing(
   url: Secret,
   backup: Outcome | undefined,
   signal: AbortSignal,
+  token?: Secret,
 ): Promise<PingResult> {
   const withheld = backup && withholdPing(backup);
   if (withheld !== undefined) return withheld;
-  let result = await request(url.reveal(), signal);
+  let result = await request(url.reveal(), signal, { token });
   for (const pause of RETRY_DELAYS_MS) {
     if (
       result.state !== "failed" ||
@@ -55,7 +59,7 @@ export async function sendPing(
     )
       break;
     await delay(pause, undefined, { signal }).catch(() => undefined);
-    result = await request(url.reveal(), signal);
+    result = await request(url.reveal(), signal, { token });
   }
   return result;
 }
@@ -69,7 +73,7 @@ export async function probePing(address: Secret, signal: AbortSignal): Promise<P
     const url = new URL(address.reveal());
     if (isHealthchecks(url)) {
       url.pathname = url.pathname.replace(/\/?$/, "/log");
-      return await request(url.href, signal, "castle alerts test");
+      return await request(url.href, signal, { body: "castle alerts test" });
     }
     const host = url.hostname.replaceAll(/[[\]]/g, "");
     const isSecure = url.protocol === "https:";
@@ -96,7 +100,7 @@ function limit(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
 }
 
-async function request(address: string, signal: AbortSignal, body?: string): Promise<PingResult> {
+async function request(address: string, signal: AbortSignal, { body, token }: { readonly body?: string; readonly token?: Secret | undefined }): Promise<PingResult> {
   try {
     const url = new URL(address);
     // fetch refuses a URL with a login.
@@ -105,6 +109,7 @@ async function request(address: string, signal: AbortSignal, body?: string): Pro
     const response = await fetch(url, {
       ...(body !== undefined && { method: "POST", body }),
       headers: login === ":" ? {} : { authorization: `Basic ${Buffer.from(login).toString("base64")}` },
+      ...(token && { method: "POST", headers: { authorization: `Bearer ${token.reveal()}` } }),
       // A proxy that redirects to its login page has not passed the ping on.
       redirect: "manual",
       signal: limit(signal),

@@ -31,6 +31,9 @@ it.each([
   [receivers(`email: { to: "{{ ${TOKEN} }}@b", from: a@b, smarthost: "b:25" }`), "expected an email address"],
   [`backup: { ping: hc-ping.com/${TOKEN} }`, "backup.ping is not an HTTP or HTTPS URL"],
   [`backup: { ping: "https://a/${TOKEN.repeat(200)}" }`, "longer than 2048 characters"],
+  [`backup: { ping: { url: "https://a", token: ${TOKEN} } }`, "castle secrets set BACKUP_PING_TOKEN < FILE"],
+  [`backup: { ping: { url: ${TOKEN}, token: "\${VALUE}" } }`, "backup.ping.url is not an HTTP or HTTPS URL"],
+  [`monitoring: { heartbeat: { url: "https://a", token: ${TOKEN} } }`, "heartbeat.token is a credential"],
   ["backup: { ping: secret }", "castle secrets set BACKUP_PING < FILE"],
 ])("refuses a setting without quoting it: %#", (text, expected) => {
   const parsed = parseAlerts(text, { VALUE: TOKEN });

@@ -19,7 +19,11 @@ const FORMS = {
 /** The key, the form of its value, a name for that value, and whether it is always a credential. */
 const SETTINGS = [
   ["backup.ping", "url", "BACKUP_PING", false],
+  ["backup.ping.url", "url", "BACKUP_PING", false],
+  ["backup.ping.token", "line", "BACKUP_PING_TOKEN", true],
   ["monitoring.heartbeat", "url", "HEARTBEAT_URL", false],
+  ["monitoring.heartbeat.url", "url", "HEARTBEAT_URL", false],
+  ["monitoring.heartbeat.token", "line", "HEARTBEAT_TOKEN", true],
   ["monitoring.receivers.ntfy", "topic", "NTFY_URL", false],
   ["monitoring.receivers.ntfy.url", "topic", "NTFY_URL", false],
   ["monitoring.receivers.ntfy.token", "line", "NTFY_TOKEN", true],

@@ -138,6 +138,7 @@ interface BackupSettings {
   readonly keepDays?: number;
   /** As in `Receivers`. */
   readonly ping?: Secret;
+  readonly pingToken?: Secret;
   /** For a Prometheus that castle does not manage. */
   readonly metrics?: boolean;
   readonly volumes?: VolumeSelection;
@@ -160,6 +161,7 @@ interface MonitoringSettings {
   readonly receivers?: Receivers;
   /** As in `Receivers`. */
   readonly heartbeat?: Secret;
+  readonly heartbeatToken?: Secret;
 }
 
 export interface DiskEncryption {

@@ -129,7 +129,8 @@ function monitors({ prometheus, grafana, metricsServer, webhook, receivers, hear
     ...(metricsServer === undefined ? {} : { metricsServer }),
     ...(webhook === undefined ? {} : { webhook }),
     ...(receivers && { receivers: resolveReceivers(receivers) }),
-    ...(heartbeat !== undefined && { heartbeat: new Secret(heartbeat) }),
+    ...(typeof heartbeat === "string" && { heartbeat: new Secret(heartbeat) }),
+    ...(typeof heartbeat === "object" && { heartbeat: new Secret(heartbeat.url), heartbeatToken: new Secret(heartbeat.token) }),
   };
 }
 
@@ -156,7 +157,8 @@ function backups({ volumes, ...settings }: NonNullable<Spec["backup"]>) {
     ...(schedule === undefined ? {} : { schedule }),
     ...(keep === undefined ? {} : { keep }),
     ...(keepDays === undefined ? {} : { keepDays }),
-    ...(ping !== undefined && { ping: new Secret(ping) }),
+    ...(typeof ping === "string" && { ping: new Secret(ping) }),
+    ...(typeof ping === "object" && { ping: new Secret(ping.url), pingToken: new Secret(ping.token) }),
     ...(metrics === true && { metrics }),
     ...(volumes === undefined ? {} : { volumes }),
     ...(volumes !== undefined && Object.keys(settings).length === 0 && { isSelectionOnly: true as const }),

@@ -6,6 +6,17 @@ export function secretText(name: string) {
   return text(/\S/, `a placeholder in quotes, such as "\${${name}}"`);
 }
 
+/** The URL of an outside monitor, alone or with a bearer token. */
+export function monitorSetting(urlName: string, tokenName: string) {
+  const withToken = section({
+    url: secretText(urlName).describe("The monitor's URL."),
+    token: secretText(tokenName).describe("A bearer token, as Gatus needs it. The request is then a POST."),
+  });
+  return z.union([secretText(urlName), withToken], {
+    error: "a URL, or a section with the keys url and token",
+  });
+}
+
 const mailbox = String.raw`[^\s@,<>{}]+@[^\s@,<>{}]+`;
 
 export const receiversSection = section({

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { secretText } from "./schema-alerts.ts";
+import { monitorSetting } from "./schema-alerts.ts";
 import { section, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
 
 const placeExpected = "a folder or s3://BUCKET/PREFIX";
@@ -30,7 +30,7 @@ export const backupSection = section({
   maxAgeHours: wholeNumber(1, 8_760, "the number of hours after which a backup is overdue").describe(
     "castle health reports a finding if the newest backup is older. Default: 26.",
   ),
-  ping: secretText("BACKUP_PING").describe(
+  ping: monitorSetting("BACKUP_PING", "BACKUP_PING_TOKEN").describe(
     "The URL of an outside monitor, which is called after each complete backup. Use a placeholder to keep it in the secret store. Default: none.",
   ),
   metrics: yesOrNo.describe(

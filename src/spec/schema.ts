@@ -2,7 +2,7 @@ import { z } from "zod";
 import { adoptedSection } from "./adoption.ts";
 import { bootstrapList } from "./schema-bootstrap.ts";
 import { gitopsSection } from "./schema-gitops.ts";
-import { receiversSection, secretText } from "./schema-alerts.ts";
+import { monitorSetting, receiversSection } from "./schema-alerts.ts";
 import { backupSection } from "./schema-backup.ts";
 import { upgradeSection } from "./schema-upgrade.ts";
 import { hypervisorSection } from "./schema-hypervisor.ts";
@@ -158,7 +158,7 @@ const monitoringSection = section({
   receivers: receiversSection.describe(
     "The services that receive alerts. Write their credentials as placeholders. Default: none.",
   ),
-  heartbeat: secretText("HEARTBEAT_URL").describe(
+  heartbeat: monitorSetting("HEARTBEAT_URL", "HEARTBEAT_TOKEN").describe(
     "The URL of an outside monitor, which is called every minute while Prometheus and Alertmanager work. Default: none.",
   ),
 }).partial();

@@ -137,6 +137,7 @@ async function buildSettings(
     formerRecipients: await listFormerRecipients(run.store),
     volumesKey: volumesKey?.reveal(),
     ping: castle.backup?.ping && expandValues(castle, castle.backup.ping).reveal(),
+    pingToken: castle.backup?.pingToken && expandValues(castle, castle.backup.pingToken).reveal(),
     controlPlanes: controlPlanes(castle).map(({ name, address }) => ({ name, address })),
     storageNodes,
     machineIds: nodes.map(({ status }) => status.nodeInfo.machineID),

@@ -10,6 +10,7 @@ import { find, get, list, remove } from "../../kubernetes/model/read.ts";
 import { createObject } from "../../kubernetes/model/write.ts";
 import { readIfExists } from "../../kubernetes/read-resource.ts";
 import { SCHEDULE_SECRET } from "../../lifecycle/backup/protection.ts";
+import { expandValues } from "../../spec/locked-files.ts";
 import { parseJson } from "../../support/json.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -46,11 +47,12 @@ export function describePing(result: PingResult, from: string): TestResult {
 
 /** Tests the ping from a pod like the backup's own. @throws CastleError kubernetes/… */
 export async function testScheduledPing(run: TestRun, api: KubernetesApi, url: Secret): Promise<TestResult> {
-  const { signal, timeout } = run;
+  const { castle, signal, timeout } = run;
+  const token = castle.backup?.pingToken && expandValues(castle, castle.backup.pingToken).reveal();
   const settings = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings] ?? "";
   const installed = settingsShape.safeParse(parseJson(Buffer.from(settings, "base64").toString())).data;
   const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
-  if (cronJob === undefined || installed?.ping !== url.reveal()) return describeMismatch(name);
+  if (cronJob === undefined || installed?.ping !== url.reveal() || installed.pingToken !== token) return describeMismatch(name);
   const { metadata, spec } = cronJob.spec.jobTemplate.spec.template;
   const key = { namespace: STORAGE_NAMESPACE, name: `${TEST_PING}-${randomBytes(4).toString("hex")}` };
   const containers = spec.containers.map((container) => ({ ...container, args: [TEST_PING] }));

@@ -76,7 +76,8 @@ async function ping(
 ) {
   if (castle.backup?.ping === undefined || castle.backup.schedule !== undefined) return;
   try {
-    const result = await sendPing(expandValues(castle, castle.backup.ping), backup, signal);
+    const token = castle.backup.pingToken && expandValues(castle, castle.backup.pingToken);
+    const result = await sendPing(expandValues(castle, castle.backup.ping), backup, signal, token);
     if ("reason" in result) report(warnOfPing(result));
   } catch (error) {
     if (!isFailure(error)) throw error;

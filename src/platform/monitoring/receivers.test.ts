@@ -3,7 +3,7 @@ import { ALL_RECEIVERS, alertCastle } from "../../../test/fixtures/alert-spec.ts
 import { Secret } from "../../support/secret.ts";
 import { alertmanager, listAlertKeys } from "./alertmanager.ts";
 import { listDashboards } from "./dashboards.ts";
-import { buildCredentials } from "./receivers.ts";
+import { buildCredentials, buildReceivers, CREDENTIALS_FOLDER } from "./receivers.ts";
 
 it("puts every credential into the Secret, and none into the manifests", () => {
   const names = [...`${ALL_RECEIVERS} SMTP_PASSWORD`.matchAll(/[A-Z]+_[A-Z]+/g)].map(([name]) => name);
@@ -21,6 +21,23 @@ it("puts every credential into the Secret, and none into the manifests", () => {
   expect(new Set(mounted)).toEqual(new Set(Object.keys(files)));
   for (const name of names) expect(Object.values(files).join()).toContain(`hunter2${name}`);
   expect(JSON.stringify(listDashboards(castle))).toContain(String.raw`ALERTS{severity!=\"none\",`);
+});
+
+it("sends the heartbeat with its bearer token", () => {
+  const castle = alertCastle(
+    `monitoring: { prometheus: true, heartbeat: { url: "https://a/b?success=true", token: "\${TOKEN}" } }`,
+    { TOKEN: "hunter2\n" },
+  );
+  expect(buildReceivers(castle).receivers.at(-1)).toMatchObject({
+    webhook_configs: [
+      { http_config: { authorization: { credentials_file: `${CREDENTIALS_FOLDER}/heartbeat-token` } } },
+    ],
+  });
+  expect(buildCredentials(castle, undefined)).toEqual({
+    heartbeat: "https://a/b?success=true",
+    "heartbeat-token": "hunter2",
+  });
+  expect(JSON.stringify([castle, alertmanager(castle, "image")])).not.toContain("hunter2");
 });
 
 it("reads every receiver back from the manifests", () => {

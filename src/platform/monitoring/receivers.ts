@@ -59,6 +59,8 @@ function buildWebhook(cluster: string, service: WebhookService | undefined, file
   return { webhook_configs: [{ ...always, url_file: file, ...limit, ...more }] };
 }
 
+const buildBearerLogin = (file: string) => ({ http_config: { authorization: { credentials_file: file } } });
+
 const listConfig = (kind: string, config: object) => ({
   [`${kind}_configs`]: [{ send_resolved: true, ...config }],
 });
@@ -69,9 +71,7 @@ const chooseBySeverity = (then: string, otherwise: string) =>
 function buildServices(cluster: string, receivers: Receivers, mount: Mount) {
   const { ntfy, discord, slack, telegram, pushover, email, pagerduty } = receivers;
   const { title, text } = buildTemplates(cluster);
-  const login = ntfy?.token && {
-    http_config: { authorization: { credentials_file: mount("ntfy-token", ntfy.token) } },
-  };
+  const login = ntfy?.token && buildBearerLogin(mount("ntfy-token", ntfy.token));
   return {
     ntfy: ntfy && buildWebhook(cluster, "ntfy", mount("ntfy", ntfy.url), login),
     discord: discord && buildWebhook(cluster, "discord", mount("discord", discord)),
@@ -124,7 +124,7 @@ function buildServices(cluster: string, receivers: Receivers, mount: Mount) {
 
 /** The receivers and routes of alertmanager.yml, and the credentials that they read from files. */
 export function buildReceivers({ name: cluster, monitoring }: Castle) {
-  const { webhook, webhookService, heartbeat, receivers = {} } = monitoring ?? {};
+  const { webhook, webhookService, heartbeat, heartbeatToken, receivers = {} } = monitoring ?? {};
   const credentials = new Map<string, Secret>();
   const mount: Mount = (key, written) => {
     credentials.set(key, written);
@@ -142,9 +142,10 @@ export function buildReceivers({ name: cluster, monitoring }: Castle) {
         `${CREDENTIALS_FOLDER}/${WEBHOOK_KEY}`,
       )),
   };
+  const login = heartbeatToken && buildBearerLogin(mount("heartbeat-token", heartbeatToken));
   const beat = heartbeat && {
     name: HEARTBEAT.receiver,
-    webhook_configs: [{ send_resolved: false, url_file: mount("heartbeat", heartbeat) }],
+    webhook_configs: [{ send_resolved: false, url_file: mount("heartbeat", heartbeat), ...login }],
   };
   const notified = services.length === 0 || webhook === undefined ? services : [main, ...services];
   const routes = [

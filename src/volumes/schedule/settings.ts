@@ -45,6 +45,7 @@ export const settingsShape = z.object({
   alerts: z.array(z.string()).optional(),
   /** The URL of `backup.ping`. */
   ping: z.string().optional(),
+  pingToken: z.string().optional(),
   selection: z
     .object({ include: z.array(z.string()).readonly(), exclude: z.array(z.string()).readonly() })
     .partial()
