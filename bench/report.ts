@@ -58,7 +58,7 @@ export function formatMeasurement({
 }
 
 function shown(value: number, unit: Measurement["unit"]): string {
-  return unit === "ms" ? value.toFixed(0) : value.toFixed(unit === "GiB" ? 2 : 1);
+  return unit === "ms" || unit === "requests" ? value.toFixed(0) : value.toFixed(unit === "GiB" ? 2 : 1);
 }
 
 function ratio(values: readonly number[], baseline: readonly number[]): number {

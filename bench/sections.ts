@@ -1,4 +1,5 @@
 import { appsSection } from "./apps.ts";
+import { backupsSection } from "./backups.ts";
 import { commitsSection } from "./commits.ts";
 import { dashboardSection } from "./dashboard.ts";
 import { diffSection } from "./diff.ts";
@@ -23,6 +24,7 @@ export const sections: readonly Section[] = [
   helpSection,
   poolsSection,
   siteSection,
+  backupsSection,
   diffSection,
   riseSection,
   platformSection,

@@ -100,7 +100,11 @@ function limit(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
 }
 
-async function request(address: string, signal: AbortSignal, { body, token }: { readonly body?: string; readonly token?: Secret | undefined }): Promise<PingResult> {
+async function request(
+  address: string,
+  signal: AbortSignal,
+  { body, token }: { readonly body?: string; readonly token?: Secret | undefined },
+): Promise<PingResult> {
   try {
     const url = new URL(address);
     // fetch refuses a URL with a login.

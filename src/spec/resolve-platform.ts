@@ -130,7 +130,10 @@ function monitors({ prometheus, grafana, metricsServer, webhook, receivers, hear
     ...(webhook === undefined ? {} : { webhook }),
     ...(receivers && { receivers: resolveReceivers(receivers) }),
     ...(typeof heartbeat === "string" && { heartbeat: new Secret(heartbeat) }),
-    ...(typeof heartbeat === "object" && { heartbeat: new Secret(heartbeat.url), heartbeatToken: new Secret(heartbeat.token) }),
+    ...(typeof heartbeat === "object" && {
+      heartbeat: new Secret(heartbeat.url),
+      heartbeatToken: new Secret(heartbeat.token),
+    }),
   };
 }
 

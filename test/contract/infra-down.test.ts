@@ -107,6 +107,13 @@ async function openRun() {
   };
 }
 
+it("a warning then says so if the backups cannot be read", async () => {
+  const run = await openRun();
+  const backup = { to: "castle.yaml", maxAgeHours: 26 };
+  await warnOfLostDisks({ ...run, castle: { ...run.castle, backup } }, run);
+  expect(run.report.mock.calls.at(-1)).toMatchObject([{ message: expect.stringContaining("It is unknown") }]);
+});
+
 it("a warning then names the volumes that only backups have, until there are new disks", async () => {
   const run = await openRun();
   const name = backupFileName({ castle: "keep", taken: run.now() });

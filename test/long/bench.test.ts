@@ -9,7 +9,7 @@ import { skipUnlessFullRun } from "../fixtures/sampling.ts";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** The release and upgrade sections first compile the parts of older releases. */
 const TIMEOUT_MS = 7_200_000;
-const WITHOUT_CLUSTER = new Set(["help", "pools", "site"]);
+const WITHOUT_CLUSTER = new Set(["help", "pools", "site", "backups"]);
 const values = z.array(z.number().nonnegative()).min(1);
 const report = z.object({
   sections: z.array(

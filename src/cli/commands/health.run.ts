@@ -6,6 +6,7 @@ import { findOldVerification } from "../../doctor/checks/backup-age.ts";
 import { runningVersions } from "../../doctor/examination.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { type CheckResult, type Health, judgeHealth, MAINTENANCE_CHECK } from "../../doctor/health.ts";
+import { findLowBackupMemory } from "../../lifecycle/backup/schedule-memory.ts";
 import { updateVolumeRecord } from "../../operations/change/volume-record.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import type { ClaimState } from "../../volumes/claim-text.ts";
@@ -81,6 +82,7 @@ async function runChecks(castleContext: CastleContext): Promise<CheckedCastle> {
     warnings: [
       ...findEndedSupport(runningVersions(examination), examination.at).map(describeEndedSupport),
       ...findOldVerification(examination),
+      ...findLowBackupMemory(examination),
     ],
   };
 }

@@ -31,6 +31,7 @@ export const Nodes = defineKind(
       .object({
         conditions,
         addresses: listOf(z.object({ type: text, address: text })),
+        allocatable: z.object({ memory: optionalText }).optional(),
         nodeInfo: z
           .object({
             kubeletVersion: text,

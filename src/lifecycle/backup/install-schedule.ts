@@ -32,6 +32,7 @@ import { reachFromPods } from "../infrastructure.ts";
 import { readSecrets } from "./create-backup.ts";
 import { installMonitors, removeMonitors } from "./own-prometheus.ts";
 import { listFormerRecipients, type Protection, SCHEDULE_SECRET, saveProtection } from "./protection.ts";
+import { planMemoryRequest } from "./schedule-memory.ts";
 
 interface ScheduleInputs {
   /** The text of castle.yaml. */
@@ -59,6 +60,7 @@ export async function installSchedule(
   const settings = await buildSettings(run, api, inputs, bundle);
   await saveProtection(store, settings, inputs.access);
   const installed = await readAnnotations(api, signal);
+  const memoryMib = await planMemoryRequest(run, api);
   // A restored etcd contains old Jobs, including the unfinished one that took the backup.
   const hasNewNodes =
     installed !== undefined && !settings.machineIds.some((id) => installed[MACHINES]?.includes(id));
@@ -66,7 +68,7 @@ export async function installSchedule(
     await changeIfExists(api, { method: "DELETE", path: CRON_JOB_PATH, signal });
   }
   const secret = await buildSecret(run, { ...inputs, settings, bundle }, installed?.[INPUTS]);
-  const schedule = buildSchedule(castle, await loadAgent("backup"));
+  const schedule = buildSchedule(castle, await loadAgent("backup"), memoryMib);
   await applyObjects(api, [NAMESPACE_OBJECT, ...secret, ...schedule], options);
   await updateMetrics(run, api);
 }

@@ -52,7 +52,8 @@ export async function testScheduledPing(run: TestRun, api: KubernetesApi, url: S
   const settings = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings] ?? "";
   const installed = settingsShape.safeParse(parseJson(Buffer.from(settings, "base64").toString())).data;
   const cronJob = await readIfExists(api, { path: CRON_JOB_PATH, shape: cronJobShape, signal });
-  if (cronJob === undefined || installed?.ping !== url.reveal() || installed.pingToken !== token) return describeMismatch(name);
+  if (cronJob === undefined || installed?.ping !== url.reveal() || installed.pingToken !== token)
+    return describeMismatch(name);
   const { metadata, spec } = cronJob.spec.jobTemplate.spec.template;
   const key = { namespace: STORAGE_NAMESPACE, name: `${TEST_PING}-${randomBytes(4).toString("hex")}` };
   const containers = spec.containers.map((container) => ({ ...container, args: [TEST_PING] }));

@@ -4,8 +4,9 @@ import { type Agent, UNPRIVILEGED } from "../agent-bundle.ts";
 import { backsUpVolumes } from "../claims/copies.ts";
 import { STORAGE_NAMESPACE } from "../layout.ts";
 import { buildAccount } from "../storage-class.ts";
+import { MEMORY_STEP_MIB } from "./memory.ts";
 import { FILES, SETTINGS_FOLDER } from "./settings.ts";
-import { METRICS_PORT, SCHEDULE_NAME, SECTION_ANNOTATION } from "./status.ts";
+import { MEMORY_ANNOTATION, METRICS_PORT, SCHEDULE_NAME, SECTION_ANNOTATION } from "./status.ts";
 
 /** A Job that hangs blocks the following ones until then. */
 const DEADLINE_SECONDS = 24 * 60 * 60;
@@ -40,7 +41,11 @@ const VOLUME_RULES = [
 ];
 
 /** The CronJob and what it needs, except for its Secret. */
-export function buildSchedule(castle: Castle, agent: Agent): readonly KubernetesObject[] {
+export function buildSchedule(
+  castle: Castle,
+  agent: Agent,
+  memoryMib = MEMORY_STEP_MIB,
+): readonly KubernetesObject[] {
   const labels = { "app.kubernetes.io/name": SCHEDULE_NAME };
   const container = {
     ...agent.container,
@@ -48,7 +53,7 @@ export function buildSchedule(castle: Castle, agent: Agent): readonly Kubernetes
       { name: "NODE_NAME", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } },
       { name: "NODE_EXTRA_CA_CERTS", value: `${SETTINGS_FOLDER}/${FILES.authority}` },
     ],
-    resources: { requests: { cpu: "10m", memory: "128Mi" } },
+    resources: { requests: { cpu: "10m", memory: `${memoryMib}Mi` } },
     volumeMounts: [...agent.container.volumeMounts, { name: "settings", mountPath: SETTINGS_FOLDER }],
   };
   const pod = {
@@ -63,7 +68,10 @@ export function buildSchedule(castle: Castle, agent: Agent): readonly Kubernetes
       { name: "settings", secret: { secretName: SCHEDULE_NAME, defaultMode: 0o440 } },
     ],
   };
-  const annotations = { [SECTION_ANNOTATION]: JSON.stringify(castle.backup) };
+  const annotations = {
+    [SECTION_ANNOTATION]: JSON.stringify(castle.backup),
+    [MEMORY_ANNOTATION]: `${memoryMib}`,
+  };
   const cronJob = {
     apiVersion: "batch/v1",
     kind: "CronJob",

@@ -7,11 +7,14 @@ import { CronJobs, Jobs } from "../../kubernetes/model/workload.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { parseJson } from "../../support/json.ts";
 import { STORAGE_NAMESPACE } from "../layout.ts";
+import { MEMORY_STEP_MIB } from "./memory.ts";
 
 /** The name of the CronJob, its Secret and its account. */
 export const SCHEDULE_NAME = "backup";
 /** On the CronJob: the spec's `backup` section as JSON. */
 export const SECTION_ANNOTATION = "castle.dev/backup";
+/** On the CronJob: the MiB that its pod requests. */
+export const MEMORY_ANNOTATION = "castle.dev/memory-mib";
 export const METRICS_PORT = 9808;
 
 const MAX_REASON_LENGTH = 600;
@@ -27,6 +30,8 @@ export const CRON_JOB_PATH = objectPath(CronJobs, CRON_JOB);
 export interface ScheduleStatus {
   readonly section: string | undefined;
   readonly isSuspended: boolean;
+  /** What its pod requests. */
+  readonly memoryMib?: number;
   readonly installed: Date;
   readonly succeeded: Date | undefined;
   /** Only if no Job has succeeded since. */
@@ -67,6 +72,7 @@ export async function readScheduleStatus(api: Api, signal: AbortSignal): Promise
   );
   return {
     section: cronJob.metadata.annotations[SECTION_ANNOTATION],
+    memoryMib: Number(cronJob.metadata.annotations[MEMORY_ANNOTATION]) || MEMORY_STEP_MIB,
     isSuspended: cronJob.spec.suspend,
     installed: new Date(cronJob.metadata.creationTimestamp ?? 0),
     succeeded,
