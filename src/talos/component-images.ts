@@ -33,6 +33,11 @@ export function readComponentImages(config: string): ComponentImages {
   return readImages(config, IMAGE_PATHS);
 }
 
+/** @param kubernetes the version for a configuration that names no image */
+export function readKubeletImage(config: string, kubernetes: string): string {
+  return readComponentImages(config).kubelet ?? `ghcr.io/siderolabs/kubelet:${kubernetes}`;
+}
+
 /** Undefined: the configuration names none. */
 export function readInstallerImage(config: string): string | undefined {
   return readImages(config, { installer: INSTALLER_PATH })["installer"];

@@ -1,3 +1,5 @@
+import { ignoreFailure } from "../../errors/failure.ts";
+import { warnOnFailure } from "../../journal/step.ts";
 import { saveValues } from "../../secrets/values.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
@@ -20,6 +22,7 @@ import {
 } from "./kubernetes-phases.ts";
 import { pushImages } from "./own-images.ts";
 import { assertSecretsExist } from "./preconditions.ts";
+import { pullRestoreImage } from "./restore-image.ts";
 import { reconcileStorage } from "./storage.ts";
 import {
   bootstrapEarly,
@@ -111,10 +114,17 @@ async function raise(original: CastleRun): Promise<UpResult> {
       ),
   );
   const done = after([access, updated], (cluster) => finishCluster(run, cluster));
+  // A new cluster starts this download early. A restored one may still lack its registry.
+  const prefetched = after([access, nodes], ({ clients, isEmpty }) =>
+    isEmpty && run.snapshot === undefined ? pullRestoreImage(run, clients).catch(ignoreFailure) : undefined,
+  );
+  const pulled = after([access, updated, prefetched], ({ clients }) =>
+    run.snapshot === undefined ? warnOnFailure(run.report, pullRestoreImage(run, clients)) : undefined,
+  );
 
   const times = Promise.all([machines, configured, nodes].map((phase) => after([phase], elapsed)));
   try {
-    await all(done, times);
+    await all(done, pulled, times);
   } finally {
     await Promise.allSettled([
       prepared,

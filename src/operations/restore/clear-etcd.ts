@@ -6,7 +6,7 @@ import { tryPoll } from "../../support/poll.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import type { TalosClient } from "../../talos/client.ts";
-import { readComponentImages } from "../../talos/component-images.ts";
+import { readKubeletImage } from "../../talos/component-images.ts";
 import { etcdHasData } from "../../talos/etcd.ts";
 import { readNodeFile } from "../../talos/files.ts";
 import { firmwareStates } from "../../talos/kinds.ts";
@@ -74,13 +74,12 @@ export async function prepareClearing(run: Run, client: TalosClient): Promise<Cl
     activeConfig(client, { signal }),
     readNodeFile(client, "/proc/sys/kernel/random/boot_id", { signal }),
   ]);
-  const image =
-    readComponentImages(active).kubelet ?? `ghcr.io/siderolabs/kubelet:${castle.kubernetes.version}`;
+  const image = readKubeletImage(active, castle.kubernetes.version);
   await pullNodeImage(client, image, { namespace: "CRI", signal }).catch((error: unknown) => {
     if (!isFailure(error)) throw error;
     throw new CastleError("backup/etcd-data", {
       message: `${name} cannot pull ${image}, which the restore needs: ${error.message}`,
-      hint: "nothing was removed. Make the image available, and run the same command again",
+      hint: `nothing was removed. Make the image available, and run the same command again; or add --wipe ${name} to wipe the whole partition that has etcd's data, which needs no image`,
       cause: error,
     });
   });

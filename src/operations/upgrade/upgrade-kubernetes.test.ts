@@ -127,7 +127,7 @@ test("every node pulls its images, and Talos' manifests are applied as field man
     "fortress-w-1 registry.k8s.io/kube-proxy:v1.35.12",
     "fortress-w-1 ghcr.io/siderolabs/kubelet:v1.35.12",
   ]);
-  expect(nodes.pulled).toHaveLength(2 * 5 + 2);
+  expect(nodes.pulled).toHaveLength(2 * 6 + 2);
   expect(nodes.changes).toEqual([]);
   expect(await syncManifests(context)).toEqual({ detail: "kube-proxy" });
   expect(nodes.applied).toEqual([
@@ -153,6 +153,6 @@ test("no node pulls kube-proxy where it is turned off", async () => {
   const run = { ...context.run, castle: { ...castle, network: { ...castle.network, kubeProxy: false } } };
   const steps = solvePath(await readRunningNodes(run, context), TARGETS, releasesFor({ kind: "proxmox" }));
   await pullImages({ ...context, run }, steps);
-  expect(nodes.pulled).toHaveLength(2 * 4 + 1);
+  expect(nodes.pulled).toHaveLength(2 * 5 + 1);
   expect(nodes.pulled.join()).not.toContain("kube-proxy");
 });

@@ -59,6 +59,9 @@ async function pullOnNode(
   for (const [name, image] of Object.entries(wanted)) {
     if (name === "kube-proxy" && !castle.network.kubeProxy) continue;
     await pullAhead(client, image, { namespace: name === "kubelet" ? "SYSTEM" : "CRI", signal });
+    // A restore runs it as a pod, perhaps while the registry is down with the cluster.
+    if (name === "kubelet" && node.role === "controlplane")
+      await pullAhead(client, image, { namespace: "CRI", signal });
   }
 }
 
