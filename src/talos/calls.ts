@@ -136,6 +136,8 @@ export interface Chunk extends NodeResponse {
 export interface FileResponse extends NodeResponse {
   /** Relative to the requested folder, which is "." itself. */
   readonly relativeName: string;
+  /** Seconds since 1970. */
+  readonly modified: string;
   readonly error: string;
 }
 

@@ -1,3 +1,4 @@
+import { CastleError } from "../errors/castle-error.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
@@ -12,6 +13,25 @@ export async function listNodeFolder(
     if (relativeName !== ".") names.push(relativeName);
   }
   return names;
+}
+
+/**
+ * The same names, each with the time of its last change in seconds since 1970.
+ * @throws CastleError talos/…, also if the list is incomplete
+ */
+export async function readModifiedTimes(
+  client: TalosClient,
+  path: string,
+  settings: CallSettings = {},
+): Promise<ReadonlyMap<string, number>> {
+  const times = new Map<string, number>();
+  for await (const { relativeName, modified, error } of client.stream(calls.list, { root: path }, settings)) {
+    // A file may be deleted meanwhile.
+    if (error.includes("no such file or directory")) continue;
+    if (error !== "") throw new CastleError("talos/call-failed", { message: error });
+    if (relativeName !== ".") times.set(relativeName, Number(modified));
+  }
+  return times;
 }
 
 /**

@@ -46,7 +46,9 @@ export const restoreCommand = buildCommand({
         placeholder: "NODES",
         optional: true,
       },
-      acceptDataLoss: switchFlag("Let --wipe destroy volumes that no backup has"),
+      acceptDataLoss: switchFlag(
+        "Go on although --wipe, Longhorn, Rook or Mayastor may destroy data that no backup has",
+      ),
       dryRun: switchFlag("Only check the backup and show what would be lost"),
     },
     aliases: aliasesWithYes,

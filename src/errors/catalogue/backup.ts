@@ -14,7 +14,7 @@ export const backupErrors = {
       "The backup's Talos or Kubernetes version differs from castle.yaml, or the nodes' Talos cannot run it.",
   },
   "backup/etcd-data": { exit: 1, meaning: "A restore cannot remove etcd's data from a control plane." },
-  "backup/data-loss": { exit: 1, meaning: "A restore would destroy volumes that the backup does not have." },
+  "backup/data-loss": { exit: 1, meaning: "A restore could destroy data that the backup does not have." },
   "backup/not-found": { exit: 1, meaning: "The backup does not exist." },
   "backup/place": { exit: 1, meaning: "The backup location cannot be used." },
   "backup/locked": {

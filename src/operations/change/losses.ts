@@ -156,7 +156,9 @@ async function findOrphanedVolumes(
   const newer = (live ?? mergeVolumeLists(lists.filter(({ at }) => at > backupVolumes.at))).filter(
     (one) => one.place === "nodes" && one.claim !== "unclaimed" && !isInBackup(one),
   );
-  const orphans = newer.filter((one) => !isTotal && !isGoneWith(one, emptied));
+  const isDeleted = ({ volume }: LocatedVolume) =>
+    effects.some((one) => one.kind === "lose-volume" && one.volume === volume);
+  const orphans = newer.filter((one) => !isTotal && !isGoneWith(one, emptied) && !isDeleted(one));
   return {
     effects: orphans.map(({ claim, volume }) => ({ kind: "orphan-volume", claim, volume })),
     notes: [

@@ -15,7 +15,7 @@ import { up } from "../../lifecycle/up/up.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
-import { pauseWorkloads } from "../../volumes/paused-workloads.ts";
+import { editSnapshot, pauseWorkloads } from "../../volumes/paused-workloads.ts";
 import { formatEmptyClaims } from "./empty-claims.ts";
 import { holdRestoredClaims } from "./hold-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
@@ -35,7 +35,7 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
     contents: { secrets },
     volumes,
   } = source;
-  const snapshot = pauseWorkloads(source.contents.snapshot, volumes?.claims);
+  const paused = pauseWorkloads(source.contents.snapshot, volumes?.claims);
   const command = `castle restore ${source.repeat}`;
   const held = volumes?.held.filter((volume) => volume.source === undefined) ?? [];
   const reachable =
@@ -53,9 +53,11 @@ export async function applyRestore(run: CastleRun, source: RestoreSource, plan: 
     };
   });
   const clients = await openNodeClients(run, secrets);
-  const { nodes, lost, emptyClaims } = await removeEtcd(run, clients, source, plan).finally(() =>
+  const { nodes, lost, emptyClaims, values } = await removeEtcd(run, clients, source, plan).finally(() =>
     clients.close(),
   );
+  const snapshot =
+    values.size === 0 ? paused : editSnapshot(paused, (key, value) => values.get(key)?.copy(value));
   // If another step of `up` fails, the transfers must not outlive the cluster's lock.
   const ended = new AbortController();
   const signal = AbortSignal.any([run.signal, ended.signal]);

@@ -1,6 +1,6 @@
 import type { BackupContents } from "../../backup/contents.ts";
 import { assertRestorable, checkInstalledTalos, findRotated } from "../../backup/restorable.ts";
-import type { EtcdHistory, Keys } from "../../backup/snapshot/history.ts";
+import type { EtcdHistory } from "../../backup/snapshot/history.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { type BackupLocation, selectBackups } from "../../context/backups.ts";
 import type { CastleContext } from "../../context/context.ts";
@@ -16,15 +16,16 @@ import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { type DataLoss, findDataLoss } from "./data-loss.ts";
 import { openNodeClients } from "./restore-secrets.ts";
+import { readStorageObjects, type StorageSource } from "./storage/check-storage.ts";
 
 /** Verifies the whole backup, and compares it with the running cluster to find out what a restore would lose. */
 export async function checkBackup(
   context: CastleContext,
   location: BackupLocation,
   contents: BackupContents,
-  { allowOld }: { readonly allowOld: boolean },
-): Promise<{ readonly loss: DataLoss; readonly keys: Keys }> {
-  const { castle, now, report } = context;
+  { allowOld, acceptDataLoss }: { readonly allowOld: boolean; readonly acceptDataLoss: boolean },
+): Promise<{ readonly loss: DataLoss; readonly storage: StorageSource }> {
+  const { castle, now, report, signal } = context;
   const store = openSecretStore(context, report);
   return runStep(report, { id: "backup", title: `Backup ${location.name}` }, async () => {
     const history = parseHistory(contents.snapshot, location.name);
@@ -52,8 +53,14 @@ export async function checkBackup(
     );
     const keys = history.keysAt();
     assertBackupCni(castle, location.name, keys);
-    const loss = await compareWithCluster(context, location.name, contents, history);
-    return { loss, keys, detail: `${history.objects} objects from ${contents.manifest.taken}` };
+    const { loss, live } = await compareWithCluster(context, location.name, contents, history);
+    const storage = {
+      keys,
+      backup: await readStorageObjects(keys, signal),
+      live: live && (await readStorageObjects(live, signal)),
+      acceptDataLoss,
+    };
+    return { loss, storage, detail: `${history.objects} objects from ${contents.manifest.taken}` };
   });
 }
 
@@ -62,10 +69,10 @@ async function compareWithCluster(
   name: string,
   contents: BackupContents,
   history: EtcdHistory,
-): Promise<DataLoss> {
+): ReturnType<typeof findDataLoss> {
   const { castle, signal } = context;
   const infrastructure = await findInfrastructure(context);
-  if (infrastructure === undefined) return { kind: "unknown", reason: "its lab is not up" };
+  if (infrastructure === undefined) return { loss: { kind: "unknown", reason: "its lab is not up" } };
   const run = { castle, infrastructure, store: openSecretStore(context), signal };
   const [installed, loss] = await Promise.all([
     readInstalledTalos(run, contents),

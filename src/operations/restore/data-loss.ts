@@ -1,5 +1,5 @@
 import { compareKeys, type Difference } from "../../backup/snapshot/difference.ts";
-import { type EtcdHistory, REGISTRY } from "../../backup/snapshot/history.ts";
+import { type EtcdHistory, type Keys, REGISTRY } from "../../backup/snapshot/history.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { readEtcd } from "../../lifecycle/backup/read-etcd.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -23,22 +23,25 @@ export type DataLoss =
 /** Milliseconds for reading the etcd of a cluster that may be dead. */
 const READ_TIMEOUT_MS = 20_000;
 
-/** @throws CastleError command/interrupted */
+/** `live` has the keys of the cluster's etcd. @throws CastleError command/interrupted */
 export async function findDataLoss(
   run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
   backup: EtcdHistory,
-): Promise<DataLoss> {
+): Promise<{ readonly loss: DataLoss; readonly live?: Keys }> {
   const talosconfig = await run.store.get("talosconfig");
   if (talosconfig === undefined) {
-    return { kind: "unknown", reason: `${run.store.description} has no credentials for the cluster` };
+    return {
+      loss: { kind: "unknown", reason: `${run.store.description} has no credentials for the cluster` },
+    };
   }
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
     const { history } = await readEtcd(run.castle, clients, abortAfter(run.signal, READ_TIMEOUT_MS));
-    return toDataLoss(compareKeys(backup.keysAt(), history.keysAt()));
+    const live = history.keysAt();
+    return { loss: toDataLoss(compareKeys(backup.keysAt(), live)), live };
   } catch (error) {
     if (!(error instanceof CastleError) || run.signal.aborted) throw error;
-    return { kind: "unknown", reason: error.message };
+    return { loss: { kind: "unknown", reason: error.message } };
   } finally {
     clients.close();
   }

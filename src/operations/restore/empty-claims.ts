@@ -73,12 +73,16 @@ export function listOrphanedClaims(layout: VolumeLayout, targets: RestoreTargets
     .toSorted();
 }
 
-/** The claims that come back with etcd, although their data is gone: its nodes are new or wiped, or its folder was deleted. */
+/**
+ * The claims that come back with etcd, although their data is gone: its nodes are new or wiped, or its folder was deleted.
+ * @param isEmpty what the disks have already shown of some claims
+ */
 export async function findEmptyClaims(
   run: Pick<CastleRun, "signal" | "store">,
   clients: NodeClients,
   layout: VolumeLayout,
   { nodes, wipes }: RestoreTargets,
+  isEmpty: ReadonlyMap<string, boolean> = new Map(),
 ): Promise<readonly string[]> {
   const { signal } = run;
   const volumes = listNodeClaims(layout);
@@ -103,7 +107,8 @@ export async function findEmptyClaims(
         lacking.push(node.name);
     // An affinity may allow nodes that never had the folder.
     const without = hasAffinity && lacking.length < candidates.length ? gone : [...gone, ...lacking];
-    if (earlier.includes(volume.claim) || isLostWith(volume, without)) claims.add(volume.claim);
+    if (earlier.includes(volume.claim) || (isEmpty.get(volume.claim) ?? isLostWith(volume, without)))
+      claims.add(volume.claim);
   }
   return [...claims].toSorted();
 }

@@ -19,6 +19,7 @@ import { assertEtcdClearable } from "./clear-etcd.ts";
 import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 import { openNodeClients } from "./restore-secrets.ts";
+import { checkStorage, type StorageSource } from "./storage/check-storage.ts";
 import {
   type RestoreTargets,
   refuseUnreachable,
@@ -33,6 +34,7 @@ import { hasEtcdPartition, listEtcdPartitions, type Wipes } from "./wipe-partiti
 export interface RestoreSource {
   readonly contents: BackupContents;
   readonly volumes: VolumesToRestore | undefined;
+  readonly storage: StorageSource;
   readonly layout: VolumeLayout;
   readonly notes: readonly string[];
   /** The arguments of `castle restore` that repeat this restore. */
@@ -81,12 +83,13 @@ export async function planClusterRestore(
       wipes.set(node.name, listEtcdPartitions(run.castle, node, isSeparate));
     }
     const cleared = configured.filter(({ name, role }) => role === "controlplane" && !wipes.has(name));
+    const storage = await checkStorage(run, clients, source.storage, { nodes, wipes });
     const [obstacles, emptyClaims, interrupted] = await Promise.all([
       collectProblems(
         () => assertSameNetwork(run),
         ...cleared.map((node) => async () => assertEtcdClearable(run, await clients.trusted(node))),
       ),
-      findEmptyClaims(run, clients, source.layout, { nodes, wipes }).then((lost) =>
+      findEmptyClaims(run, clients, source.layout, { nodes, wipes }, storage.isEmpty).then((lost) =>
         omitRestored(lost, source.volumes),
       ),
       readInterruptedRestore(run),
@@ -96,13 +99,23 @@ export async function planClusterRestore(
     const plan = buildPlan(run.castle, source, flags, { nodes, wipes });
     return {
       ...plan,
-      effects: [...plan.effects, ...(await planMachineRestarts(run, selectByState(nodes, "empty")))],
+      effects: [
+        ...plan.effects,
+        ...storage.effects,
+        ...(await planMachineRestarts(run, selectByState(nodes, "empty"))),
+      ],
       emptyClaims,
       alternative,
-      refusals: [...refuseUnreachable(run, nodes), ...obstacles, ...refuseInitNodes(run.castle)],
+      refusals: [
+        ...refuseUnreachable(run, nodes),
+        ...obstacles,
+        ...refuseInitNodes(run.castle),
+        ...storage.refusals,
+      ],
       notes: [
         ...(alternative === undefined ? [] : [alternative]),
         ...source.notes,
+        ...storage.notes,
         ...formatEmptyClaims(emptyClaims),
         ...unreachable.map(({ name }) => `${name} does not respond. It keeps its disks.`),
       ],

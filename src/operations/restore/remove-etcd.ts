@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { assertPlanned } from "../../lifecycle/effects.ts";
+import { assertPlanned, hasEffect } from "../../lifecycle/effects.ts";
 import { forgetCastle } from "../../lifecycle/infrastructure/discovery.ts";
 import { changeLedger, clearLedger, releaseLeases } from "../../lifecycle/infrastructure/ledger/ledger.ts";
 import { markRestoreFinished, markRestoreStarted } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
@@ -12,18 +12,22 @@ import { saveCertificates } from "../../lifecycle/platform/certificates/saved-ce
 import { saveClusterKeys } from "../../lifecycle/platform/sops-secret.ts";
 import { saveVolumesBeforeWipe } from "../../lifecycle/volumes/external-volumes.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { tryPoll } from "../../support/poll.ts";
 import { omitRestored } from "./check-volumes.ts";
 import { clearEtcd, prepareClearing } from "./clear-etcd.ts";
 import { findEmptyClaims } from "./empty-claims.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
 import { prepareRestarts, restartNodes } from "./restart-nodes.ts";
+import { checkStorage, type StorageCheck } from "./storage/check-storage.ts";
 import { refuseUnreachable, selectByState, surveyNodes } from "./survey-nodes.ts";
 import type { Wipes } from "./wipe-partition.ts";
+
+const MOUNT_TIMEOUT_MS = 60_000;
 
 /**
  * Leaves every control plane waiting for a bootstrap, and no node with a memory of the former etcd. Whatever can be
  * checked is checked before the restore is recorded as begun.
- * @returns the nodes as they were found, and the claims that start empty
+ * @returns the nodes as they were found, the claims that start empty, and the values to replace in the snapshot
  */
 export async function removeEtcd(
   run: CastleRun,
@@ -32,12 +36,12 @@ export async function removeEtcd(
   { wipes }: RestorePlan,
 ) {
   const { home, report, store } = run;
-  const { nodes, planes, restarts } = await runStep(
+  const { nodes, planes, restarts, storage } = await runStep(
     report,
     { id: "found", title: "Nodes ready for the restore" },
-    () => prepareNodes(run, clients, wipes),
+    () => prepareNodes(run, clients, source, wipes),
   );
-  const lost = await findEmptyClaims(run, clients, source.layout, { nodes, wipes });
+  const lost = await findEmptyClaims(run, clients, source.layout, { nodes, wipes }, storage.isEmpty);
   const emptyClaims = omitRestored(lost, source.volumes);
   await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
   await saveVolumesBeforeWipe(run, restarts.length > 0);
@@ -57,6 +61,10 @@ export async function removeEtcd(
     });
     return { detail: planes.map(({ client }) => client.name).join(", ") || "no pod needed" };
   });
+  // Until now, Longhorn could still replace a replica.
+  const latest = await checkStorage(run, clients, source.storage, { nodes, wipes });
+  const { values, notes } = latest.unreadDisks > storage.unreadDisks ? storage : latest;
+  for (const message of notes) report({ type: "warning", message });
   // Those that still exist register again when they boot.
   await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));
   await runStep(report, { id: "empty", title: "Nodes restarted without etcd" }, async () => {
@@ -67,10 +75,10 @@ export async function removeEtcd(
   // The owner of an empty physical machine may give it another address.
   const empty = listPhysical({ nodes: selectByState(nodes, "empty") });
   await changeLedger(home, (ledger) => releaseLeases(clearLedger(ledger), empty));
-  return { nodes, lost, emptyClaims };
+  return { nodes, lost, emptyClaims, values };
 }
 
-async function prepareNodes(run: CastleRun, clients: NodeClients, wipes: Wipes) {
+async function prepareNodes(run: CastleRun, clients: NodeClients, source: RestoreSource, wipes: Wipes) {
   const nodes = await surveyNodes(run, clients, { starts: true });
   const [refusal] = refuseUnreachable(run, nodes);
   if (refusal !== undefined) throw refusal;
@@ -82,8 +90,21 @@ async function prepareNodes(run: CastleRun, clients: NodeClients, wipes: Wipes) 
   );
   return {
     nodes,
+    storage: await waitForStorage(run, () => checkStorage(run, clients, source.storage, { nodes, wipes })),
     planes: planes.filter((plane) => plane !== undefined),
     restarts: await prepareRestarts(run, clients, nodes),
     detail: `${configured.length} of ${nodes.length} configured`,
   };
+}
+
+/** Machines that were just started may still be mounting their disks. @throws CastleError backup/data-loss */
+async function waitForStorage({ effects = [], signal }: CastleRun, check: () => Promise<StorageCheck>) {
+  const isComplete = async () => {
+    const found = await check();
+    return found.unreadDisks + found.refusals.length === 0 ? found : undefined;
+  };
+  const timeout = hasEffect(effects, "start") ? MOUNT_TIMEOUT_MS : 0;
+  const storage = (await tryPoll(isComplete, { interval: 2_000, timeout, signal })) ?? (await check());
+  if (storage.refusals[0] !== undefined) throw storage.refusals[0];
+  return storage;
 }

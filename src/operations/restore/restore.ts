@@ -39,7 +39,7 @@ export async function restore(host: HostContext, name: string, given: RestoreOpt
   const { castle, report, signal } = context;
   const options = { ...given, wipe: given.wipe?.map((node) => resolveNodeName(castle, node)) };
   assertWipesControlPlanes(castle, options);
-  const { loss, keys } = await checkBackup(context, location, contents, options);
+  const { loss, storage } = await checkBackup(context, location, contents, options);
   const volumes = await checkVolumes(context, location, contents, options);
   const files = [...missing.keys()];
   const changes = [
@@ -49,7 +49,8 @@ export async function restore(host: HostContext, name: string, given: RestoreOpt
   const source: RestoreSource = {
     contents,
     volumes,
-    layout: await readLayout(keys, contents.manifest, signal),
+    storage,
+    layout: await readLayout(storage.keys, contents.manifest, signal),
     notes: [...changes, ...formatVolumePlan(volumes)],
     repeat: formatArguments(location.argument, options),
   };

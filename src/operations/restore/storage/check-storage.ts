@@ -1,0 +1,149 @@
+/* What storage systems do when their objects are older than their disks: docs/decisions/restore-and-storage-systems.md. */
+import type { Keys } from "../../../backup/snapshot/history.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import { ignoreFailure } from "../../../errors/failure.ts";
+import type { CastleRun } from "../../../lifecycle/castle-run.ts";
+import type { Effect } from "../../../lifecycle/effects.ts";
+import { listAdoptedDisks } from "../../../lifecycle/infrastructure/data-disks.ts";
+import type { NodeClients } from "../../../lifecycle/infrastructure/node-clients.ts";
+import { type RestoreTargets, selectByState } from "../survey-nodes.ts";
+import { readLonghornDisks } from "./longhorn-disks.ts";
+import { isHealthy, type LonghornVolume, readLonghorn } from "./longhorn-objects.ts";
+import { compareLonghorn, joinClaims } from "./longhorn.ts";
+import { findMayastorRisks, readMayastor } from "./mayastor.ts";
+import type { DiskSurvey } from "./node-folders.ts";
+import { NEWER_BACKUP, type Risk } from "./risk.ts";
+import { findCephRisks, readCephClusters } from "./rook.ts";
+import { encodeEdits } from "./stored-objects.ts";
+
+export async function readStorageObjects(keys: Keys, signal: AbortSignal) {
+  const [ceph, mayastor] = await Promise.all([readCephClusters(keys, signal), readMayastor(keys, signal)]);
+  return { longhorn: readLonghorn(keys), ceph, mayastor };
+}
+export type StorageObjects = Awaited<ReturnType<typeof readStorageObjects>>;
+
+export interface StorageSource {
+  readonly keys: Keys;
+  readonly backup: StorageObjects;
+  /** Undefined if the cluster's etcd cannot be read. */
+  readonly live: StorageObjects | undefined;
+  readonly acceptDataLoss: boolean;
+}
+
+export interface StorageCheck {
+  /** The values to replace in the snapshot, by their keys. */
+  readonly values: ReadonlyMap<string, Buffer>;
+  /** By claim, where the disks show it: whether none has its data. */
+  readonly isEmpty: ReadonlyMap<string, boolean>;
+  readonly unreadDisks: number;
+  readonly notes: readonly string[];
+  readonly effects: readonly Effect[];
+  readonly refusals: readonly CastleError[];
+}
+
+const NOTHING: StorageCheck = {
+  values: new Map(),
+  isEmpty: new Map(),
+  unreadDisks: 0,
+  notes: [],
+  effects: [],
+  refusals: [],
+};
+
+/** Compares the backup's objects of Longhorn, Rook and Mayastor with the disks. Changes nothing. */
+export async function checkStorage(
+  run: CastleRun,
+  clients: NodeClients,
+  source: StorageSource,
+  targets: RestoreTargets,
+): Promise<StorageCheck> {
+  const { longhorn, ceph, mayastor } = source.backup;
+  if (longhorn?.nodes.length === 0 && ceph?.length === 0 && !mayastor.isInstalled) return NOTHING;
+  const survey = { ...run, ...targets, clients, blank: await listBlankNodes(run, targets) };
+  const off = selectByState(targets.nodes, "off").map(({ name }) => name);
+  if (off.length > 0) {
+    const note = `castle compares the storage system's objects with its disks once it has started ${off.join(", ")}, and stops before it removes etcd's data if they may not match.`;
+    return { ...NOTHING, ...judge(findObjectRisks(source), source, [note]) };
+  }
+  const known = [...source.keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
+  const disks = longhorn?.nodes.length ? await readLonghornDisks(survey, longhorn, known) : [];
+  const compared = longhorn && compareLonghorn(longhorn, disks);
+  const values = encodeEdits(source.keys, compared?.edits ?? []);
+  const risks = [
+    ...(compared?.risks ?? []),
+    ...(values === undefined ? [describeUnreadable("edit Longhorn's")] : []),
+    ...(survey.blank.length === targets.nodes.length
+      ? []
+      : [...findObjectRisks(source), ...(await findDiskRisks(survey, source))]),
+  ];
+  return {
+    values: values ?? new Map(),
+    isEmpty: compared?.isEmpty ?? new Map(),
+    unreadDisks: disks.filter(({ problem }) => problem !== undefined).length,
+    ...judge(risks, source, (values && compared?.notes) ?? []),
+  };
+}
+
+async function listBlankNodes(run: CastleRun, { nodes }: RestoreTargets): Promise<readonly string[]> {
+  const missing = selectByState(nodes, "missing");
+  const kept = await listAdoptedDisks(run, missing).catch(ignoreFailure);
+  return missing.flatMap(({ name }) => (kept?.every(({ node }) => node !== name) ? name : []));
+}
+
+async function findDiskRisks(survey: DiskSurvey, { backup, live }: StorageSource): Promise<readonly Risk[]> {
+  const risks = (backup.ceph ?? []).map((cluster) =>
+    findCephRisks(
+      survey,
+      cluster,
+      live?.ceph?.find(({ metadata }) => metadata.uid === cluster.metadata.uid),
+    ),
+  );
+  return (await Promise.all(risks)).flat();
+}
+
+/** For what no folder shows. Only the current objects can tell whether it has changed. */
+function findObjectRisks({ backup, live }: StorageSource): readonly Risk[] {
+  const describe = ({ name, size, replicas }: LonghornVolume) =>
+    [
+      name,
+      size,
+      ...replicas
+        .filter(isHealthy)
+        .map(({ metadata }) => metadata.name)
+        .toSorted(),
+    ].join();
+  const current = live?.longhorn?.volumes.map(describe) ?? [];
+  const changed =
+    backup.longhorn?.volumes.filter((one) => one.isV2 && !current.includes(describe(one))) ?? [];
+  const risks = [...findMayastorRisks(backup.mayastor, live?.mayastor)];
+  if (backup.longhorn === undefined) risks.push(describeUnreadable("read Longhorn's"));
+  if (backup.ceph === undefined) risks.push(describeUnreadable("read Rook's"));
+  if (changed.length > 0)
+    risks.push({
+      message: `The replicas of ${joinClaims(changed)} may have changed since the backup, and castle cannot read the disks of Longhorn's v2 data engine. Longhorn could prefer an empty replica to a full one`,
+      hint: NEWER_BACKUP,
+      otherwise: "restore their objects as they are",
+    });
+  return risks;
+}
+
+function describeUnreadable(action: string): Risk {
+  return {
+    message: `castle cannot ${action} objects in the backup. If they no longer match the disks, volumes may lose their data`,
+    hint: "save the replicas with castle talosctl -- -n NODE copy PATH FOLDER",
+    otherwise: "restore the objects as they are",
+  };
+}
+
+function judge(risks: readonly Risk[], { acceptDataLoss }: StorageSource, notes: readonly string[]) {
+  const toError = ({ message, hint, otherwise }: Risk) =>
+    new CastleError("backup/data-loss", {
+      message,
+      hint: `${hint}; or add --accept-data-loss to ${otherwise}`,
+    });
+  return {
+    notes: [...notes, ...(acceptDataLoss ? risks.map(({ message }) => `${message}.`) : [])],
+    effects: risks.flatMap(({ effects = [] }) => effects),
+    refusals: acceptDataLoss ? [] : risks.map(toError),
+  };
+}
