@@ -1,16 +1,18 @@
 import { expect, it } from "vitest";
 import { canRunLab } from "../fixtures/parts.ts";
-import { FIRST_DATA_SEED, formatViolations } from "../fixtures/simulation/report.ts";
+import { FIRST_DATA_SEED, FIRST_LONGHORN_SEED, formatViolations } from "../fixtures/simulation/report.ts";
 import { readSettings } from "../fixtures/simulation/settings.ts";
 import { simulate } from "../fixtures/simulation/simulate.ts";
 
-/** One for each kind of event with which a sequence can start. */
-const settings = readSettings({ seed: FIRST_DATA_SEED, sequences: 13 });
+/** One sequence for each kind of event with which it can start. */
+const folders = readSettings({ seed: FIRST_DATA_SEED, sequences: 13 });
+const longhorn = readSettings({ seed: FIRST_LONGHORN_SEED, sequences: 7 });
 
-it.skipIf(!canRunLab)(
-  "in random sequences, promised data returns, and no other data is lost without a plan",
-  { timeout: (settings.minutes + 20) * 60_000 },
-  async ({ signal }) => {
+// A replay gives both the same seed.
+it.skipIf(!canRunLab).for(folders.seed === longhorn.seed ? [folders] : [folders, longhorn])(
+  "in random sequences from $seed on, promised data returns, and no other data is lost without a plan",
+  { timeout: (folders.minutes + 20) * 60_000 },
+  async (settings, { signal }) => {
     const report = await simulate(settings, signal);
     console.log(`${report.sequences} sequences from ${settings.seed} on`);
     console.table(report.commands);

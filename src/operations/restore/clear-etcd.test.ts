@@ -66,6 +66,7 @@ it.each([
   await expect(prepare()).rejects.toMatchObject({
     code: "backup/etcd-data",
     message: expect.stringContaining(reason),
+    hint: expect.stringContaining("--wipe fortress-cp-1"),
   });
   expect(applied).toEqual([]);
 });

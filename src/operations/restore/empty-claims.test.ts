@@ -37,7 +37,9 @@ it.each([
     },
   }));
   const nodes = run.castle.nodes.map((node) => ({ node, state: "configured", hasSwitch: true }) as const);
-  expect(await findEmptyClaims(run, clients, layout, { nodes, wipes: new Map() })).toEqual(expected);
+  expect(
+    await findEmptyClaims(run, clients, layout, { nodes, wipes: new Map(), isEmpty: new Map() }),
+  ).toEqual(expected);
 });
 
 const nest = (field: number, ...fields: Buffer[]) => encodeField(field, Buffer.concat(fields));

@@ -13,6 +13,7 @@ import { getService } from "../../talos/services.ts";
 import { findFolder, listForeignVolumes } from "../../volumes/foreign.ts";
 import { isLostWith, type LocatedVolume, locateVolumes } from "../../volumes/locations.ts";
 import { listBackupVolumes } from "../change/volume-record.ts";
+import type { StorageCheck } from "./storage/check-storage.ts";
 import { type RestoreTargets, selectByState } from "./survey-nodes.ts";
 
 /** Where the volumes' data was when a backup was taken. */
@@ -73,16 +74,12 @@ export function listOrphanedClaims(layout: VolumeLayout, targets: RestoreTargets
     .toSorted();
 }
 
-/**
- * The claims that come back with etcd, although their data is gone: its nodes are new or wiped, or its folder was deleted.
- * @param isEmpty what the disks have already shown of some claims
- */
+/** The claims that come back with etcd, although their data is gone: its nodes are new or wiped, or its folder was deleted. */
 export async function findEmptyClaims(
   run: Pick<CastleRun, "signal" | "store">,
   clients: NodeClients,
   layout: VolumeLayout,
-  { nodes, wipes }: RestoreTargets,
-  isEmpty: ReadonlyMap<string, boolean> = new Map(),
+  { nodes, wipes, isEmpty }: RestoreTargets & Pick<StorageCheck, "isEmpty">,
 ): Promise<readonly string[]> {
   const { signal } = run;
   const volumes = listNodeClaims(layout);

@@ -89,7 +89,7 @@ export async function planClusterRestore(
         () => assertSameNetwork(run),
         ...cleared.map((node) => async () => assertEtcdClearable(run, await clients.trusted(node))),
       ),
-      findEmptyClaims(run, clients, source.layout, { nodes, wipes }, storage.isEmpty).then((lost) =>
+      findEmptyClaims(run, clients, source.layout, { ...storage, nodes, wipes }).then((lost) =>
         omitRestored(lost, source.volumes),
       ),
       readInterruptedRestore(run),

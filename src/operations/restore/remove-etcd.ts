@@ -41,7 +41,7 @@ export async function removeEtcd(
     { id: "found", title: "Nodes ready for the restore" },
     () => prepareNodes(run, clients, source, wipes),
   );
-  const lost = await findEmptyClaims(run, clients, source.layout, { nodes, wipes }, storage.isEmpty);
+  const lost = await findEmptyClaims(run, clients, source.layout, { ...storage, nodes, wipes });
   const emptyClaims = omitRestored(lost, source.volumes);
   await Promise.all([saveCertificates(run), saveClusterKeys(run)]);
   await saveVolumesBeforeWipe(run, restarts.length > 0);

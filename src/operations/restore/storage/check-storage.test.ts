@@ -143,6 +143,19 @@ describe("Longhorn", () => {
     expect(refusals).toMatchObject([{ message: expect.stringContaining(`cannot ${verb} Longhorn's`) }]);
   });
 
+  it("a standby volume must still be one", async () => {
+    const volume = {
+      metadata: { name: "v" },
+      spec: { size: String(2 ** 30) },
+      status: { restoreRequired: true },
+    };
+    const standby = { ...backup, "longhorn.io/volumes/v": volume };
+    const checks = await Promise.all(
+      [standby, backup, undefined].map((live) => check({ backup: standby, live, files: intact })),
+    );
+    expect(checks.map(({ refusals }) => refusals.length)).toEqual([0, 1, 1]);
+  });
+
   it("the v2 data engine needs current objects with the same replicas", async () => {
     const v2 = {
       ...backup,
@@ -156,15 +169,13 @@ describe("Longhorn", () => {
 });
 
 function buildCeph(ids: string, spec: object = {}, metadata: object = {}) {
-  const pods = ids
-    .split("")
-    .map((id, index) => [
-      `pods/ceph/mon-${id}`,
-      {
-        metadata: { namespace: "ceph", labels: { app: "rook-ceph-mon", ceph_daemon_id: id } },
-        spec: { nodeName: NODES[index] },
-      },
-    ]);
+  const pods = ids.split("").map((id, index) => [
+    `pods/ceph/mon-${id}`,
+    {
+      metadata: { namespace: "ceph", labels: { app: "rook-ceph-mon", ceph_daemon_id: id } },
+      spec: { nodeName: NODES[index] },
+    },
+  ]);
   const cluster = {
     metadata: { namespace: "ceph", name: "ceph", uid: "1", ...metadata },
     spec: { dataDirHostPath: "/var/lib/rook", ...spec },
@@ -172,9 +183,10 @@ function buildCeph(ids: string, spec: object = {}, metadata: object = {}) {
   return { "ceph.rook.io/cephclusters/ceph/ceph": cluster, ...Object.fromEntries(pods) };
 }
 
+const toFiles = (own: string) => own.split("").map((id) => [`/var/lib/rook/mon-${id}/data`, ""]);
+
 /** @param ids for each node, one letter for each folder */
 function withMonitors(...ids: string[]) {
-  const toFiles = (own: string) => own.split("").map((id) => [`/var/lib/rook/mon-${id}/data`, ""]);
   return Object.fromEntries(ids.map((own, index) => [NODES[index], Object.fromEntries(toFiles(own))]));
 }
 
@@ -220,7 +232,10 @@ describe("Rook", () => {
 
 describe("Mayastor", () => {
   const installed = { "csidrivers/io.openebs.csi-mayastor": {} };
-  const spec = { csi: { driver: "io.openebs.csi-mayastor", volumeHandle: "1" }, claimRef: { namespace: "home", name: "mail" } };
+  const spec = {
+    csi: { driver: "io.openebs.csi-mayastor", volumeHandle: "1" },
+    claimRef: { namespace: "home", name: "mail" },
+  };
   const withVolume = { ...installed, "persistentvolumes/pvc-1": { metadata: { name: "pvc-1" }, spec } };
 
   it("a newer volume would be deleted", async () => {

@@ -8,11 +8,11 @@ import { listAdoptedDisks } from "../../../lifecycle/infrastructure/data-disks.t
 import type { NodeClients } from "../../../lifecycle/infrastructure/node-clients.ts";
 import { type RestoreTargets, selectByState } from "../survey-nodes.ts";
 import { readLonghornDisks } from "./longhorn-disks.ts";
-import { isHealthy, type LonghornVolume, readLonghorn } from "./longhorn-objects.ts";
-import { compareLonghorn, joinClaims } from "./longhorn.ts";
+import { readLonghorn } from "./longhorn-objects.ts";
+import { compareLonghorn, findVolumeRisks } from "./longhorn.ts";
 import { findMayastorRisks, readMayastor } from "./mayastor.ts";
 import type { DiskSurvey } from "./node-folders.ts";
-import { NEWER_BACKUP, type Risk } from "./risk.ts";
+import type { Risk } from "./risk.ts";
 import { findCephRisks, readCephClusters } from "./rook.ts";
 import { encodeEdits } from "./stored-objects.ts";
 
@@ -65,23 +65,20 @@ export async function checkStorage(
     const note = `castle compares the storage system's objects with its disks once it has started ${off.join(", ")}, and stops before it removes etcd's data if they may not match.`;
     return { ...NOTHING, ...judge(findObjectRisks(source), source, [note]) };
   }
-  const known = [...source.keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
-  const disks = longhorn?.nodes.length ? await readLonghornDisks(survey, longhorn, known) : [];
-  const compared = longhorn && compareLonghorn(longhorn, disks);
-  const values = encodeEdits(source.keys, compared?.edits ?? []);
-  const risks = [
-    ...(compared?.risks ?? []),
-    ...(values === undefined ? [describeUnreadable("edit Longhorn's")] : []),
-    ...(survey.blank.length === targets.nodes.length
-      ? []
-      : [...findObjectRisks(source), ...(await findDiskRisks(survey, source))]),
-  ];
-  return {
-    values: values ?? new Map(),
-    isEmpty: compared?.isEmpty ?? new Map(),
-    unreadDisks: disks.filter(({ problem }) => problem !== undefined).length,
-    ...judge(risks, source, (values && compared?.notes) ?? []),
-  };
+  const { risks, notes, ...found } = await checkLonghorn(survey, source);
+  const hasDisks = survey.blank.length < targets.nodes.length;
+  const others = hasDisks ? [...findObjectRisks(source), ...(await findDiskRisks(survey, source))] : [];
+  return { ...found, ...judge([...risks, ...others], source, notes) };
+}
+
+async function checkLonghorn(survey: DiskSurvey, { keys, live, backup: { longhorn } }: StorageSource) {
+  if (longhorn === undefined || longhorn.nodes.length === 0) return { ...NOTHING, risks: [] };
+  const known = [...keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
+  const disks = await readLonghornDisks(survey, longhorn, known);
+  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn?.volumes ?? []);
+  const values = encodeEdits(keys, edits);
+  if (values === undefined) return { ...NOTHING, risks: [describeUnreadable("edit Longhorn's")] };
+  return { ...compared, values, unreadDisks: disks.filter(({ problem }) => problem !== undefined).length };
 }
 
 async function listBlankNodes(run: CastleRun, { nodes }: RestoreTargets): Promise<readonly string[]> {
@@ -103,28 +100,13 @@ async function findDiskRisks(survey: DiskSurvey, { backup, live }: StorageSource
 
 /** For what no folder shows. Only the current objects can tell whether it has changed. */
 function findObjectRisks({ backup, live }: StorageSource): readonly Risk[] {
-  const describe = ({ name, size, replicas }: LonghornVolume) =>
-    [
-      name,
-      size,
-      ...replicas
-        .filter(isHealthy)
-        .map(({ metadata }) => metadata.name)
-        .toSorted(),
-    ].join();
-  const current = live?.longhorn?.volumes.map(describe) ?? [];
-  const changed =
-    backup.longhorn?.volumes.filter((one) => one.isV2 && !current.includes(describe(one))) ?? [];
-  const risks = [...findMayastorRisks(backup.mayastor, live?.mayastor)];
-  if (backup.longhorn === undefined) risks.push(describeUnreadable("read Longhorn's"));
-  if (backup.ceph === undefined) risks.push(describeUnreadable("read Rook's"));
-  if (changed.length > 0)
-    risks.push({
-      message: `The replicas of ${joinClaims(changed)} may have changed since the backup, and castle cannot read the disks of Longhorn's v2 data engine. Longhorn could prefer an empty replica to a full one`,
-      hint: NEWER_BACKUP,
-      otherwise: "restore their objects as they are",
-    });
-  return risks;
+  return [
+    ...(backup.longhorn === undefined
+      ? [describeUnreadable("read Longhorn's")]
+      : findVolumeRisks(backup.longhorn.volumes, live?.longhorn?.volumes ?? [])),
+    ...(backup.ceph === undefined ? [describeUnreadable("read Rook's")] : []),
+    ...findMayastorRisks(backup.mayastor, live?.mayastor),
+  ];
 }
 
 function describeUnreadable(action: string): Risk {
@@ -136,14 +118,16 @@ function describeUnreadable(action: string): Risk {
 }
 
 function judge(risks: readonly Risk[], { acceptDataLoss }: StorageSource, notes: readonly string[]) {
-  const toError = ({ message, hint, otherwise }: Risk) =>
-    new CastleError("backup/data-loss", {
-      message,
-      hint: `${hint}; or add --accept-data-loss to ${otherwise}`,
-    });
   return {
     notes: [...notes, ...(acceptDataLoss ? risks.map(({ message }) => `${message}.`) : [])],
     effects: risks.flatMap(({ effects = [] }) => effects),
     refusals: acceptDataLoss ? [] : risks.map(toError),
   };
+}
+
+function toError({ message, hint, otherwise }: Risk): CastleError {
+  return new CastleError("backup/data-loss", {
+    message,
+    hint: `${hint}; or add --accept-data-loss to ${otherwise}`,
+  });
 }

@@ -51,8 +51,10 @@ export async function readLonghornDisks(
       .flatMap(({ spec }) => Object.values(spec.disks ?? {}))
       .flatMap(({ path, diskType }) => (diskType === "block" ? [] : path));
   const all = [...listPaths(nodes), DEFAULT_PATH];
-  const uuids = nodes.flatMap(({ status }) =>
-    Object.values(status.diskStatus ?? {}).flatMap((one) => one.diskUUID || []),
+  const uuids = new Set(
+    nodes.flatMap(({ status }) =>
+      Object.values(status.diskStatus ?? {}).flatMap((one) => one.diskUUID || []),
+    ),
   );
   const disks = survey.nodes.flatMap((surveyed) => {
     const node = surveyed.node.name;
@@ -64,7 +66,7 @@ export async function readLonghornDisks(
         read: async (client, names) =>
           names.includes(DISK_CONFIG) ? readDisk(client, node, path, survey.signal) : undefined,
         // Longhorn also sets up the bare folder of a disk that is not mounted.
-        isExpected: (content) => uuids.includes(content?.uuid ?? ""),
+        isExpected: (content) => uuids.has(content?.uuid ?? ""),
       });
       const isNeeded = own.includes(path) || (!known.includes(node) && surveyed.state === "unreachable");
       return isNeeded || reading.content !== undefined ? [{ ...reading, node, path }] : [];

@@ -18,7 +18,11 @@ const replicaShape = objectShape.extend({
 const volumeShape = objectShape.extend({
   spec: z.object({ size: z.coerce.number(), dataEngine: text }),
   status: z
-    .object({ kubernetesStatus: z.object({ namespace: text, pvcName: text }).prefault({}) })
+    .object({
+      kubernetesStatus: z.object({ namespace: text, pvcName: text }).prefault({}),
+      restoreRequired: flag,
+      cloneStatus: z.object({ state: text }).prefault({}),
+    })
     .prefault({}),
 });
 const engineShape = z.object({ spec: z.object({ volumeName: text }) });
@@ -40,6 +44,8 @@ export interface LonghornVolume {
   readonly size: number;
   /** The replicas of the v2 data engine are not folders. */
   readonly isV2: boolean;
+  /** Longhorn copies a backup of its own, or another volume, into it. That includes a standby volume. */
+  readonly isBeingFilled: boolean;
   readonly replicas: readonly Replica[];
   /** Their keys. */
   readonly engines: readonly string[];
@@ -62,15 +68,18 @@ export function readLonghorn(keys: Keys): LonghornObjects | undefined {
   if (!volumes || !replicas || !engines || !nodes || !settings) return undefined;
   return {
     nodes,
-    volumes: volumes.map(({ key, metadata: { name }, spec, status: { kubernetesStatus: pvc } }) => ({
-      key,
-      name,
-      claim: pvc.pvcName === "" ? name : `${pvc.namespace}/${pvc.pvcName}`,
-      size: spec.size,
-      isV2: spec.dataEngine === "v2",
-      replicas: replicas.filter((one) => one.spec.volumeName === name && !one.metadata.deletionTimestamp),
-      engines: engines.flatMap((one) => (one.spec.volumeName === name ? one.key : [])),
-    })),
+    volumes: volumes.map(
+      ({ key, metadata: { name }, spec, status: { kubernetesStatus: pvc, ...status } }) => ({
+        key,
+        name,
+        claim: pvc.pvcName === "" ? name : `${pvc.namespace}/${pvc.pvcName}`,
+        size: spec.size,
+        isV2: spec.dataEngine === "v2",
+        isBeingFilled: status.restoreRequired || status.cloneStatus.state === "initiated",
+        replicas: replicas.filter((one) => one.spec.volumeName === name && !one.metadata.deletionTimestamp),
+        engines: engines.flatMap((one) => (one.spec.volumeName === name ? one.key : [])),
+      }),
+    ),
     deletesOrphans: settings.some(
       ({ metadata: { name }, value }) =>
         /^orphan-(resource-)?auto-deletion$/.test(name) && /true|replica-data/.test(value),

@@ -1,5 +1,5 @@
 import type { LonghornDisk } from "./longhorn-disks.ts";
-import type { LonghornObjects } from "./longhorn-objects.ts";
+import { isHealthy, type LonghornObjects, type LonghornVolume } from "./longhorn-objects.ts";
 import { describeFolder, repairVolume } from "./longhorn-volume.ts";
 import { NEWER_BACKUP, type Risk } from "./risk.ts";
 import type { ObjectEdit } from "./stored-objects.ts";
@@ -18,6 +18,7 @@ const AGAIN = "and run the same command again";
 export function compareLonghorn(
   objects: LonghornObjects,
   disks: readonly LonghornDisk[],
+  live: readonly LonghornVolume[],
 ): LonghornComparison {
   const folders = disks.flatMap(({ content }) => content?.folders ?? []);
   const problems = [...new Set(disks.flatMap(({ problem }) => problem ?? []))];
@@ -54,7 +55,7 @@ export function compareLonghorn(
       otherwise: "let Longhorn delete them",
       effects: [...new Set(newer.map(({ volume }) => volume))].map((volume) => ({
         kind: "lose-volume",
-        claim: "unclaimed",
+        claim: live.find(({ name }) => name === volume)?.claim ?? "unclaimed",
         volume,
       })),
     });
@@ -68,6 +69,38 @@ export function compareLonghorn(
     risks,
     isEmpty: new Map(repairs.map(({ claim, outcome }) => [claim, outcome === "empty"])),
   };
+}
+
+/** What the folders do not show. @param live the volumes in the cluster's etcd, if that can be read */
+export function findVolumeRisks(
+  volumes: readonly LonghornVolume[],
+  live: readonly LonghornVolume[],
+): readonly Risk[] {
+  const changed = volumes.filter(
+    (one) => one.isV2 && live.every((other) => describeLayout(other) !== describeLayout(one)),
+  );
+  const refilled = volumes.filter(
+    (one) => one.isBeingFilled && live.find(({ name }) => name === one.name)?.isBeingFilled !== true,
+  );
+  const risks: Risk[] = [];
+  if (changed.length > 0)
+    risks.push({
+      message: `The replicas of ${joinClaims(changed)} may have changed since the backup, and castle cannot read the disks of Longhorn's v2 data engine. Longhorn could prefer an empty replica to a full one`,
+      hint: NEWER_BACKUP,
+      otherwise: "restore their objects as they are",
+    });
+  if (refilled.length > 0)
+    risks.push({
+      message: `At the time of the backup, Longhorn was restoring or cloning ${joinClaims(refilled)}. It could resume that, and overwrite what was written since`,
+      hint: NEWER_BACKUP,
+      otherwise: "restore their objects as they are",
+    });
+  return risks;
+}
+
+function describeLayout({ name, size, replicas }: LonghornVolume): string {
+  const healthy = replicas.filter(isHealthy).map(({ metadata }) => metadata.name);
+  return [name, size, ...healthy.toSorted()].join();
 }
 
 export function joinClaims(volumes: readonly { readonly claim: string }[]): string {
