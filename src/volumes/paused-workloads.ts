@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { z } from "zod";
 import { EtcdHistory } from "../backup/snapshot/history.ts";
 import { extractDatabase } from "../backup/snapshot/integrity.ts";
@@ -6,6 +5,7 @@ import { type Message, readStoredObject } from "../backup/snapshot/protobuf.ts";
 import { Leases } from "../kubernetes/model/core.ts";
 import type { ResourceKind } from "../kubernetes/model/kind.ts";
 import { type Api, find, list, remove } from "../kubernetes/model/read.ts";
+import { computeDigest } from "../support/sha256.ts";
 import { NODE_STATE_PATH, STORAGE_NAMESPACE } from "./layout.ts";
 import { SETTINGS_FOLDER } from "./schedule/settings.ts";
 
@@ -45,7 +45,7 @@ export function editSnapshot(snapshot: Buffer, edit: (key: string, value: Buffer
   const copy = Buffer.from(snapshot);
   const database = extractDatabase(copy, "the backup");
   for (const [key, { value }] of new EtcdHistory(database).keysAt()) edit(key, value);
-  createHash("sha256").update(database).digest().copy(copy, database.byteLength);
+  computeDigest("sha256", database).copy(copy, database.byteLength);
   return copy;
 }
 
