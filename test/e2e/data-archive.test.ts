@@ -49,6 +49,8 @@ backup: { volumes: { include: ["*/*"] } }
   });
 
   it("recovers its newest rows itself after a rebuild", async () => {
+    const move = [{ op: "move", from: "/spec/bootstrap/initdb", path: "/spec/bootstrap/recovery" }];
+    await castle.kubectl("patch", "cluster/pg", "--type=json", "-p", JSON.stringify(move));
     await pg.define(RECOVERY);
     const archive = await pg.listArchive();
     expect(await succeed("rebuild", "--yes")).toContain(RECOVERS);

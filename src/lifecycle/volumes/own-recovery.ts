@@ -2,7 +2,7 @@ import type { WalArchive } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Api } from "../../kubernetes/model/read.ts";
 import { tryPoll } from "../../support/poll.ts";
-import { readRecovery } from "../../volumes/claims/wal-archive.ts";
+import { RECOVERY_GUIDE, readRecovery } from "../../volumes/claims/wal-archive.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
 import type { RecoverySession } from "./recover-group.ts";
 
@@ -51,6 +51,6 @@ export async function awaitOwnRecovery(
   if (obstacle === undefined) return;
   throw new CastleError("volume/not-restored", {
     message: `The database ${name} would not recover from its WAL archive ${archive.name}: ${obstacle}`,
-    hint: `to get castle's older backup: ${restore}. To get the newest data, give the Cluster a bootstrap.recovery from that archive, and a new serverName to archive to`,
+    hint: `to get castle's older backup: ${restore}. To get the newest data, let the Cluster recover from that archive; see ${RECOVERY_GUIDE}`,
   });
 }

@@ -4,6 +4,7 @@ import {
   describeNewTimeline,
   describeOwnRecovery,
   NO_RECOVERY,
+  RECOVERY_GUIDE,
   RESTORE_ANNOTATION,
 } from "../../volumes/claims/wal-archive.ts";
 import { findDatabase } from "../../volumes/selection.ts";
@@ -39,7 +40,7 @@ export function refuseUnrecoverable(decisions: readonly Decision[]): readonly Ca
     if (defect === undefined && obstacle !== NO_RECOVERY) return [];
     const fix =
       defect === undefined
-        ? "give the Cluster a bootstrap.recovery from that archive"
+        ? `let the Cluster recover from that archive; see ${RECOVERY_GUIDE}`
         : "let CloudNativePG archive its WAL and complete a Backup";
     return new CastleError("volume/not-restored", {
       message: `This would destroy the database ${database}, which would not recover from its WAL archive ${name}: ${defect ?? obstacle}`,

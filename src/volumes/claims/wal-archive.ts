@@ -54,6 +54,7 @@ type Stores = readonly ObjectOf<typeof ObjectStores>[];
 
 /** On a Cluster: the owner wants castle's backup, and not a recovery from the archive. */
 export const RESTORE_ANNOTATION = "castle.dev/restore";
+export const RECOVERY_GUIDE = '"Databases with a WAL archive" in docs/volume-backups.md';
 export const NO_RECOVERY = "its Cluster has no bootstrap.recovery";
 
 /** Every CloudNativePG cluster by NAMESPACE/NAME, with its WAL archive if it has one. */
