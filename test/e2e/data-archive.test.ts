@@ -19,7 +19,7 @@ describe.skipIf(!canRunLab)("CloudNativePG with a WAL archive", () => {
   const plan = () => castle.try("rebuild", "--dry-run");
   const succeed = async (...args: string[]) => {
     const { exitCode, stdout, stderr } = await castle.try(...args);
-    expect({ exitCode, stderr }).toMatchObject({ exitCode: 0 });
+    expect(exitCode === 0 ? "" : stdout + stderr).toBe("");
     return stdout + stderr;
   };
 

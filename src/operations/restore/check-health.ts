@@ -13,6 +13,7 @@ import { tryPoll } from "../../support/poll.ts";
 import { listConsumers } from "../../volumes/consumers.ts";
 import type { VolumeLocation } from "../../volumes/layout.ts";
 import { selectByClaim } from "../../volumes/persistent-volumes.ts";
+import { waitForDatabases } from "./wait-for-databases.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;
@@ -43,6 +44,7 @@ export function checkRestoredCastle(
       // First the system, because pods keep the status of the backup until their kubelet runs.
       await waitForChecks(context, (id) => SELF_HEALING_CHECKS.has(id) && !WORKLOAD_CHECKS.has(id));
       report({ type: "progress", id: "health", message: "waiting for the workloads" });
+      const databases = await withApiRetry(wait, () => waitForDatabases(api, wait));
       const unready = await withApiRetry(wait, async () => {
         if (volumes.length === 0) return waitForWorkloads(api, wait);
         const mounting = (await listConsumers(api, signal))
@@ -51,12 +53,12 @@ export function checkRestoredCastle(
         return waitForWorkloads(api, { signal, mounting, timeout: SETTLE_TIMEOUT_MS + MOUNT_BACKOFF_MS });
       });
       const failing = await waitForChecks(context, (id) => unready.length === 0 && !LASTING_CHECKS.has(id));
-      const healthy = judgeRestored(context, failing);
+      const healthy = judgeRestored(context, failing) && databases.length === 0;
       const workloads = await withApiRetry(wait, () => findMissingWorkloads(context, api, unready));
       await warnOfUnreadyApps(context, api, []);
       return {
         healthy,
-        workloads,
+        workloads: [...databases, ...workloads],
         incomplete: !healthy,
         detail: healthy ? "no problems" : "not healthy yet",
       };

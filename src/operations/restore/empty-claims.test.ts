@@ -7,7 +7,7 @@ import { findEmptyClaims, readLayout } from "./empty-claims.ts";
 const createCastle = fakeCastles();
 
 /** @param objects by their keys; a buffer is protobuf */
-function readSnapshot(spec: object, objects: Record<string, object> = {}) {
+function readSnapshot(spec: object, objects: Record<string, object> = {}, manifest = {}) {
   const volume = {
     metadata: { name: "v" },
     spec: { ...spec, claimRef: { namespace: "home", name: "photos" } },
@@ -16,7 +16,7 @@ function readSnapshot(spec: object, objects: Record<string, object> = {}) {
     const value = Buffer.isBuffer(object) ? object : Buffer.from(JSON.stringify(object));
     return [`/registry/${key}`, { value, created: 1n, modified: 1n }] as const;
   });
-  return readLayout(new Map(keys), { taken: "" }, new AbortController().signal);
+  return readLayout(new Map(keys), { taken: "", ...manifest }, new AbortController().signal);
 }
 
 it.each([
@@ -40,6 +40,12 @@ it.each([
   expect(
     await findEmptyClaims(run, clients, layout, { nodes, wipes: new Map(), isEmpty: new Map() }),
   ).toEqual(expected);
+});
+
+it("does not count an ephemeral volume, which is meant to start empty", async () => {
+  const foreign = [{ claim: "home/photos", storageClass: "", reason: "it is deleted with its pod" }];
+  const volumes = { held: [], missing: [], foreign, disks: [] };
+  expect((await readSnapshot({ hostPath: { path: "/var/photos" } }, {}, { volumes })).volumes).toEqual([]);
 });
 
 const nest = (field: number, ...fields: Buffer[]) => encodeField(field, Buffer.concat(fields));

@@ -40,9 +40,12 @@ export async function readLayout(
     listForeignVolumes(api, signal).catch(ignoreFailure),
     list(api, Nodes, { signal }).catch(ignoreFailure),
   ]);
+  const volumes =
+    located ?? (manifest.volumes && listBackupVolumes(manifest.taken, manifest.volumes).volumes);
+  const ephemeral =
+    manifest.volumes?.foreign.filter(({ reason }) => reason === "it is deleted with its pod") ?? [];
   return {
-    volumes:
-      located ?? (manifest.volumes && listBackupVolumes(manifest.taken, manifest.volumes).volumes) ?? [],
+    volumes: (volumes ?? []).filter(({ claim }) => ephemeral.every((one) => one.claim !== claim)),
     folders: new Map(
       foreign.map(({ name, object }) => [
         name,
