@@ -206,15 +206,23 @@ const regularSuites: readonly Suite[] = [
   },
   {
     name: "data",
-    tests: ["test/contract/saved-claims", "test/e2e/data*"],
+    tests: ["test/contract/saved-claims", "test/contract/*-holds", "test/e2e/data*"],
     covers: [
       "src/{volumes,agent,lifecycle/{backup,volumes},operations/restore}/**",
       "src/operations/change/{backup-copies,*-claims,*-restores,claim-recovery}.ts",
       "src/operations/rehearsal/twin-volumes*",
+      "src/flux/remediation*",
       "test/fixtures/data/**",
     ],
     sets: STORAGE,
-    parts: [...API_SERVER, "local-path-provisioner", "restic", "talosctl"],
+    parts: [
+      ...API_SERVER,
+      ...FLUX,
+      "kube-controller-manager",
+      "local-path-provisioner",
+      "restic",
+      "talosctl",
+    ],
   },
   {
     name: "trust",

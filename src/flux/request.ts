@@ -6,18 +6,20 @@ import { FLUX_KINDS, type FluxKey } from "./model.ts";
 /**
  * Requests that Flux reconciles an object now instead of at its next interval. The caller checks the status.
  * @param request the current time in ISO 8601, for `isHandled`
+ * @param resets a HelmRelease also gets its retries back
  */
 export function requestReconcile(
   api: Api,
-  { kind, metadata }: FluxKey,
+  { kind, metadata, resets }: FluxKey & { readonly resets?: boolean },
   request: string,
   signal: AbortSignal | undefined,
 ): Promise<ApiResponse> {
+  const reset = resets ? { "reconcile.fluxcd.io/resetAt": request } : {};
   return api.call({
     method: "PATCH",
     // Flux removes the fields of every manager whose name starts with "castle".
     path: `${objectPath(FLUX_KINDS[kind], metadata)}?fieldManager=requested-by-castle`,
-    body: { metadata: { annotations: { "reconcile.fluxcd.io/requestedAt": request } } },
+    body: { metadata: { annotations: { "reconcile.fluxcd.io/requestedAt": request, ...reset } } },
     contentType: "application/merge-patch+json",
     signal,
   });

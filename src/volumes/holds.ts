@@ -2,12 +2,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { savedClaimShape, savedPodShape } from "../backup/contents.ts";
 import { CastleError } from "../errors/castle-error.ts";
+import { pauseRemediation, resumeRemediation, retryReleases } from "../flux/remediation.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { applyObjects } from "../kubernetes/apply.ts";
+import { Bindings, buildPolicy, Policies } from "../kubernetes/model/admission.ts";
 import { Namespaces } from "../kubernetes/model/core.ts";
-import { CLUSTER_WIDE, defineKind, listPath } from "../kubernetes/model/kind.ts";
+import { defineKind, listPath } from "../kubernetes/model/kind.ts";
 import { Pods } from "../kubernetes/model/pod.ts";
-import { listIfServed, remove } from "../kubernetes/model/read.ts";
+import { list, listIfServed, remove } from "../kubernetes/model/read.ts";
 import { createObject, patchObject } from "../kubernetes/model/write.ts";
 import { interruptible } from "../support/interruptible.ts";
 import { parseJson } from "../support/json.ts";
@@ -61,9 +63,6 @@ export interface RecoveryHold extends Hold {
 /** The command of the holds that stop pods for a backup. */
 export const BACKUP_COMMAND = "castle backup";
 
-const API_VERSION = "admissionregistration.k8s.io/v1";
-const Policies = defineKind(API_VERSION, "ValidatingAdmissionPolicy", {}, CLUSTER_WIDE);
-const Bindings = defineKind(API_VERSION, "ValidatingAdmissionPolicyBinding", {}, CLUSTER_WIDE);
 const PodTemplates = defineKind("v1", "PodTemplate", {});
 const LABEL = "castle.dev/hold";
 const CLAIM = "castle.dev/claim";
@@ -74,7 +73,6 @@ const PROPAGATION_MS = 1_200;
 const EFFECT_TIMEOUT_MS = 30_000;
 
 export async function listHolds(api: KubernetesApi, signal: AbortSignal): Promise<readonly Hold[]> {
-  // Kubernetes serves them from 1.30 on.
   const policies = (await listIfServed(api, Policies, { labelSelector: LABEL, signal })) ?? [];
   const holds: Hold[] = [];
   for (const { name, annotations } of policies.map(({ metadata }) => metadata)) {
@@ -136,6 +134,7 @@ export async function placeHolds(
   holds: readonly Hold[],
   signal: AbortSignal,
 ): Promise<void> {
+  if (holds.some(({ command }) => command !== BACKUP_COMMAND)) await pauseRemediation(api, signal);
   await applyObjects(api, holds.flatMap(buildHold), { force: true, signal });
   await waitForEffect(api, holds, true, signal);
 }
@@ -160,10 +159,26 @@ export async function releaseHolds(
   for (const hold of holds) await remove(api, Bindings, { name: holdName(hold), signal });
   await waitForEffect(api, holds, false, signal);
   await onAdmitted?.();
-  for (const hold of holds) {
-    await wakeControllers(api, hold.claim, signal);
-    await remove(api, Policies, { name: holdName(hold), signal });
-  }
+  for (const { claim } of holds) await wakeControllers(api, claim, signal);
+  // Before the policies go, so that a run that is killed here is repeated.
+  if (holds.some(({ command }) => command !== BACKUP_COMMAND)) await resumeReleases(api, holds, signal);
+  for (const hold of holds) await remove(api, Policies, { name: holdName(hold), signal });
+}
+
+async function resumeReleases(
+  api: KubernetesApi,
+  ended: readonly Hold[],
+  signal: AbortSignal,
+): Promise<void> {
+  const isLast = !(await isRestoring(api, signal));
+  await retryReleases(api, { namespaces: ended.map(({ claim }) => claim.namespace), isLast }, signal);
+  if (isLast) await resumeRemediation(api, signal);
+}
+
+/** Whether a hold is in effect, besides those of a backup. */
+async function isRestoring(api: KubernetesApi, signal: AbortSignal): Promise<boolean> {
+  const bindings = await list(api, Bindings, { labelSelector: LABEL, signal });
+  return bindings.some(({ metadata }) => metadata.annotations[COMMAND] !== BACKUP_COMMAND);
 }
 
 function holdName({ claim, recovery }: Hold): string {
@@ -182,7 +197,7 @@ function buildHold(hold: Hold) {
     labels: { [LABEL]: "true" },
     annotations: { [CLAIM]: formatClaim(claim), [COMMAND]: command, [RECOVERY]: JSON.stringify(recovery) },
   };
-  // Helm may time out meanwhile, and would then uninstall the claim.
+  // An uninstall or a prune would delete the claim while it is being restored.
   const keepsClaim = `request.namespace != ${JSON.stringify(claim.namespace)} || oldObject.metadata.name != ${JSON.stringify(claim.name)} || oldObject.metadata.?annotations[?"${DELETABLE}"].hasValue()`;
   const isTemporary = `object.metadata.?labels[?"${TEMPORARY_LABEL}"].hasValue()`;
   const usesClaim = `request.namespace == ${JSON.stringify(claim.namespace)} && has(object.spec) && has(object.spec.volumes) && object.spec.volumes.exists(v, has(v.persistentVolumeClaim) && v.persistentVolumeClaim.claimName == ${JSON.stringify(claim.name)})`;
@@ -191,35 +206,22 @@ function buildHold(hold: Hold) {
     operator: "In",
     values: [claim.namespace, STORAGE_NAMESPACE],
   };
-  return [
-    {
-      apiVersion: API_VERSION,
-      kind: "ValidatingAdmissionPolicy",
-      metadata,
-      spec: {
-        matchConstraints: {
-          namespaceSelector: { matchExpressions: [namespaces] },
-          resourceRules:
-            recovery === undefined
-              ? [buildRule("CREATE", "pods")]
-              : [buildRule("CREATE", "pods", "podtemplates"), buildRule("DELETE", "persistentvolumeclaims")],
-        },
-        validations: [
-          {
-            expression: `object == null ? ${keepsClaim} : object.metadata.name != "${name}" && (${isTemporary} || !(${usesClaim}))`,
-            message: `castle is working on the volume ${formatClaim(claim)}. If it was interrupted, run: ${command}`,
-            reason: "Forbidden",
-          },
-        ],
+  return buildPolicy(metadata, {
+    matchConstraints: {
+      namespaceSelector: { matchExpressions: [namespaces] },
+      resourceRules:
+        recovery === undefined
+          ? [buildRule("CREATE", "pods")]
+          : [buildRule("CREATE", "pods", "podtemplates"), buildRule("DELETE", "persistentvolumeclaims")],
+    },
+    validations: [
+      {
+        expression: `object == null ? ${keepsClaim} : object.metadata.name != "${name}" && (${isTemporary} || !(${usesClaim}))`,
+        message: `castle is working on the volume ${formatClaim(claim)}. If it was interrupted, run: ${command}`,
+        reason: "Forbidden",
       },
-    },
-    {
-      apiVersion: API_VERSION,
-      kind: "ValidatingAdmissionPolicyBinding",
-      metadata,
-      spec: { policyName: name, validationActions: ["Deny"] },
-    },
-  ];
+    ],
+  });
 }
 
 /**

@@ -1,8 +1,10 @@
 import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { pauseRemediation, resumeRemediation } from "../../flux/remediation.ts";
 import { asSubsteps, runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { mapLimit } from "../../support/map-limit.ts";
+import { allowPruning, warnOfFailedSyncs } from "../../volumes/claims/argo.ts";
 import { isDeselected } from "../../volumes/claims/copies.ts";
 import { overlaps } from "../../volumes/claims/overlap.ts";
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
@@ -35,7 +37,11 @@ export async function recoverClaims(
   if (recovery === undefined) return;
   const holds = await withApiRetry(run, async () => {
     await releaseHolds(api, await listBackupHolds(api, signal), signal);
-    return listRecoveries(api, signal);
+    const found = await listRecoveries(api, signal);
+    // The holds may be from an earlier release of castle.
+    await (found.length > 0 ? pauseRemediation : resumeRemediation)(api, signal);
+    await allowPruning({ api, signal }).catch(ignoreFailure);
+    return found;
   });
   if (holds.length === 0) return;
   const id = "recover-claims";
@@ -84,6 +90,10 @@ export async function recoverClaims(
       incomplete: failed > 0,
     };
   });
+  const released = holds
+    .map(({ claim }) => claim)
+    .filter((claim) => recovery.checked.has(formatClaim(claim)));
+  await warnOfFailedSyncs({ api, report, signal }, released).catch(ignoreFailure);
 }
 
 /** Takes the restore out of a hold, so that no later run writes it. The volume is still checked before its pods start. */

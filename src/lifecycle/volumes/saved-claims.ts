@@ -2,6 +2,7 @@ import { z } from "zod";
 import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
+import { pauseRemediation } from "../../flux/remediation.ts";
 import { runStep } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
@@ -12,6 +13,7 @@ import { patchObject } from "../../kubernetes/model/write.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
+import { protectFromPruning } from "../../volumes/claims/argo.ts";
 import { backsUpVolumes, type Copies } from "../../volumes/claims/copies.ts";
 import {
   createClaim,
@@ -126,8 +128,10 @@ export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty
     await runStep(report, { id: "claims", title: "Claims created before their applications" }, async () => {
       await writeSaved(run, { ...pending, claims: mergeClaims(claims, saved.claims) });
       const backup = await run.recovery?.openCopies().catch(ignoreFailure);
+      const created = claims.map(protectFromPruning);
+      await pauseRemediation(api, signal, { isNewCluster: true });
       // Without backups of volumes, a storage server is trusted to have its data.
-      const held = claims.filter(
+      const held = created.filter(
         ({ place }) => place !== "external" || backup !== undefined || backsUpVolumes(castle),
       );
       await placeRecoveries(
@@ -135,7 +139,7 @@ export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty
         held.map((one) => toRecovery(one, run.effects ?? [])),
         signal,
       );
-      for (const one of claims) await createClaim(api, one, signal);
+      for (const one of created) await createClaim(api, one, signal);
       const marker = { metadata: { annotations: { [RECREATED]: "true" } } };
       await patchObject(api, Namespaces, { name: STORAGE_NAMESPACE, signal }, marker);
       return { detail: claims.map(nameSaved).join(", ") };

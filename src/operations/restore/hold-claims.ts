@@ -1,4 +1,5 @@
 import { type SavedClaim, savedPodShape } from "../../backup/contents.ts";
+import { pauseRemediation } from "../../flux/remediation.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
 import {
@@ -34,6 +35,8 @@ export async function holdRestoredClaims(
 ): Promise<void> {
   const names = volumes?.claims ?? [];
   const earlier = (await listRecoveries(api, signal)).map(({ recovery }) => recovery);
+  // The pods of the class castle wait for their folders without a hold.
+  if (volumes?.held.some((volume) => volume.source === undefined)) await pauseRemediation(api, signal);
   if (names.length + earlier.length === 0) return;
   const pods = await list(api, Pods, { signal });
   const paused = pods.filter(({ spec }) => listClaimNames(spec).some((name) => name !== name.toLowerCase()));
