@@ -5,6 +5,7 @@ import type { KubernetesApi } from "./api.ts";
 import { waitForCondition } from "./conditions.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
 import { Resources } from "./resources.ts";
+import { deadWebhookError } from "./webhook-error.ts";
 
 /** castle's name among the field managers of an object. */
 const FIELD_MANAGER = "castle";
@@ -124,6 +125,8 @@ export async function applyObject(
       hint: "install its CustomResourceDefinition first",
     });
   }
+  const blocked = deadWebhookError(objectName(object), reason);
+  if (blocked !== undefined) throw blocked;
   if (answer.status === 429 || answer.status >= 500) {
     throw new CastleError("kubernetes/unreachable", {
       message: `The Kubernetes API cannot accept ${objectName(object)} now: ${reason}`,

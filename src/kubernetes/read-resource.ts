@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../errors/castle-error.ts";
 import type { ApiCall, ApiResponse, KubernetesApi } from "./api.ts";
+import { deadWebhookError } from "./webhook-error.ts";
 
 /** An error from the API server itself. */
 const refusalShape = z.object({ kind: z.literal("Status"), message: z.string().optional() });
@@ -56,6 +57,8 @@ export function unexpectedResponseError(
   { status, body }: Omit<ApiResponse, "warnings">,
 ): CastleError {
   const { message = "no reason given" } = refusalShape.safeParse(body).data ?? {};
+  const blocked = deadWebhookError(path.replace(/\?.*/, ""), message);
+  if (blocked !== undefined) return blocked;
   const answer = `${status} at ${path.split("?")[0]}: ${message}`;
   if (status === 403) {
     return new CastleError("kubernetes/refused", {

@@ -6,10 +6,13 @@ import { type Api, tryList } from "./model/read.ts";
 
 const Services = defineKind("v1", "Service", { spec: z.object({ selector: strings }).prefault({}) });
 const webhooks = listOf(
-  z.object({ clientConfig: z.object({ service: z.object({ namespace: text, name: text }).optional() }) }),
+  z.object({
+    name: text,
+    clientConfig: z.object({ service: z.object({ namespace: text, name: text }).optional() }),
+  }),
 );
-const CONFIGURATIONS = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"].map((kind) =>
-  defineKind("admissionregistration.k8s.io/v1", kind, { webhooks }, CLUSTER_WIDE),
+export const WEBHOOK_CONFIGURATIONS = ["ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"].map(
+  (kind) => defineKind("admissionregistration.k8s.io/v1", kind, { webhooks }, CLUSTER_WIDE),
 );
 
 /** Those of the pods that are known to serve an admission webhook. */
@@ -20,7 +23,7 @@ export async function selectWebhooks(
 ): Promise<readonly Pod[]> {
   const [services = [], ...configurations] = await Promise.all([
     tryList(api, Services, { signal }),
-    ...CONFIGURATIONS.map((kind) => tryList(api, kind, { signal })),
+    ...WEBHOOK_CONFIGURATIONS.map((kind) => tryList(api, kind, { signal })),
   ]);
   const called = new Set(
     configurations

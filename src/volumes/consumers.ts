@@ -1,3 +1,4 @@
+import { ignoreFailure } from "../errors/failure.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import { objectPath } from "../kubernetes/model/kind.ts";
 import { isTerminating } from "../kubernetes/model/meta.ts";
@@ -47,31 +48,36 @@ export async function listConsumers(api: KubernetesApi, signal: AbortSignal): Pr
 /**
  * A controller whose pods were refused backs off for up to 16 minutes, but reacts to any change of its object
  * immediately. Operators that create pods themselves usually watch the claim.
+ * Best effort: if a webhook that is down refuses a change, the pods only start later.
  */
 export async function wakeControllers(
   api: KubernetesApi,
   { namespace, name }: Claim,
   signal: AbortSignal,
 ): Promise<void> {
-  const paths = [objectPath(PersistentVolumeClaims, { namespace, name })];
+  const paths: string[] = [];
   for (const kind of [StatefulSets, ReplicaSets, DaemonSets]) {
-    for (const { metadata, spec } of await list<Workload | ReplicaSet>(api, kind, { namespace, signal })) {
+    const listing = list<Workload | ReplicaSet>(api, kind, { namespace, signal });
+    for (const { metadata, spec } of (await listing.catch(ignoreFailure)) ?? []) {
       const usesClaim =
         listClaimNames(spec.template.spec).includes(name) ||
         (kind === StatefulSets && name.replace(/-\d+$/, "").endsWith(`-${metadata.name}`));
       if (usesClaim && spec.replicas !== 0) paths.push(objectPath(kind, { namespace, name: metadata.name }));
     }
   }
-  for (const path of paths) {
-    for (const value of ["true", null]) {
-      const body = { metadata: { annotations: { "castle.dev/wake": value } } };
-      await changeIfExists(api, {
-        method: "PATCH",
-        contentType: "application/merge-patch+json",
-        path,
-        body,
-        signal,
-      });
-    }
+  for (const path of [...paths, objectPath(PersistentVolumeClaims, { namespace, name })])
+    await touch(api, path, signal).catch(ignoreFailure);
+}
+
+async function touch(api: KubernetesApi, path: string, signal: AbortSignal): Promise<void> {
+  for (const value of ["true", null]) {
+    const body = { metadata: { annotations: { "castle.dev/wake": value } } };
+    await changeIfExists(api, {
+      method: "PATCH",
+      contentType: "application/merge-patch+json",
+      path,
+      body,
+      signal,
+    });
   }
 }

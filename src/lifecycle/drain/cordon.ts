@@ -4,6 +4,8 @@ import { Nodes } from "../../kubernetes/model/core.ts";
 import { objectPath } from "../../kubernetes/model/kind.ts";
 import { isReady } from "../../kubernetes/model/meta.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
+import { deadWebhookError } from "../../kubernetes/webhook-error.ts";
+import { getAt } from "../../spec/config-tree.ts";
 import { MAINTENANCE_ANNOTATION } from "../infrastructure/maintenance.ts";
 
 /** Marks the nodes that castle has cordoned for any restart, so that it uncordons no others. */
@@ -72,7 +74,7 @@ export async function patchNode(
   { annotations, spec }: NodePatch,
   signal: AbortSignal,
 ): Promise<void> {
-  const { status } = await api.call({
+  const { status, body } = await api.call({
     method: "PATCH",
     path: objectPath(Nodes, { name }),
     body: { metadata: { annotations }, spec },
@@ -80,6 +82,8 @@ export async function patchNode(
     signal,
   });
   if (status === 200) return;
+  const blocked = deadWebhookError(`Node ${name}`, String(getAt(body, "message")));
+  if (blocked !== undefined) throw blocked;
   throw new CastleError("kubernetes/unreachable", {
     message: `Cannot update Node ${name}: the Kubernetes API returned ${status}`,
     hint: "castle status shows which machines are running",
