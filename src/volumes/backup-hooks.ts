@@ -6,6 +6,7 @@ import { listClaimNames, Pods } from "../kubernetes/model/pod.ts";
 import { list } from "../kubernetes/model/read.ts";
 import { openExec } from "../kubernetes/pod-exec.ts";
 import { quoteLog } from "../support/quote.ts";
+import { TEMPORARY_LABEL } from "./layout.ts";
 
 const ANNOTATION = "castle.dev/backup-";
 const DEFAULT_TIMEOUT_SECONDS = 600;
@@ -33,19 +34,19 @@ const DATABASE_IMAGE =
 
 /**
  * The hooks of the pods on a node, or on all. A container that does not run writes nothing, and needs none.
- * @param onDatabase receives each pod that runs a known database without a hook, as NAMESPACE/NAME
+ * @param onUnhooked receives each of the applications' pods that has no hook, as NAMESPACE/NAME
  */
 export async function listHooks(
   api: KubernetesApi,
   node: string | undefined,
   signal: AbortSignal,
-  onDatabase?: (pod: string, claims: readonly string[]) => void,
+  onUnhooked?: (pod: string, claims: readonly string[], runsDatabase: boolean) => void,
 ): Promise<readonly Hook[]> {
   const pods = await list(api, Pods, {
     fieldSelector: `${node === undefined ? "" : `spec.nodeName=${node},`}status.phase=Running`,
     signal,
   });
-  return pods.flatMap(({ metadata: { namespace, name: pod, annotations }, spec, status }) => {
+  return pods.flatMap(({ metadata: { namespace, name: pod, labels, annotations }, spec, status }) => {
     const read = (name: string, fallback = "") => annotations[`${ANNOTATION}${name}`] ?? fallback;
     const [before, after, container] = [
       read("before"),
@@ -59,13 +60,17 @@ export async function listHooks(
     const timeout = read("timeout", String(DEFAULT_TIMEOUT_SECONDS));
     const hook = { namespace, pod, container, before, after, claims, timeout };
     if (/^(?:true|yes)$/i.test(read("stop"))) return [{ ...hook, node: spec.nodeName, stops: true }];
-    if (before + after === "" && spec.containers.some(({ image }) => DATABASE_IMAGE.test(image)))
-      onDatabase?.(`${namespace}/${pod}`, claims);
+    const runsDatabase = spec.containers.some(({ image }) => DATABASE_IMAGE.test(image));
+    if (before + after === "" && !(TEMPORARY_LABEL in labels))
+      onUnhooked?.(`${namespace}/${pod}`, claims, runsDatabase);
     return before + after === "" || isStopped ? [] : [hook];
   });
 }
 
-export type HookGroup = ReturnType<typeof groupByHooks>[number];
+export type HookGroup = ReturnType<typeof groupByHooks>[number] & {
+  /** NAMESPACE/NAME of a running pod that uses the claim, if the group has no hook. */
+  readonly writer?: string | undefined;
+};
 
 /** Groups the claims so that all of a pod's volumes are read between one run of its two commands. */
 export function groupByHooks(claims: readonly string[], hooks: readonly Hook[]) {

@@ -22,6 +22,9 @@ const EXTERNAL_DRIVERS: ReadonlySet<string> = new Set([
   "csi.san.synology.com",
 ]);
 
+/** democratic-csi's name is the owner's choice. These values of its `node_attach_driver` connect to a server. */
+const NETWORK_ATTACHMENTS: ReadonlySet<string> = new Set(["nfs", "smb", "lustre", "iscsi", "nvmeof"]);
+
 const stringsShape = z.record(z.string(), z.string()).optional();
 /** Keeps the whole spec, and the metadata that is valid in another cluster. */
 export const volumeShape = z.object({
@@ -78,14 +81,28 @@ export async function selectExternal(
     if (declared !== undefined) return declared === "true";
     const server = findServer(object);
     if (services.some((one) => one.spec.clusterIP === server) || /\.svc(\.|$)/.test(server)) return false;
-    return spec.csi === undefined ? server !== "" : EXTERNAL_DRIVERS.has(spec.csi.driver);
+    if (spec.csi === undefined) return server !== "";
+    const attachment = spec.csi.volumeAttributes?.["node_attach_driver"] ?? "";
+    // A server on the loopback address is the node itself.
+    if (NETWORK_ATTACHMENTS.has(attachment)) return !/^(?:127\.|localhost$)/.test(server);
+    return EXTERNAL_DRIVERS.has(spec.csi.driver);
   });
 }
 
-/** The host in HOST, HOST:PORT or //HOST/SHARE; empty if the volume names none. */
+/** The host in HOST, HOST:PORT, tcp://HOST:PORT or //HOST/SHARE; empty if the volume names none. */
 function findServer({ spec: { nfs, iscsi, csi } }: VolumeObject): string {
-  const { server, source } = csi?.volumeAttributes ?? {};
-  return /[^/:]+/.exec(nfs?.server ?? iscsi?.targetPortal ?? server ?? source ?? "")?.[0] ?? "";
+  const { server, source, portal, portals, transport, transports } = csi?.volumeAttributes ?? {};
+  const addresses = [
+    nfs?.server,
+    iscsi?.targetPortal,
+    server,
+    source,
+    portal,
+    portals,
+    transport,
+    transports,
+  ];
+  return /^(?:\w+:(?=\/\/))?\/*([^/:,?]+)/.exec(addresses.find(Boolean) ?? "")?.[1] ?? "";
 }
 
 /** The volume for another cluster, where its claim has another UID. Undefined: its driver is deleting it. */

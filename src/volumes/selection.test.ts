@@ -64,6 +64,7 @@ it.each<[string, Record<string, string>, boolean]>([
   ["csi.san.synology.com", { protocol: "smb" }, true],
   ["csi.san.synology.com", { protocol: "iscsi" }, false],
   ["truenas", { node_attach_driver: "nfs" }, true],
+  ["nfs-box", { node_attach_driver: "iscsi" }, false],
   ["rook-ceph.cephfs.csi.ceph.com", {}, false],
   ["driver.longhorn.io", {}, false],
   ["csi.proxmox.sinextra.dev", {}, false],
@@ -88,6 +89,25 @@ it("surveys bound claims only, and excludes the ephemeral ones", async () => {
   expect(await survey(claims, ALL)).toEqual([
     { claim: "shop/data", choice: "included" },
     { claim: "shop/scratch", choice: "excluded", reason: "it is deleted with its pod" },
+  ]);
+});
+
+it("excludes VolSync's temporary claims and caches, unless they are named", async () => {
+  const own = { "app.kubernetes.io/created-by": "volsync" };
+  const claims = Object.entries({
+    "volsync-wiki-src": { ...own, "volsync.backube/cleanup": "1" },
+    "vs-prime-1": { ...own, "volsync.backube/populator-pvc-for": "wiki" },
+    "volsync-src-wiki-cache": own,
+    "volsync-wiki-cache": own,
+    "volsync-named-cache": own,
+    "volsync-wiki-dest": own,
+    "volsync-mine-cache": {},
+  }).map(([name, labels]) => ({ claim: `shop/${name}`, volume: ON_NODE, metadata: { labels } }));
+  const found = await survey(claims, { include: [ALL_CLAIMS, "shop/volsync-named-cache"] });
+  expect(found.filter(({ choice }) => choice !== "excluded").map(({ claim }) => claim)).toEqual([
+    "shop/volsync-named-cache",
+    "shop/volsync-wiki-dest",
+    "shop/volsync-mine-cache",
   ]);
 });
 

@@ -37,10 +37,9 @@ export async function surveyClaims(
       ({ name, claim }) => name === spec.volumeName && claim === formatClaim(metadata),
     );
     if (volume === undefined) return [];
-    const isEphemeral = metadata.ownerReferences.some(({ kind }) => kind === "Pod");
-    const choice: Choice = isEphemeral
-      ? { choice: "excluded", reason: "it is deleted with its pod" }
-      : chooseVolume(volume, selection);
+    const reason = explainTemporary(request, selection);
+    const choice: Choice =
+      reason === undefined ? chooseVolume(volume, selection) : { choice: "excluded", reason };
     return [{ ...volume, ...choice, request, database: findDatabase(metadata) }];
   });
   if (claims.some(needsHold) && (await lacksHolds(api, signal))) {
@@ -53,6 +52,21 @@ export async function surveyClaims(
     const { reason: _reason, ...claim } = one;
     return databases.has(one.database ?? "") ? { ...claim, choice: "included" } : one;
   });
+}
+
+/** Why the claim's data is not worth a copy, whatever patterns select it. */
+export function explainTemporary(
+  { metadata }: PersistentVolumeClaim,
+  selection: VolumeSelection | undefined,
+): string | undefined {
+  const { name, labels, ownerReferences } = metadata;
+  if (ownerReferences.some(({ kind }) => kind === "Pod")) return "it is deleted with its pod";
+  if (selection?.include?.includes(formatClaim(metadata)) === true) return undefined;
+  if ("volsync.backube/cleanup" in labels || "volsync.backube/populator-pvc-for" in labels)
+    return "it is a temporary claim of VolSync";
+  // VolSync's other claims have data: the copy at a destination, and the identity of Syncthing.
+  const isCache = labels["app.kubernetes.io/created-by"] === "volsync" && /^volsync-.+-cache$/.test(name);
+  return isCache ? "it is a cache of VolSync" : undefined;
 }
 
 export function findDatabase(claim: {
@@ -97,8 +111,9 @@ const SHARE_DRIVER = /nfs|smb|cifs|s3|juicefs|seaweedfs|rclone|gluster|^cephfs\.
 /** Its declared size says nothing, and its server may have a backup of its own. */
 export function isFileShare(spec: VolumeObject["spec"]): boolean {
   if (spec.csi === undefined) return ["nfs", "cephfs", "glusterfs", "azureFile"].some((key) => key in spec);
-  const { protocol = "", node_attach_driver: attachment = "" } = spec.csi.volumeAttributes ?? {};
-  return [spec.csi.driver, protocol, attachment].some((name) => SHARE_DRIVER.test(name));
+  const { protocol = "", node_attach_driver: attachment } = spec.csi.volumeAttributes ?? {};
+  // The name of democratic-csi is the owner's choice, and says nothing.
+  return [attachment ?? spec.csi.driver, protocol].some((name) => SHARE_DRIVER.test(name));
 }
 
 function needsHold(claim: SurveyedClaim): boolean {

@@ -14,6 +14,7 @@ import { isSameClaim } from "./names.ts";
 import { listPersistentVolumes } from "./persistent-volumes.ts";
 import { BACKUP_TAG, prepareRepository, type RepositorySession, runLocking } from "./repository-upkeep.ts";
 import { parseHeldClaim } from "./restore-plan.ts";
+import { warnOfSqlite } from "./sqlite-files.ts";
 import { withWorkloadsStopped } from "./stop-workloads.ts";
 
 export interface SnapshotRun extends RepositorySession {
@@ -106,8 +107,8 @@ async function snapshotDisk(
   sources: readonly VolumeFolder[],
   { held, missing }: Snapshots,
 ): Promise<void> {
-  const copy = async (source: VolumeFolder) => ({
-    ...(await takeSnapshot(run, source, [volumePath(source.claim)])),
+  const copy = async (source: VolumeFolder, writer: string | undefined) => ({
+    ...(await takeSnapshot(run, { ...source, writer }, [volumePath(source.claim)])),
     disk,
     diskBytes: source.bytes,
   });
@@ -131,15 +132,21 @@ export async function listGroups(
   node: string | undefined,
   names: readonly string[],
 ): Promise<readonly HookGroup[]> {
-  const warn = (pod: string, claims: readonly string[]) => {
-    if (!claims.some((claim) => names.includes(claim))) return;
+  const writers = new Map<string, string>();
+  const note = (pod: string, claims: readonly string[], runsDatabase: boolean) => {
+    for (const claim of claims) writers.set(claim, pod);
+    if (!runsDatabase || !claims.some((claim) => names.includes(claim))) return;
     run.report({
       type: "warning",
       message: `The database in pod ${pod} is copied while it runs, so the copy may not be consistent`,
       hint: 'add a backup command, or have the pod stopped: see "Back up databases consistently" in docs/volume-backups.md',
     });
   };
-  return groupByHooks(names, await listHooks(run.api, node, run.signal, warn));
+  return groupByHooks(names, await listHooks(run.api, node, run.signal, note)).map((group) =>
+    group.hooks.length > 0 || isStopped(run, group)
+      ? group
+      : { ...group, writer: writers.get(group.claims[0] ?? "") },
+  );
 }
 
 function isStopped({ leftovers }: SnapshotRun, { claims, hooks }: HookGroup): boolean {
@@ -167,13 +174,13 @@ export function snapshotBetweenHooks<T>(
   run: SnapshotRun,
   group: HookGroup,
   sources: readonly T[],
-  copy: (source: T) => Promise<HeldVolume>,
+  copy: (source: T, writer: string | undefined) => Promise<HeldVolume>,
 ): Promise<readonly HeldVolume[]> {
   const hooks = isStopped(run, group) ? [] : group.hooks;
   const marks = isStopped(run, group) ? { stopped: true } : { hook: hooks.length > 0 };
   for (const { namespace, pod } of hooks) run.onProgress(`running the command of pod ${namespace}/${pod}`);
   return withHooks(run.api, { hooks, signal: run.signal }, () =>
-    mapLimit(sources, 1, async (source) => ({ ...(await copy(source)), ...marks })),
+    mapLimit(sources, 1, async (source) => ({ ...(await copy(source, group.writer)), ...marks })),
   );
 }
 
@@ -185,15 +192,15 @@ const summaryShape = z.object({
   total_files_processed: z.int(),
 });
 
+interface SnapshotSource extends VolumeLocation, Pick<HookGroup, "writer"> {
+  readonly via?: TemporaryMover;
+  readonly isFirst?: boolean;
+}
+
 /** @param args what restic reads */
 export async function takeSnapshot(
   run: SnapshotRun,
-  {
-    claim,
-    node,
-    via,
-    isFirst = false,
-  }: VolumeLocation & { readonly via?: TemporaryMover; readonly isFirst?: boolean },
+  { claim, node, via, isFirst = false, writer }: SnapshotSource,
   args: readonly string[],
 ) {
   const name = formatClaim(claim);
@@ -225,6 +232,8 @@ export async function takeSnapshot(
     onProgress,
   });
   const summary = summaryShape.parse(messages.at(-1));
+  // Afterward, because the node has the folders in its cache by then.
+  if (writer !== undefined) await warnOfSqlite(run, { claim, node, via }, writer);
   return {
     claim: name,
     snapshot: summary.snapshot_id,

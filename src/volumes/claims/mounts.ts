@@ -1,7 +1,7 @@
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { type Node, Nodes } from "../../kubernetes/model/core.ts";
-import { isReady } from "../../kubernetes/model/meta.ts";
+import { isReady, isTerminating } from "../../kubernetes/model/meta.ts";
 import { listClaimNames, type Pod, Pods } from "../../kubernetes/model/pod.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
 import {
@@ -41,12 +41,8 @@ export function podFolder({ metadata }: Pod): string {
 
 /** Mounts a claim where its pods run. A claim without a volume gets one. @throws CastleError volume/…, kubernetes/… */
 export async function mountClaim(pods: TemporaryPods, request: MountRequest): Promise<Mounted> {
-  const { api, signal } = pods;
   const { claim, isWritable } = request;
-  const users = (await list(api, Pods, { namespace: claim.namespace, signal })).filter(
-    ({ metadata, spec }) =>
-      listClaimNames(spec).includes(claim.name) && !(TEMPORARY_LABEL in metadata.labels),
-  );
+  const users = await listUsers(pods, claim);
   const { node, pod, volume } = await attach(pods, request, users);
   const release = async () => {
     if (pod !== undefined && !users.includes(pod)) await pods.delete(pod.metadata).catch(ignoreFailure);
@@ -73,6 +69,9 @@ export async function mountClaim(pods: TemporaryPods, request: MountRequest): Pr
   };
 }
 
+/** OpenEBS' ZFS and LVM drivers mount a volume only once, unless its class has `shared`. */
+const SECOND_MOUNT = /already mounted/;
+
 async function attach(pods: TemporaryPods, request: MountRequest, users: readonly Pod[]) {
   const { api, signal } = pods;
   const { claim } = request;
@@ -89,14 +88,38 @@ async function attach(pods: TemporaryPods, request: MountRequest, users: readonl
       return { node: pinned, volume: bound, pod: running };
   }
   const placement = pinned === undefined ? prefer(nodes, former ?? claim.namespace) : pinTo(pinned);
-  const pod = await pods.mount(claim, placement, request).catch((error: unknown) => {
+  const isRefused = (reason: string) => running !== undefined && SECOND_MOUNT.test(reason);
+  const isHopeless = (reason: string) => isRefused(reason) || request.isHopeless?.(reason) === true;
+  const pod = await pods.mount(claim, placement, { ...request, isHopeless }).catch((error: unknown) => {
+    if (running === undefined || !isFailure(error)) throw error;
     // A quota or a policy may refuse another pod.
-    if (running !== undefined && isFailure(error) && error.code === "kubernetes/rejected") return running;
+    if (error.code === "kubernetes/rejected" || isRefused(error.message)) return running;
+    // Other drivers have other words for it. A restore needs to know why a volume does not mount.
+    if (error.code === "volume/not-mounted" && !request.isWritable && bound?.spec.csi !== undefined)
+      return running;
     throw error;
   });
   const volume = bound ?? (await readBoundVolume(pods, claim));
   if (volume === undefined) throw new CastleError("volume/not-found", { message: "Its volume was deleted" });
   return { node: pod.spec.nodeName ?? "", volume, pod };
+}
+
+/** Whether the claim is gone, or is being deleted and no application uses it any more. */
+export async function isDeleted(
+  { api, signal }: Omit<VolumeAccess, "report">,
+  claim: Claim,
+): Promise<boolean> {
+  const found = await find(api, PersistentVolumeClaims, { ...claim, signal });
+  if (found === undefined) return true;
+  if (!isTerminating(found)) return false;
+  return (await listUsers({ api, signal }, claim)).every(({ status }) => status.phase !== "Running");
+}
+
+async function listUsers({ api, signal }: Omit<VolumeAccess, "report">, claim: Claim): Promise<Pod[]> {
+  return (await list(api, Pods, { namespace: claim.namespace, signal })).filter(
+    ({ metadata, spec }) =>
+      listClaimNames(spec).includes(claim.name) && !(TEMPORARY_LABEL in metadata.labels),
+  );
 }
 
 export async function readBoundVolume(

@@ -1,7 +1,7 @@
 import type { HeldVolume } from "../../backup/contents.ts";
 import { readBackups } from "../../backup/stored-backups.ts";
 import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import type { HookGroup } from "../backup-hooks.ts";
@@ -9,7 +9,7 @@ import { findFolder, isOnDataDisk } from "../foreign.ts";
 import { listRecoveries } from "../holds.ts";
 import { formatClaim, volumePath } from "../layout.ts";
 import { parseHeldClaim } from "../restore-plan.ts";
-import { isFileShare, type SurveyedClaim } from "../selection.ts";
+import { explainTemporary, isFileShare, type SurveyedClaim } from "../selection.ts";
 import {
   explainMissing,
   listGroups,
@@ -21,7 +21,7 @@ import {
 } from "../snapshot-volumes.ts";
 import { type Database, listDatabases, takeBaseBackup } from "./base-backup.ts";
 import { findRestoredSnapshot, identifyData } from "./checked-mark.ts";
-import { asUser, findShareUser, type Mounted, mountClaim, whileResponding } from "./mounts.ts";
+import { asUser, findShareUser, isDeleted, type Mounted, mountClaim, whileResponding } from "./mounts.ts";
 import type { TemporaryPods } from "./temporary-pods.ts";
 import { inspectContent, measureOwnFiles, RESERVED } from "./volume-content.ts";
 /** The selected claims that are read through temporary movers. */
@@ -30,7 +30,7 @@ export interface ClaimPlan {
   readonly databases: readonly Database[];
   /** Those that wait for their data. */
   readonly missing: Snapshots["missing"];
-  /** The names of all of these. */
+  /** The names of all of these, and of the temporary claims. Their folders on the data disks are left out. */
   readonly names: readonly string[];
 }
 
@@ -51,7 +51,11 @@ export async function planClaims(
   const databases = await listDatabases(api, selected, signal);
   const covered = databases.flatMap((database) => database.claims);
   const files = selected.filter((one) => !isOnDataDisk(one) && !covered.includes(one));
-  return { files, databases, missing, names: [...files, ...covered, ...missing].map(({ claim }) => claim) };
+  const temporary = claims.filter(
+    (one) => one.choice === "excluded" && explainTemporary(one.request, undefined),
+  );
+  const names = [...files, ...covered, ...missing, ...temporary].map(({ claim }) => claim);
+  return { files, databases, missing, names };
 }
 
 interface ClaimRun extends SnapshotRun {
@@ -73,6 +77,7 @@ export async function snapshotClaims(
   const { storage, castle } = base.repository;
   const earlier = (await readBackups(storage, castle)).flatMap(({ volumes }) => volumes?.held ?? []);
   const run = { ...base, pods, earlier };
+  const deleted = new Set<string>();
   const tasks = [
     ...plan.databases.map((database) => ({
       claims: database.claims,
@@ -86,7 +91,7 @@ export async function snapshotClaims(
       )
     ).map((group) => ({
       claims: plan.files.filter(({ claim }) => group.claims.includes(claim)),
-      copy: () => snapshotGroup(run, group),
+      copy: () => snapshotRemaining(run, group, deleted),
     })),
   ];
   const result: Snapshots = { held: [], missing: [...plan.missing] };
@@ -101,12 +106,14 @@ export async function snapshotClaims(
     } catch (error) {
       const reason = explainMissing(error);
       result.missing.push(
-        ...claims.map(({ claim, storageClass }) => ({
-          claim,
-          storageClass,
-          node: findEarlier(run, claim)?.node ?? "",
-          reason,
-        })),
+        ...claims
+          .filter(({ claim }) => !deleted.has(claim))
+          .map(({ claim, storageClass }) => ({
+            claim,
+            storageClass,
+            node: findEarlier(run, claim)?.node ?? "",
+            reason,
+          })),
       );
     }
   };
@@ -122,31 +129,60 @@ function findEarlier({ earlier }: ClaimRun, name: string): HeldVolume | undefine
   return earlier.find(({ claim }) => claim === name);
 }
 
+/** A claim that was deleted since the survey is not missing, and does not fail the others of its group. */
+async function snapshotRemaining(
+  run: ClaimRun,
+  group: HookGroup,
+  deleted: Set<string>,
+): Promise<readonly HeldVolume[]> {
+  try {
+    return await snapshotGroup(run, group);
+  } catch (error) {
+    explainMissing(error);
+    for (const claim of group.claims) {
+      if ((await isDeleted(run, parseHeldClaim({ claim })).catch(ignoreFailure)) !== true) continue;
+      deleted.add(claim);
+      run.report({ type: "warning", message: `${claim} was deleted during the backup, and is not in it` });
+    }
+    const claims = group.claims.filter((claim) => !deleted.has(claim));
+    if (claims.length === group.claims.length) throw error;
+    return claims.length === 0 ? [] : snapshotRemaining(run, { ...group, claims }, deleted);
+  }
+}
+
 function snapshotGroup(run: ClaimRun, group: HookGroup): Promise<readonly HeldVolume[]> {
   return withGroupStopped(run, group, async () => {
     const mounts: Mounted[] = [];
     try {
-      for (const claim of group.claims) {
-        run.onProgress(`mounting ${claim}`);
-        const user = group.hooks.find(({ claims }) => claims.includes(claim));
-        mounts.push(
-          await mountClaim(run.pods, {
-            claim: parseHeldClaim({ claim }),
-            node: user?.node ?? findEarlier(run, claim)?.node,
-            isWritable: false,
-            timeout: MOUNT_TIMEOUT_MS,
-            isHopeless: (reason) => /path ".*" does not exist/.test(reason),
-          }),
-        );
-      }
-      return await snapshotBetweenHooks(run, group, mounts, (mounted) => snapshotFiles(run, mounted));
+      for (const claim of group.claims) mounts.push(await mountForBackup(run, group, claim));
+      return await snapshotBetweenHooks(run, group, mounts, (one, writer) => snapshotFiles(run, one, writer));
     } finally {
       for (const { release } of mounts) await release();
     }
   });
 }
 
-async function snapshotFiles(run: ClaimRun, mounted: Mounted): Promise<HeldVolume> {
+function mountForBackup(run: ClaimRun, { hooks }: HookGroup, name: string): Promise<Mounted> {
+  run.onProgress(`mounting ${name}`);
+  const claim = parseHeldClaim({ claim: name });
+  return mountClaim(run.pods, {
+    claim,
+    node: hooks.find(({ claims }) => claims.includes(name))?.node ?? findEarlier(run, name)?.node,
+    isWritable: false,
+    timeout: MOUNT_TIMEOUT_MS,
+    isHopeless: (reason) => /path ".*" does not exist/.test(reason),
+    onPending: async () => {
+      if (await isDeleted(run, claim))
+        throw new CastleError("volume/not-found", { message: `The claim ${name} was deleted` });
+    },
+  });
+}
+
+async function snapshotFiles(
+  run: ClaimRun,
+  mounted: Mounted,
+  writer: string | undefined,
+): Promise<HeldVolume> {
   const { claim, volume, mountPoint, node } = mounted;
   const before = findEarlier(run, formatClaim(claim));
   const expected = before?.source?.mountPoint;
@@ -163,7 +199,7 @@ async function snapshotFiles(run: ClaimRun, mounted: Mounted): Promise<HeldVolum
   const args = [...RESERVED.map((name) => `--exclude=${volumePath(claim)}/${name}`), volumePath(claim)];
   const read = async (reader: Mounted) => ({
     ...(await whileResponding(run, reader, (signal) =>
-      takeSnapshot({ ...run, signal }, { ...reader, isFirst: before === undefined }, args),
+      takeSnapshot({ ...run, signal }, { ...reader, writer, isFirst: before === undefined }, args),
     )),
     // Afterward, so that a snapshot of an emptied folder never counts as full.
     own: await measureOwnFiles(run, reader),

@@ -18,7 +18,7 @@ import {
   readClusterUid,
 } from "../foreign.ts";
 import type { VolumeRepository } from "../repository.ts";
-import { type Choice, chooseVolume, surveyClaims } from "../selection.ts";
+import { type Choice, chooseVolume, explainTemporary, surveyClaims } from "../selection.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
 import { detachDefinition, nameSaved, readDefinitions } from "./definitions.ts";
 import { type ClaimPlan, planClaims } from "./snapshot-claims.ts";
@@ -88,6 +88,7 @@ async function surveyCluster(
   // Earlier backups may have the claims that an outdated checkout does not select.
   const others = claims.filter((one) => !isOnDataDisk(one));
   const names = new Set([...plan.names, ...others.map(({ claim }) => claim)]);
+  for (const { claim, request } of claims) if (explainTemporary(request, selection)) names.delete(claim);
   if (names.size === 0) return { responds: true, foreign, plan };
   const definitions = (await readDefinitions(api, signal))
     .filter((one) => names.has(nameSaved(one)))

@@ -24,6 +24,8 @@ export const HOST = "/host";
 export interface PodWait extends Pick<PollOptions, "timeout" | "startAfter"> {
   /** Receives the reason why the pod does not run yet. True ends the wait. */
   readonly isHopeless?: (reason: string) => boolean;
+  /** Runs while the pod is pending. Its error ends the wait. */
+  readonly onPending?: () => Promise<void>;
 }
 
 const HEARTBEAT = "/dev/shm/heartbeat";
@@ -162,6 +164,7 @@ async function runPod(
     const pod = await find(api, Pods, { ...key, signal });
     if (pod?.status.phase === "Running") return pod;
     if (pod === undefined) await createObject(api, Pods, object, signal);
+    else await wait.onPending?.();
     const events = await list(api, Events, { ...selectEvents("Pod", key), signal });
     reason = quoteMessage(events.findLast(({ type }) => type === "Warning")?.message ?? reason);
     if (wait.isHopeless?.(reason) === true || (pod !== undefined && hasFinished(pod))) throw onTimeout();
