@@ -225,6 +225,13 @@ const regularSuites: readonly Suite[] = [
     ],
   },
   {
+    name: "drivers",
+    tests: ["test/contract/drivers/*"],
+    covers: ["src/{volumes,lifecycle/volumes}/**", "src/kubernetes/webhook-*"],
+    parts: [...API_SERVER, ...FLUX, "kube-controller-manager", "kubectl", "helm", "restic"],
+    tools: [{ name: "sqlite3", package: "sqlite3" }],
+  },
+  {
     name: "trust",
     tests: ["test/e2e/trust*"],
     covers: [

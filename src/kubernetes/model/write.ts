@@ -5,7 +5,8 @@ import { unexpectedResponseError } from "../read-resource.ts";
 import { listPath, type ObjectKey, objectPath, type ResourceKind } from "./kind.ts";
 import type { Api } from "./read.ts";
 /** Flux would take over, and then remove, the fields of a manager whose name starts with "castle". */
-export const MANAGER_QUERY = "?fieldManager=volume-binder";
+export const VOLUME_MANAGER = "volume-binder";
+export const MANAGER_QUERY = `?fieldManager=${VOLUME_MANAGER}`;
 
 /** @returns false if it exists already @throws CastleError kubernetes/rejected, kubernetes/unreachable */
 export async function createObject(

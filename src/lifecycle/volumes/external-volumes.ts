@@ -9,6 +9,7 @@ import { MANAGER_QUERY } from "../../kubernetes/model/write.ts";
 import { unexpectedResponseError } from "../../kubernetes/read-resource.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
+import { releaseAllFields } from "../../volumes/claims/field-ownership.ts";
 import {
   formatClaimRef,
   listForeignVolumes,
@@ -75,11 +76,18 @@ export async function saveVolumesBeforeWipe(
   });
 }
 
-/** Creates the saved volumes in a new cluster, each reserved for its claim. Has to run before anything creates claims. */
-export async function restoreExternalVolumes(
-  run: StoreRun & Pick<CastleRun, "report" | "timeout" | "snapshot">,
-  api: KubernetesApi,
-): Promise<void> {
+type RestoreRun = StoreRun & Pick<CastleRun, "report" | "timeout" | "snapshot">;
+
+/**
+ * Creates the saved volumes in a new cluster, each reserved for its claim, and leaves their fields to the application's
+ * tools, like those of the claims and namespaces from earlier runs. Has to run before anything creates or applies claims.
+ */
+export async function restoreExternalVolumes(run: RestoreRun, api: KubernetesApi): Promise<void> {
+  await createSaved(run, api);
+  await releaseAllFields({ ...run, api });
+}
+
+async function createSaved(run: RestoreRun, api: KubernetesApi): Promise<void> {
   const { report, signal } = run;
   const { cluster, volumes } = await readSaved(run);
   if (run.snapshot !== undefined) await withApiRetry(run, () => deleteCsiAttachments(api, signal));

@@ -1,21 +1,24 @@
-import { z } from "zod";
 import type { SavedClaim } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
-import { listOf } from "../../kubernetes/model/meta.ts";
 import { Pods } from "../../kubernetes/model/pod.ts";
 import { find, list } from "../../kubernetes/model/read.ts";
 import { matchesAffinity, PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
 import { createObject } from "../../kubernetes/model/write.ts";
-import type { Castle } from "../../spec/castle.ts";
-import { getAt } from "../../spec/config-tree.ts";
-import { listUserPatches } from "../../spec/patch-translation.ts";
 import { markChecked } from "../../volumes/claims/checked-mark.ts";
-import { createClaim, dropClaim, nameSaved, renewDefinition } from "../../volumes/claims/definitions.ts";
-import { listMounts, type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
+import { assertPopulated, warnOfDroppedSource, warnOfPopulated } from "../../volumes/claims/data-sources.ts";
+import {
+  Claims,
+  createClaim,
+  dropClaim,
+  nameSaved,
+  renewDefinition,
+  waitsForOtherSource,
+} from "../../volumes/claims/definitions.ts";
+import { type Mounted, mountClaim, readBoundVolume } from "../../volumes/claims/mounts.ts";
 import { listNestedFolders, type NestedFolder, rankByFolder } from "../../volumes/claims/overlap.ts";
-import { HOST, type TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
+import type { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import {
   type Content,
   type Copy,
@@ -24,14 +27,14 @@ import {
 } from "../../volumes/claims/volume-content.ts";
 import type { VolumeObject } from "../../volumes/foreign.ts";
 import { placeRecoveries, type Recovery, type RecoveryHold, releaseHolds } from "../../volumes/holds.ts";
-import { DISK_PATH, formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
-import { runInMover } from "../../volumes/mover.ts";
+import { formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
 import { isSameClaim } from "../../volumes/names.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun, ClaimRecovery } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { createFolder, findDisk } from "./claim-folders.ts";
 import { type FillSession, fillMembers } from "./fill-claims.ts";
 import { recoverDatabase } from "./recover-database.ts";
 
@@ -107,14 +110,29 @@ async function fillGroup(session: FillSession, holds: readonly RecoveryHold[]): 
     else if (database !== undefined) await recoverDatabase(session, database, { holds, members, errors });
     else if (errors.length > 0) throw errors[0];
     else await fillMembers(session, members);
-    for (const { claim, hasData, mounted } of members) {
-      const written = session.results.find((one) => isSameClaim(one.claim, claim) && one.action !== "kept");
-      if (hasData || written)
-        await markChecked(session.api, mounted, written?.source.snapshot, session.signal);
+    for (const { claim, hasData, mounted, recovery } of members) {
+      const results = session.results.filter((one) => isSameClaim(one.claim, claim));
+      const written = results.find(({ action }) => action !== "kept");
+      if (results.length > 0 && written === undefined)
+        warnOfPopulated(session.report, recovery.saved.claim, mounted.volume.metadata.name);
+      if (hasData || written) await mark(session, mounted, written?.source.snapshot);
     }
   } finally {
     for (const { mounted } of members) await mounted.release();
   }
+}
+
+/** The claim has its data by now, so a webhook that stays down does not keep its pods waiting. */
+async function mark(session: RecoverySession, mounted: Mounted, snapshot: string | undefined): Promise<void> {
+  const { api, report, signal } = session;
+  await withApiRetry(session, () => markChecked(api, mounted, snapshot, signal)).catch((error: unknown) => {
+    if (!isFailure(error) || error.details["webhook"] === undefined) throw error;
+    const name = formatClaim(mounted.claim);
+    report({
+      type: "warning",
+      message: `${name} has its data, but castle cannot note that on the claim. ${error.message}`,
+    });
+  });
 }
 
 async function createBarePods(
@@ -133,6 +151,8 @@ async function createBarePods(
 const STUCK_TIMEOUT_MS = 30_000;
 /** A CSI driver's answer for a volume that it does not have. While it starts, it may not know the node either. */
 const NOT_FOUND = /code = NotFound desc = (?!(?:(?!volume).)*\bnode\b)/i;
+/** Ceph RBD's answer, which it gives only after it has opened the pool. */
+const IMAGE_NOT_FOUND = /code = Internal desc = error generating volume .*\bimage not found/;
 
 async function openMember(session: FillSession, given: RecoveryHold): Promise<Member> {
   const { api, pods, report, signal, startAfter, stuckClasses, timeout } = session;
@@ -151,23 +171,36 @@ async function openMember(session: FillSession, given: RecoveryHold): Promise<Me
       // The driver's images are pulled first.
       timeout: stuckClasses.has(storageClass) ? STUCK_TIMEOUT_MS : 2 * timeout,
       startAfter,
-      isHopeless: (reason) => recovery.isLost === true && NOT_FOUND.test(reason),
+      isHopeless: (reason) =>
+        IMAGE_NOT_FOUND.test(reason) || (recovery.isLost === true && NOT_FOUND.test(reason)),
       prepareFolder: (node, path) => createFolder(session, { node, path, disk: findDisk(hold, copy) }),
     });
   } catch (error) {
     if (!isFailure(error) || error.details["reason"] === undefined) throw error;
-    const lost = NOT_FOUND.test(error.message) ? await readBoundVolume({ api, signal }, claim) : undefined;
-    if (lost !== undefined && copy !== undefined && recovery.replaces === undefined)
-      return openMember(session, await planNewVolume(session, hold, lost));
-    stuckClasses.add(storageClass);
+    const volume = await readBoundVolume({ api, signal }, claim);
+    const isLost = [NOT_FOUND, IMAGE_NOT_FOUND].some((answer) => answer.test(error.message));
+    if (volume !== undefined && isLost && copy !== undefined && recovery.replaces === undefined)
+      return openMember(session, await planNewVolume(session, hold, volume));
+    if (volume === undefined) assertPopulated(recovery.saved.claim, error);
+    if (!isLost) stuckClasses.add(storageClass);
     throw error;
   }
+  return inspectMember(session, hold, mounted, copy);
+}
+
+async function inspectMember(
+  session: FillSession,
+  hold: RecoveryHold,
+  mounted: Mounted,
+  copy: Copy | undefined,
+): Promise<Member> {
+  const { api, signal } = session;
   const writer = await chooseWriter(session, mounted, copy?.source?.user);
   const nested = await listNestedFolders(api, mounted, signal);
   const found = await inspectContent(session, writer, nested);
   // An unused tablespace of a database has only folders.
   const content =
-    findDatabase(recovery.saved.claim.metadata) === undefined
+    findDatabase(hold.recovery.saved.claim.metadata) === undefined
       ? found
       : { ...found, hasData: found.hasEntries };
   if (!content.hasData && copy !== undefined) session.onSwap?.();
@@ -193,7 +226,10 @@ async function provideClaim(session: RecoverySession, hold: RecoveryHold): Promi
     session.onSwap?.();
     await dropClaim(session, claim, true);
   }
+  if (await waitsForOtherSource(api, saved, signal)) await dropClaim(session, claim, true);
   await createClaim(api, saved, signal);
+  const created = await find(api, Claims, { ...claim, signal });
+  if (created !== undefined) warnOfDroppedSource(session.report, created);
   if (replaces !== undefined) {
     if (!(await isOutdated())) return hold;
     throw new CastleError("volume/busy", { message: "A finalizer or a controller keeps its former claim" });
@@ -228,44 +264,3 @@ async function planNewVolume(
   await placeRecoveries(api, [recovery], signal);
   return { ...hold, recovery };
 }
-
-/** Without its disk, the folder would look empty, and the disk would later hide the restored data. */
-async function createFolder(
-  { api, castle, pods, signal }: RecoverySession,
-  { node, path, disk }: { readonly node: string; readonly path: string; readonly disk: string | undefined },
-): Promise<void> {
-  const needed = [DISK_PATH, disk, ...listUserDisks(castle, node)].find(
-    (one) => one !== undefined && one !== "/var" && `${path}/`.startsWith(`${one}/`),
-  );
-  if (needed !== undefined && !(await listMounts(pods, node)).includes(needed))
-    throw new CastleError("volume/not-mounted", { message: `${needed} is not mounted on ${node}` });
-  const via = { pod: await pods.provideMover(node) };
-  await runInMover(api, {
-    node,
-    via,
-    script: '[ -e "$1" ] || mkdir -p -m 0777 "$1"',
-    args: [HOST + path],
-    signal,
-  });
-}
-
-/** The mount point that the folder had at the backup. A restore that the user has asked for goes to any disk. */
-function findDisk({ claim, recovery }: RecoveryHold, copy: Copy | undefined): string | undefined {
-  return recovery.source === undefined && copy?.claim === formatClaim(claim)
-    ? copy.source?.mountPoint
-    : undefined;
-}
-
-/** Where the node's configuration mounts disks. */
-function listUserDisks(castle: Castle, name: string): readonly string[] {
-  const node = castle.nodes.find((one) => one.name === name);
-  return (node === undefined ? [] : listUserPatches(castle, node)).flatMap(({ content }) => {
-    const isVolume = /^(?:User|Existing)VolumeConfig$/.test(String(getAt(content, "kind")));
-    if (isVolume)
-      return getAt(content, "volumeType") === "directory" ? [] : `/var/mnt/${String(getAt(content, "name"))}`;
-    const disks = disksShape.safeParse(getAt(content, "machine.disks")).data ?? [];
-    return disks.flatMap(({ partitions }) => partitions.map(({ mountpoint }) => mountpoint));
-  });
-}
-
-const disksShape = z.array(z.object({ partitions: listOf(z.object({ mountpoint: z.string() })) }));

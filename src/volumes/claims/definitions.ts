@@ -1,4 +1,5 @@
 import { type SavedClaim, savedClaimShape } from "../../backup/contents.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
 import type { Report } from "../../journal/step.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Namespaces } from "../../kubernetes/model/core.ts";
@@ -20,9 +21,11 @@ import {
 } from "../foreign.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../layout.ts";
 import { DELETABLE, deleteClaim } from "../persistent-volumes.ts";
+import { dropSource, findSource, keepPopulator } from "./data-sources.ts";
+import { releaseFields } from "./field-ownership.ts";
 import { addArchives } from "./wal-archive.ts";
 
-const Claims = { ...PersistentVolumeClaims, shape: savedClaimShape.shape.claim };
+export const Claims = { ...PersistentVolumeClaims, shape: savedClaimShape.shape.claim };
 /** The annotations that describe a claim's binding to one volume. */
 const BINDING =
   /^(?:(?:pv|volume)\.kubernetes\.io\/|volume\.beta\.kubernetes\.io\/storage-provisioner|castle\.dev\/(?:new-volume|deletable|restored|checked))/;
@@ -84,38 +87,55 @@ export function detachDefinition(saved: SavedClaim): SavedClaim {
   };
 }
 
-/** The same claim with a new, empty volume. */
+/** The same claim with a new volume. @param chosenClass the user has asked for castle's backup, so no populator fills it */
 export function renewDefinition(
   { claim: { metadata, spec }, namespace, node, walArchive }: SavedClaim,
-  storageClassName = spec.storageClassName,
+  chosenClass?: string,
 ): SavedClaim {
-  const origin =
-    storageClassName === spec.storageClassName ? {} : { dataSource: undefined, dataSourceRef: undefined };
-  return {
-    namespace,
-    node,
-    walArchive,
-    claim: {
-      metadata,
-      spec: { ...spec, ...origin, storageClassName, volumeName: undefined, selector: undefined },
-    },
-  };
+  const storageClassName = chosenClass ?? spec.storageClassName;
+  const claim = { metadata, spec: { ...spec, storageClassName, volumeName: undefined, selector: undefined } };
+  return { namespace, node, walArchive, claim: chosenClass === undefined ? claim : dropSource(claim) };
 }
 
-/** Creates what is missing of the namespace, the volume and the claim. */
-export async function createClaim(
+/** Whether the claim has no volume yet, and a source that `createClaim` would leave out. 0.5.0 has created such claims. */
+export async function waitsForOtherSource(
+  api: Api,
+  saved: SavedClaim,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const live = await find(api, Claims, { ...saved.claim.metadata, signal });
+  if (live === undefined || live.spec.volumeName !== undefined) return false;
+  return findSource(live) !== undefined && findSource(keepPopulator(saved.claim)) === undefined;
+}
+
+/** Creates what is missing of the namespace, the volume and the claim, and leaves their fields to the application's tools. */
+export async function createClaim(api: Api, saved: SavedClaim, signal: AbortSignal): Promise<void> {
+  const { metadata, spec } = saved.claim;
+  if ((await find(api, Claims, { ...metadata, signal })) === undefined)
+    await createObjects(api, saved, signal);
+  // The data does not depend on this. `castle up` tries again, and warns.
+  await Promise.all([
+    releaseFields(api, Namespaces, { name: metadata.namespace }, signal),
+    releaseFields(api, Claims, metadata, signal),
+    saved.volume !== undefined &&
+      spec.volumeName !== undefined &&
+      releaseFields(api, PersistentVolumes, { name: spec.volumeName }, signal),
+  ]).catch(ignoreFailure);
+}
+
+async function createObjects(
   api: Api,
   { claim, namespace, volume }: SavedClaim,
   signal: AbortSignal,
 ): Promise<void> {
-  if ((await find(api, Claims, { ...claim.metadata, signal })) !== undefined) return;
   await createObject(api, Namespaces, { metadata: { name: claim.metadata.namespace, ...namespace } }, signal);
   if (volume !== undefined) await createObject(api, PersistentVolumes, volumeShape.parse(volume), signal);
   const { volumeName } = claim.spec;
   const isReserved =
     volumeName !== undefined && (await reserveVolume(api, volumeName, claim.metadata, signal));
-  const spec = { ...claim.spec, volumeName: isReserved ? volumeName : undefined };
-  await createObject(api, PersistentVolumeClaims, { ...claim, spec }, signal);
+  // A claim that names its volume is not filled, so it keeps the source that its manifest has.
+  const unbound = keepPopulator({ ...claim, spec: { ...claim.spec, volumeName: undefined } });
+  await createObject(api, PersistentVolumeClaims, isReserved ? claim : unbound, signal);
 }
 
 /** Lets the next claim of this name bind the volume of a deleted one. @returns false if the volume is gone, going, or taken */
@@ -153,24 +173,24 @@ export async function dropClaim(
   claim: Claim,
   retains: boolean,
 ): Promise<void> {
-  const name = (await find(api, Claims, { ...claim, signal }))?.spec.volumeName;
-  if (retains && name !== undefined) {
+  const name = retains ? (await find(api, Claims, { ...claim, signal }))?.spec.volumeName : undefined;
+  if (name !== undefined)
     await patchObject(
       api,
       PersistentVolumes,
       { name, signal },
       { spec: { persistentVolumeReclaimPolicy: "Retain" } },
     );
-    report({
-      type: "warning",
-      message: `${formatClaim(claim)} gets a new volume. Its former PersistentVolume ${name} is kept until you delete it`,
-    });
-  }
   await patchObject(
     api,
     Claims,
     { ...claim, signal },
     { metadata: { annotations: { [DELETABLE]: "true" } } },
   );
+  if (name !== undefined)
+    report({
+      type: "warning",
+      message: `${formatClaim(claim)} gets a new volume. Its former PersistentVolume ${name} is kept until you delete it`,
+    });
   await deleteClaim(api, claim, signal);
 }
