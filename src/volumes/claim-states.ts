@@ -3,7 +3,7 @@ import { describeOrigin, isSameOrigin } from "../backup/origin.ts";
 import type { StoredBackup } from "../backup/stored-backups.ts";
 import type { ClaimState } from "./claim-text.ts";
 import { isChecked } from "./claims/checked-mark.ts";
-import type { Choice, SurveyedClaim } from "./selection.ts";
+import { type Choice, findDatabase, type SurveyedClaim } from "./selection.ts";
 
 type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 
@@ -74,8 +74,14 @@ function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
   const reason = "the backups have only an earlier claim of this name";
   if (copy.files === 0 || copy.decision === "released" || request === undefined || isChecked(request))
     return { reason };
+  const restore = `castle volumes restore ${claim} --from ${copy.backup}`;
+  if (findDatabase(request.metadata) !== undefined) {
+    const message = `${claim} was created again by CloudNativePG. Unless its database has recovered from a WAL archive or another instance, it is empty`;
+    const hint = `if the database has its data: castle backup. Only if that is gone, replace it with the backup of ${copy.taken}: ${restore}`;
+    return { reason, finding: { message, hint } };
+  }
   const message = `${claim} was created again and may have started empty. The backup of ${copy.taken} has ${describeSize(copy)} of the earlier claim`;
-  const hint = `if its data is gone: castle volumes restore ${claim} --from ${copy.backup}; otherwise castle backup`;
+  const hint = `if its data is gone: ${restore}; otherwise castle backup`;
   return { reason, finding: { message, hint } };
 }
 

@@ -65,7 +65,8 @@ backup: { volumes: { include: ["*/*"] } }
     await pg.insert(5, 6);
     const archive = await pg.listArchive();
     await castle.run("reset", "--yes");
-    expect(await succeed("restore", "newest", "--yes")).toContain(RECOVERS);
+    expect(await succeed("restore", "newest", "--dry-run")).toContain(RECOVERS);
+    expect(await succeed("restore", "newest", "--yes")).not.toContain("may have started empty");
     expect(await pg.readRows()).toBe("1,2,3,4,5,6");
     await pg.insert(7);
     expect(await pg.listArchive()).toMatchObject(archive);

@@ -15,6 +15,7 @@ import { findNesting, listNestedFolders, listOverlapping } from "../../volumes/c
 import { TemporaryPods } from "../../volumes/claims/temporary-pods.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
 import { describeNewTimeline } from "../../volumes/claims/wal-archive.ts";
+import { assertWebhooksRespond } from "../../volumes/claims/webhook-check.ts";
 import {
   listRecoveries,
   placeRecoveries,
@@ -124,6 +125,11 @@ export async function planClaimRestore(
     .map((saved) => planOverlapping(request, saved, formatClaim(claim) === source.claim ? existing : []));
   const all = [...recoveries, ...overlapping];
   await assertNodesReady({ api, signal }, all, storageClass === undefined ? existing : []);
+  await assertWebhooksRespond(
+    api,
+    all.map(({ saved }) => saved.claim.metadata),
+    signal,
+  );
   const notes = storageClass === undefined ? await describeKeptFolders({ api, signal }, existing, all) : [];
   if (existing.length === 0 && recoveries.some(({ saved }) => saved.volume !== undefined))
     notes.push(

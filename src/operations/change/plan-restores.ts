@@ -9,6 +9,7 @@ import { findEtcdWithoutClaims, listAwaitedClaims } from "../../lifecycle/volume
 import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { OpenCopies } from "../../volumes/claims/copies.ts";
+import { describeSource } from "../../volumes/claims/data-sources.ts";
 import { nameSaved } from "../../volumes/claims/definitions.ts";
 import type { LocatedVolume } from "../../volumes/locations.ts";
 import { describeArchives, refuseUnrecoverable } from "./archived-databases.ts";
@@ -132,6 +133,7 @@ export function describeDecisions(
     notes: [
       ...[...fates].map(([fate, claims]) => fate.replace("CLAIMS", claims.join(", "))),
       ...describeArchives(decisions),
+      ...decisions.flatMap(({ copy, saved }) => (copy && saved ? describeSource(saved) : [])),
       ...warnings,
     ],
     differences: warnings,
