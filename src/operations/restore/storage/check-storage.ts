@@ -61,13 +61,15 @@ export async function checkStorage(
   if (longhorn?.nodes.length === 0 && ceph?.length === 0 && !mayastor.isInstalled) return NOTHING;
   const survey = { ...run, ...targets, clients, blank: await listBlankNodes(run, targets) };
   const off = selectByState(targets.nodes, "off").map(({ name }) => name);
-  if (off.length > 0) {
+  const hasDisks = (name: string) =>
+    ceph?.length !== 0 || longhorn?.nodes.some(({ metadata }) => metadata.name === name);
+  if (off.some(hasDisks)) {
     const note = `castle compares the storage system's objects with its disks once it has started ${off.join(", ")}, and stops before it removes etcd's data if they may not match.`;
     return { ...NOTHING, ...judge(findObjectRisks(source), source, [note]) };
   }
   const { risks, notes, ...found } = await checkLonghorn(survey, source);
-  const hasDisks = survey.blank.length < targets.nodes.length;
-  const others = hasDisks ? [...findObjectRisks(source), ...(await findDiskRisks(survey, source))] : [];
+  const isBlank = survey.blank.length === targets.nodes.length;
+  const others = isBlank ? [] : [...findObjectRisks(source), ...(await findDiskRisks(survey, source))];
   return { ...found, ...judge([...risks, ...others], source, notes) };
 }
 
