@@ -33,7 +33,7 @@ describe("Longhorn", () => {
     const { edited, notes } = await check({ backup, files: { ...intact, [B]: onDisk(B, folders) } });
     expect(edited[`${REPLICA}0`]).toBeUndefined();
     expect(edited[`${REPLICA}1`]).toMatchObject(FAILED);
-    expect(edited["longhorn.io/engines/e"].status.replicaModeMap).toEqual({});
+    expect(edited["longhorn.io/engines/e"].status.replicaModeMap).toBeNull();
     expect(notes).toEqual([expect.stringContaining(`home/photos on ${B}`)]);
   });
 

@@ -124,7 +124,7 @@ function moveTo(where: ReplicaFolder["place"], healthyAt: string): ObjectEdit[1]
   };
 }
 
-/** A replica that the engine's former status calls healthy would get its `healthyAt` back. */
+/** A replica that the engine's former status calls healthy would get its `healthyAt` back. An empty map would fail them all. */
 function editReplicas(
   { engines }: LonghornVolume,
   replicas: readonly Replica[],
@@ -132,7 +132,7 @@ function editReplicas(
 ): ObjectEdit[] {
   if (replicas.length === 0) return [];
   const keys = replicas.map(({ key }) => key);
-  return [...editAll(keys, fields), ...editAll(engines, { "status.replicaModeMap": {} })];
+  return [...editAll(keys, fields), ...editAll(engines, { "status.replicaModeMap": null })];
 }
 
 /** The engine refuses replicas of another size. */
