@@ -143,6 +143,13 @@ describe("Longhorn", () => {
     expect(refusals).toMatchObject([{ message: expect.stringContaining(`cannot ${verb} Longhorn's`) }]);
   });
 
+  it("an object that an earlier restore has shortened can grow again", async () => {
+    const status = { conditions: [{ type: "Scheduled", status: "True" }] };
+    const volume = { metadata: { name: "v" }, spec: { size: "1" }, status };
+    const { edited } = await check({ backup: { ...backup, "longhorn.io/volumes/v": volume }, files: intact });
+    expect(edited["longhorn.io/volumes/v"].spec.size).toBe(String(2 ** 30));
+  });
+
   it("a standby volume must still be one", async () => {
     const volume = {
       metadata: { name: "v" },

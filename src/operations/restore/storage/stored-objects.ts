@@ -27,7 +27,7 @@ export function readStored<T extends object>(
 
 /**
  * The edited values by their keys. Each keeps its length, so that no record of the database moves: an object that grows
- * gives up its `managedFields`.
+ * gives up its `managedFields`. Those do not come back, so after an earlier restore it gives up its conditions, which do.
  * @returns undefined if that is not enough
  */
 export function encodeEdits(
@@ -39,7 +39,8 @@ export function encodeEdits(
     const value = values.get(key) ?? keys.get(key)?.value ?? Buffer.from("{}");
     let object = JSON.parse(value.toString());
     for (const [path, field] of Object.entries(fields)) object = setAt(object, path, field);
-    const encoded = [object, omitAt(object, "metadata.managedFields")]
+    const shorter = omitAt(object, "metadata.managedFields");
+    const encoded = [object, shorter, omitAt(shorter, "status.conditions")]
       .map((one) => Buffer.from(JSON.stringify(one)))
       .find(({ length }) => length <= value.length);
     if (encoded === undefined) return undefined;
