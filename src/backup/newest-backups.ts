@@ -32,7 +32,7 @@ export interface NewestBackups {
 
 /**
  * Reads from the newest backup until it has found enough of the reader's own. Without those, it reads every origin.
- * @param place with a storage from `cacheReads`
+ * @param place for claims, with a storage from `cacheReads`
  */
 export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<NewestBackups> {
   const { reader, now, count, forClaims = false, select } = search;

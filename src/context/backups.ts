@@ -6,7 +6,7 @@ import { createFolderStorage } from "../backup/storage/folder.ts";
 import { cacheReads } from "../backup/storage/listed-files.ts";
 import { createS3Storage, parseS3Address } from "../backup/storage/s3/s3.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
-import { readBackups, type StoredBackup } from "../backup/stored-backups.ts";
+import type { StoredBackup } from "../backup/stored-backups.ts";
 import type { BackupsExamination } from "../doctor/examination.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
@@ -119,13 +119,17 @@ export async function findBackup(
     argument: from === undefined ? name : `${name} --from ${from}`,
   });
   if (backup !== "newest") return found(backup);
-  const stored = await readBackups(storage, castle.name, 0);
-  const selectable = selectBackups(context, stored);
-  const [newest] = preferOwnBackups(context, selectable, await readClusterId(context));
-  if (stored[0] !== undefined && !selectable.includes(stored[0])) {
-    const message = `${stored[0].name} does not count as the newest backup: it is from a lab, or dated in the future`;
-    context.report({ type: "warning", message, hint: "to use it, specify its name" });
-  }
+  const search = await prepareSearch(context);
+  const select = (stored: readonly StoredBackup[]) => {
+    const preferred = search.select(stored);
+    if (stored[0] !== undefined && preferred.every(({ name }) => name !== stored[0]?.name)) {
+      const message = `${stored[0].name} does not count as the newest backup: it is from a lab, or dated in the future`;
+      context.report({ type: "warning", message, hint: "to use it, specify its name" });
+    }
+    return preferred;
+  };
+  const place = { storage, castle: castle.name };
+  const [newest] = (await readNewestBackups(place, { ...search, select, count: 0 })).backups;
   if (newest !== undefined) return found(newest.name);
   throw new CastleError("backup/not-found", {
     message: `${storage.description} has no backup of cluster ${castle.name}`,

@@ -9,7 +9,7 @@ import { formatOrigin, readBackups } from "../backup/stored-backups.ts";
 import { recallVolumes } from "../operations/change/volume-record.ts";
 import { deriveRecipient, generateKey } from "../secrets/age.ts";
 import { writeBackup } from "../volumes/write-backup.ts";
-import { listWithinTimeout, openBackupStorage } from "./backups.ts";
+import { findBackup, listWithinTimeout, openBackupStorage } from "./backups.ts";
 import { examineData } from "./examination.ts";
 
 beforeEach(createRoot);
@@ -114,6 +114,12 @@ it("lists all backups of a year, although the requests together take longer than
   });
   const { context, names } = await open(365, { wait: () => vi.advanceTimersByTime(20) });
   expect(await listWithinTimeout(context)).toMatchObject({ backups: names.map((name) => ({ name })) });
+});
+
+it("finds the newest backup without reading the others", async () => {
+  const { context, names, seen } = await open(30, { isVerified: () => true });
+  expect((await findBackup(context, "newest", undefined)).name).toBe(names[0]);
+  expect(seen.reads).toEqual([`${names[0]}.origin.json`]);
 });
 
 it("warns if the newest backup's volumes cannot be recalled", async () => {

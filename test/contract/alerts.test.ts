@@ -55,9 +55,10 @@ describe.skipIf(found === undefined)("alerts with Prometheus, Alertmanager and n
     });
     const monitorOutside = await serveOnLoopback((_request, response) => response.end("OK"));
     const castle = monitor(
-      `heartbeat: "\${BEAT}"\n  receivers: { ntfy: { url: "\${URL}", token: "\${TOKEN}" } }`,
+      `heartbeat: { url: "\${BEAT}", token: "\${BEAT_TOKEN}" }\n  receivers: { ntfy: { url: "\${URL}", token: "\${TOKEN}" } }`,
       {
         BEAT: `${monitorOutside.url}/beat`,
+        BEAT_TOKEN: "hunter2",
         URL: `${ntfy.url}/family`,
         TOKEN: ntfy.token,
       },
@@ -83,7 +84,7 @@ describe.skipIf(found === undefined)("alerts with Prometheus, Alertmanager and n
     expect(await checkPrometheus(prometheus, true)).toEqual({ hosts: ["127.0.0.1"] });
     failure = undefined;
     const beats = monitorOutside.requests.length;
-    expect(beats).toBeGreaterThan(0);
+    expect(monitorOutside.requests[0]).toMatchObject({ method: "POST", headers: { authorization: "Bearer hunter2" } });
     expect(await runTest(castle, alertmanager)).toMatchObject([
       { name: "ntfy", state: "accepted" },
       { name: "heartbeat", state: "accepted" },

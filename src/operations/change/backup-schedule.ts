@@ -250,7 +250,8 @@ export async function readGivenAccess(
   stored: S3Access | undefined,
 ): Promise<S3Access> {
   const timeout = AbortSignal.timeout(S3_TIMEOUT_MS);
-  const storage = openBackupStorage({ ...context, signal: AbortSignal.any([context.signal, timeout]) });
+  const signal = AbortSignal.any([context.signal, timeout]);
+  const storage = openBackupStorage({ ...context, signal }, undefined, S3_TIMEOUT_MS);
   if (!("s3" in storage.location)) throw new Error("the spec allows a schedule only with S3");
   const { endpoint, credentials, authorityFile } = storage.location.s3;
   const { region, accessKey, secretKey, sessionToken } = credentials;

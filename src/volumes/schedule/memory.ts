@@ -2,7 +2,7 @@ const MIB = 1024 ** 2;
 /** What the CronJobs of earlier releases request, and the step in which a request grows. */
 export const MEMORY_STEP_MIB = 128;
 /** The program without a snapshot. */
-const BASE_MIB = 160;
+const BASE_MIB = 192;
 /** The snapshot, its index, and the backup's file, which is as large if the data cannot be compressed. */
 const SNAPSHOT_FACTOR = 2.2;
 /** Room for etcd to grow until the next `castle up`. */
