@@ -64,7 +64,8 @@ export async function openBackupHistory(
     const known = place === undefined ? unreachable.get(castle) : undefined;
     if (known !== undefined) throw known;
     const signal = abortAfter(context.signal, timeout);
-    const attempt = async (access: CastleContext) => work(openBackupStorage({ ...access, signal }, place, timeout));
+    const attempt = async (access: CastleContext) =>
+      work(openBackupStorage({ ...access, signal }, place, timeout));
     const done = stored === withoutKey ? attempt(context) : attempt(context).catch(() => attempt(stored));
     return interruptible(signal, done).catch((error: unknown) => {
       if (!signal.aborted || context.signal.aborted) throw error;

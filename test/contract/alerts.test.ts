@@ -84,7 +84,10 @@ describe.skipIf(found === undefined)("alerts with Prometheus, Alertmanager and n
     expect(await checkPrometheus(prometheus, true)).toEqual({ hosts: ["127.0.0.1"] });
     failure = undefined;
     const beats = monitorOutside.requests.length;
-    expect(monitorOutside.requests[0]).toMatchObject({ method: "POST", headers: { authorization: "Bearer hunter2" } });
+    expect(monitorOutside.requests[0]).toMatchObject({
+      method: "POST",
+      headers: { authorization: "Bearer hunter2" },
+    });
     expect(await runTest(castle, alertmanager)).toMatchObject([
       { name: "ntfy", state: "accepted" },
       { name: "heartbeat", state: "accepted" },

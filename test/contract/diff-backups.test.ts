@@ -85,7 +85,11 @@ async function addBackups(storage: BackupStorage, now: Date): Promise<void> {
     const name = backupFileName({ castle: "home", taken: new Date(now.getTime() - hours * 3_600_000) });
     const volumes = { held: hours === 1 ? [] : [claim], missing: [], foreign: [], disks: [] };
     await storage.write(name, Buffer.from("backup"));
-    for (const [file, content] of formatSidecars(name, { cluster: "1", hypervisor: "proxmox:192.0.2.2" }, volumes))
+    for (const [file, content] of formatSidecars(
+      name,
+      { cluster: "1", hypervisor: "proxmox:192.0.2.2" },
+      volumes,
+    ))
       await storage.write(file, content);
   }
 }
