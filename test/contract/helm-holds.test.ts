@@ -7,6 +7,7 @@ import { objectPath } from "../../src/kubernetes/model/kind.ts";
 import { isReady } from "../../src/kubernetes/model/meta.ts";
 import { find, list, remove } from "../../src/kubernetes/model/read.ts";
 import { Deployments } from "../../src/kubernetes/model/workload.ts";
+import { patchObject } from "../../src/kubernetes/model/write.ts";
 import { deployment, HelmCluster } from "../fixtures/helm-cluster.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import {
@@ -122,17 +123,22 @@ describe.skipIf(!canRunLab)("HelmReleases in a new cluster", { timeout: 600_000 
       ...applications,
       retrying: [app(CHART, { install: RETRY, upgrade: RETRY })],
       suspended: [app(CHART, { suspend: true })],
+      unwanted: [app([deployment({ claims: [] })])],
     });
-    await waitForRetries(names);
+    await waitForRetries([...names, "unwanted"]);
     // A storage driver in the same release would run.
     expect(await list(cluster.api, Deployments, { namespace: "retries", signal })).toHaveLength(1);
     expect(await cluster.readCondition("plain", "Released")).toMatch(/^False .*app/);
   });
 
   it("say how to delete one that Flux would not uninstall", async () => {
-    const path = `${objectPath(HelmReleases, { namespace: "plain", name: "plain" })}?dryRun=All`;
-    const { status, body } = await open().api.call({ method: "DELETE", path });
+    const { api } = open();
+    const key = { namespace: "unwanted", name: "unwanted", signal };
+    const { status, body } = await api.call({ method: "DELETE", path: objectPath(HelmReleases, key) });
     expect([status, JSON.stringify(body)]).toEqual([403, expect.stringContaining("spec.suspend")]);
+    await patchObject(api, HelmReleases, key, { spec: { suspend: true } });
+    await open().push({ unwanted: [] });
+    await expect.poll(() => find(api, HelmReleases, key), EVENTUALLY).toBeUndefined();
   });
 
   it("keep their claims while the pods are not ready after the last hold, even if Flux creates them later", async () => {
