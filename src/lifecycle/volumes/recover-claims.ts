@@ -144,9 +144,10 @@ export function notRestoredError(
       ? "To go on without the backup's data, add the claim to backup.volumes.exclude"
       : `To keep the current data instead: castle volumes restore ${formatClaim(overwritten.claim)} --cancel`;
   const next = `castle up${overwritten === undefined ? "" : " --yes"}`;
-  const fix = /^(?:backup\/|secrets\/|volume\/(?:disk-full|not-restored))/.test(cause.code)
-    ? cause.hint
-    : undefined;
+  const hasFix =
+    /^(?:backup\/|secrets\/|volume\/(?:disk-full|not-restored))/.test(cause.code) ||
+    cause.details["webhook"] !== undefined;
+  const fix = hasFix ? cause.hint : undefined;
   return new CastleError("volume/not-restored", {
     message: `The pods of ${claims.join(", ")} wait for their data. ${reason}`,
     hint:
