@@ -105,6 +105,10 @@ backup: { volumes: { include: ["*/*"] } }
     await pg.insert(28);
     await expect.poll(() => pg.readRows("replica"), DATABASE_READY).toBe("1,2,3,4,15,16,17,28");
     expect(await pg.listArchive()).toMatchObject(archive);
+    // With other compressions, barman-cloud would prefer such a file to the complete segment.
+    expect(
+      Object.keys(await pg.listArchive()).filter((key) => key.includes(".partial") && !(key in archive)),
+    ).toEqual([]);
     expect(await pg.recoverRows()).toBe("1,2,3,4,15,16,17,18");
   });
 });

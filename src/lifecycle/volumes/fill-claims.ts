@@ -1,5 +1,7 @@
 import { ignoreFailure } from "../../errors/failure.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
+import { CLAIM_ROLE } from "../../volumes/claims/base-backup.ts";
+import { reserveTimeline } from "../../volumes/claims/new-timeline.ts";
 import { type Copy, writeContent } from "../../volumes/claims/volume-content.ts";
 import { readTimeline } from "../../volumes/claims/wal-archive.ts";
 import { updateRecovery } from "../../volumes/holds.ts";
@@ -62,9 +64,7 @@ export async function fill(session: FillSession, member: Member, copy: Copy): Pr
         signal,
       );
   };
-  const database = findDatabase(recovery.saved.claim.metadata);
-  const timeline =
-    database === undefined ? undefined : await readTimeline(api, parseHeldClaim({ claim: database }), signal);
+  const timeline = await chooseTimeline(session, member, copy);
   await writeContent(session, mounted, { copy, nested, onSwap, timeline });
   session.results.push({
     claim,
@@ -78,4 +78,16 @@ export async function fill(session: FillSession, member: Member, copy: Copy): Pr
       message: `${formatClaim(claim)} was restored on ${mounted.node}. Its volume has no node affinity, so a pod on another node finds an empty folder`,
       hint: `select ${mounted.node} in its workload`,
     });
+}
+
+async function chooseTimeline(
+  { api, signal }: RecoverySession,
+  { recovery }: Member,
+  { repository }: Copy,
+): Promise<number | undefined> {
+  const { metadata } = recovery.saved.claim;
+  const database = findDatabase(metadata);
+  if (database === undefined || metadata.labels[CLAIM_ROLE] !== "PG_DATA") return undefined;
+  const latest = await readTimeline(api, parseHeldClaim({ claim: database }), signal);
+  return reserveTimeline(repository, database, latest);
 }

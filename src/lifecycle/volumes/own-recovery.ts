@@ -2,7 +2,7 @@ import type { WalArchive } from "../../backup/contents.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { Api } from "../../kubernetes/model/read.ts";
 import { tryPoll } from "../../support/poll.ts";
-import { RECOVERY_GUIDE, readRecovery } from "../../volumes/claims/wal-archive.ts";
+import { RECOVERY_GUIDE, RESTORE_FROM, readRecovery } from "../../volumes/claims/wal-archive.ts";
 import { type Claim, formatClaim } from "../../volumes/layout.ts";
 import type { RecoverySession } from "./recover-group.ts";
 
@@ -31,26 +31,31 @@ export async function awaitOwnRecovery(
   { cluster, claim, archive }: LostDatabase,
 ): Promise<void> {
   const [name, restore] = [formatClaim(cluster), `castle volumes restore ${formatClaim(claim)}`];
-  if (archive.defect !== undefined)
-    throw new CastleError("volume/not-restored", {
-      message: `The WAL archive ${archive.name} of the database ${name} may be older than castle's backup: ${archive.defect}`,
-      hint: `to get castle's backup, which leaves the archive as it is: ${restore}`,
-    });
-  let { obstacle } = archive;
+  let found: Awaited<ReturnType<typeof readRecovery>>;
   let isApplied = false;
   void startAfter.then(() => (isApplied = true));
   const check = async () => {
     const isFinal = isApplied;
-    const found = await readRecovery(api, cluster, archive.name, signal);
-    obstacle = (found ?? archive).obstacle;
-    if (obstacle === undefined || (found !== undefined && isFinal)) return true;
+    found = await readRecovery(api, cluster, archive, signal);
+    if (found !== undefined && (isFinal || (found.defect ?? found.obstacle) === undefined)) return true;
     report({ type: "progress", id: "recover-claims", message: `waiting for the Cluster ${name}` });
     return undefined;
   };
-  await tryPoll(check, { interval: POLL_INTERVAL_MS, timeout, startAfter, signal });
-  if (obstacle === undefined) return;
-  throw new CastleError("volume/not-restored", {
-    message: `The database ${name} would not recover from its WAL archive ${archive.name}: ${obstacle}`,
-    hint: `to get castle's older backup: ${restore}. To get the newest data, let the Cluster recover from that archive; see ${RECOVERY_GUIDE}`,
-  });
+  const exists = await tryPoll(check, { interval: POLL_INTERVAL_MS, timeout, startAfter, signal });
+  const { defect, obstacle } = found ?? archive;
+  if (defect !== undefined)
+    throw new CastleError("volume/not-restored", {
+      message: `The WAL archive ${archive.name} of the database ${name} may be older than castle's backup: ${defect}`,
+      hint: `to get castle's backup, which leaves the archive as it is: ${restore}. To use the archive anyway, annotate the Cluster with ${RESTORE_FROM}=archive`,
+    });
+  if (obstacle !== undefined)
+    throw new CastleError("volume/not-restored", {
+      message: `The database ${name} would not recover from its WAL archive ${archive.name}: ${obstacle}`,
+      hint: `to get castle's older backup: ${restore}. To get the newest data, let the Cluster recover from that archive; see ${RECOVERY_GUIDE}`,
+    });
+  if (exists === undefined)
+    report({
+      type: "warning",
+      message: `The Cluster ${name} does not exist yet. Without its former bootstrap.recovery, it would start empty`,
+    });
 }

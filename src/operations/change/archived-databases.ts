@@ -5,7 +5,7 @@ import {
   describeOwnRecovery,
   NO_RECOVERY,
   RECOVERY_GUIDE,
-  RESTORE_ANNOTATION,
+  RESTORE_FROM,
 } from "../../volumes/claims/wal-archive.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import type { Decision } from "./decide-restores.ts";
@@ -41,10 +41,10 @@ export function refuseUnrecoverable(decisions: readonly Decision[]): readonly Ca
     const fix =
       defect === undefined
         ? `let the Cluster recover from that archive; see ${RECOVERY_GUIDE}`
-        : "let CloudNativePG archive its WAL and complete a Backup";
+        : `fix that, or annotate the Cluster with ${RESTORE_FROM}=archive if the archive is safe and current`;
     return new CastleError("volume/not-restored", {
-      message: `This would destroy the database ${database}, which would not recover from its WAL archive ${name}: ${defect ?? obstacle}`,
-      hint: `${fix}. To use castle's backup instead, annotate the Cluster with ${RESTORE_ANNOTATION}: "true", and run castle backup`,
+      message: `This would destroy the database ${database}, which may not recover from its WAL archive ${name}: ${defect ?? obstacle}`,
+      hint: `${fix}. To use castle's backup instead, annotate the Cluster with ${RESTORE_FROM}=backup, and run castle backup`,
       details: { claims: claims.map(({ claim }) => claim) },
     });
   });

@@ -37,4 +37,9 @@ describe("a claim that is created before Argo CD's first sync", () => {
     expect(protect(metadata).claim.metadata).toMatchObject(metadata);
     expect(protect(metadata).claim.metadata.annotations).not.toHaveProperty([OPTIONS]);
   });
+
+  it("keeps the owner's own option, which castle must not remove later", () => {
+    const annotations = { [OPTIONS]: "Prune=false" };
+    expect(protect({ labels: INSTANCE, annotations }).claim.metadata.annotations).toEqual(annotations);
+  });
 });

@@ -42,7 +42,7 @@ export function protectFromPruning(saved: SavedClaim): SavedClaim {
     (key) => key in metadata.annotations || key in metadata.labels,
   );
   // The label stays, because operators find their claims by it.
-  if (INSTANCE in labels && !hasOtherMark) {
+  if (INSTANCE in labels && !hasOtherMark && !annotations[SYNC_OPTIONS]?.includes("Prune=")) {
     annotations[SYNC_OPTIONS] = [NO_PRUNE, annotations[SYNC_OPTIONS] ?? []].flat().join(",");
     annotations[PROTECTED] = "true";
   }

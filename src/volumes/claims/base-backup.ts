@@ -41,6 +41,9 @@ export async function listDatabases(
     const pods = all.filter(
       ({ metadata }) => `${metadata.namespace}/${metadata.labels["cnpg.io/cluster"]}` === name,
     );
+    // While the operator creates or recovers it, its files are no database, and would hide the last good backup.
+    if (claims.every(({ request }) => request.metadata.annotations["cnpg.io/pvcStatus"] === "initializing"))
+      return { claims, primary: undefined };
     if (pods.length === 0 || claims.some(({ claim }) => hooked.has(claim))) return [];
     if (claims.some(isTablespace) && claims.every(isOnDataDisk)) return [];
     return {

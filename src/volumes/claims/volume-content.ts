@@ -198,7 +198,7 @@ interface Write {
   readonly nested: readonly (NestedFolder & { readonly isRestored: boolean })[];
   /** Is called before the old content is touched. */
   readonly onSwap: () => Promise<void>;
-  /** Set for a claim of a CloudNativePG cluster: the last timeline that is known to be in use. */
+  /** Set for a claim of a CloudNativePG cluster: the timeline that it begins, unless its archive has that. */
   readonly timeline?: number | undefined;
 }
 

@@ -37,6 +37,7 @@ function recoverFrom(external: object, recovery = {}) {
 }
 
 const fromOwn = { barmanObjectStore: { ...STORE, serverName: "pg" } };
+const at = (endpointURL: string) => ({ spec: { backup: { barmanObjectStore: { ...STORE, endpointURL } } } });
 const plugin = (parameters: object, more = {}) => ({ name: PLUGIN, parameters, ...more });
 
 it.each([
@@ -63,6 +64,7 @@ it.each([
   [{}, SKIP_CHECK, NO_RECOVERY],
   [recoverFrom(fromOwn), SKIP_CHECK, undefined],
   [recoverFrom({ plugin: plugin({ barmanObjectName: "read" }) }), SKIP_CHECK, undefined],
+  [recoverFrom(fromOwn, { volumeSnapshots: {} }), SKIP_CHECK, expect.stringContaining("VolumeSnapshot")],
   [recoverFrom(fromOwn), {}, "its Cluster needs a new serverName to archive to"],
   // Without a serverName, the operator takes the name of the external cluster.
   [
@@ -86,7 +88,15 @@ it.each([
   [{ backup: { status: { phase: "failed" } } }, /no completed Backup/],
   [{ backup: { status: { ...completed, serverName: "former" } } }, /no completed Backup/],
   [{ backup: { spec: { cluster: { name: "pg" }, method: "volumeSnapshot" } } }, /no completed Backup/],
+  [at("http://minio:9000"), /server in this cluster/],
+  [at("https://garage.storage.svc.cluster.local"), /server in this cluster/],
   [{ status: { timelineID: 100 } }, /no completed Backup/],
 ])("does not trust an archive that may lack the current data: %#", async (state, defect) => {
   expect((await read(state))?.defect).toMatch(defect);
+  const annotations = { "castle.dev/restore-from": "archive" };
+  expect((await read({ ...state, annotations }))?.defect).toBeUndefined();
+});
+
+it.each(["https://s3.example.org", "http://192.168.1.5:9000"])("trusts a server at %s", async (url) => {
+  expect(await read(at(url))).toMatchObject({ defect: undefined });
 });

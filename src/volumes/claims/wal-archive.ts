@@ -17,7 +17,7 @@ import type { Claim } from "../layout.ts";
 import { findDatabase } from "../selection.ts";
 import { TIMELINE_STEP } from "./new-timeline.ts";
 
-const storeShape = z.object({ destinationPath: text, serverName: text });
+const storeShape = z.object({ destinationPath: text, serverName: text, endpointURL: text });
 const pluginShape = z.object({
   name: text,
   enabled: z.boolean().default(true),
@@ -26,17 +26,19 @@ const pluginShape = z.object({
 });
 /** The operator has an archiver of its own, and takes one from a plugin. */
 const archiverShape = z.object({ barmanObjectStore: storeShape.optional(), plugin: pluginShape.optional() });
+const recoveryShape = z.object({
+  source: text,
+  recoveryTarget: z.looseObject({}).optional(),
+  backup: z.unknown().optional(),
+  volumeSnapshots: z.unknown().optional(),
+});
 
 const Clusters = defineKind("postgresql.cnpg.io/v1", "Cluster", {
   spec: z.object({
     instances: count,
     backup: archiverShape.prefault({}),
     plugins: listOf(pluginShape),
-    bootstrap: z
-      .object({
-        recovery: z.object({ source: text, recoveryTarget: z.looseObject({}).optional() }).optional(),
-      })
-      .prefault({}),
+    bootstrap: z.object({ recovery: recoveryShape.optional() }).prefault({}),
     externalClusters: listOf(archiverShape.extend({ name: text })),
     replica: z.object({ enabled: flag }).prefault({}),
   }),
@@ -52,8 +54,8 @@ const ObjectStores = defineKind("barmancloud.cnpg.io/v1", "ObjectStore", {
 type Cluster = ObjectOf<typeof Clusters>;
 type Stores = readonly ObjectOf<typeof ObjectStores>[];
 
-/** On a Cluster: the owner wants castle's backup, and not a recovery from the archive. */
-export const RESTORE_ANNOTATION = "castle.dev/restore";
+/** On a Cluster: `backup` for castle's backup, or `archive` for the archive even if castle cannot tell that it is current. */
+export const RESTORE_FROM = "castle.dev/restore-from";
 export const RECOVERY_GUIDE = '"Databases with a WAL archive" in docs/volume-backups.md';
 export const NO_RECOVERY = "its Cluster has no bootstrap.recovery";
 
@@ -67,15 +69,15 @@ export async function readArchives(
   const stores = (await listIfServed(api, ObjectStores, { signal })) ?? [];
   const backups = (await listIfServed(api, Backups, { signal })) ?? [];
   const describe = (cluster: Cluster): WalArchive | undefined => {
-    const name = nameDestination(cluster, stores);
+    const { name, endpoint = "" } = findDestination(cluster, stores) ?? {};
     // A replica cluster follows its source, and writes no WAL of its own.
     if (name === undefined || cluster.spec.replica.enabled) return undefined;
     return {
       name,
       instances: cluster.spec.instances,
-      defect: findDefect(cluster, name, backups),
+      defect: trustsArchive(cluster) ? undefined : findDefect(cluster, { name, endpoint }, backups),
       obstacle: findObstacle(cluster, name, stores),
-      ...(cluster.metadata.annotations[RESTORE_ANNOTATION] === "true" && { isBypassed: true }),
+      ...(cluster.metadata.annotations[RESTORE_FROM] === "backup" && { isBypassed: true }),
     };
   };
   return new Map(clusters.map((cluster) => [formatId(cluster), describe(cluster)]));
@@ -96,11 +98,18 @@ export async function addArchives(
 }
 
 /** What the Cluster would do now without its claims. Undefined: it does not exist. */
-export async function readRecovery(api: Api, key: Claim, archive: string, signal: AbortSignal) {
+export async function readRecovery(api: Api, key: Claim, archive: WalArchive, signal: AbortSignal) {
   const cluster = await find(api, Clusters, { ...key, signal });
   if (cluster === undefined) return undefined;
   const stores = (await listIfServed(api, ObjectStores, { namespace: key.namespace, signal })) ?? [];
-  return { obstacle: findObstacle(cluster, archive, stores) };
+  return {
+    defect: trustsArchive(cluster) ? undefined : archive.defect,
+    obstacle: findObstacle(cluster, archive.name, stores),
+  };
+}
+
+function trustsArchive({ metadata }: Cluster): boolean {
+  return metadata.annotations[RESTORE_FROM] === "archive";
 }
 
 /** The last timeline that the operator has seen, or 0. */
@@ -108,34 +117,42 @@ export async function readTimeline(api: Api, key: Claim, signal: AbortSignal): P
   return (await find(api, Clusters, { ...key, signal }))?.status.timelineID ?? 0;
 }
 
-function nameDestination(cluster: Cluster, stores: Stores): string | undefined {
+function findDestination(cluster: Cluster, stores: Stores) {
   // Barman's plugin also archives without isWALArchiver.
   const plugin = cluster.spec.plugins.find(
     (one) => one.enabled && (one.isWALArchiver || "barmanObjectName" in one.parameters),
   );
-  return nameArchive(cluster, { ...cluster.spec.backup, plugin, name: cluster.metadata.name }, stores);
+  return findArchive(cluster, { ...cluster.spec.backup, plugin, name: cluster.metadata.name }, stores);
 }
 
-function join(path: string, server: string): string {
-  return `${path.replace(/\/+$/, "")}/${server}`;
-}
-
-/** For example s3://backups/postgres/pg. One archive has one name, whichever way a Cluster refers to it. */
-function nameArchive(
+/** Its name, such as s3://backups/postgres/pg, is the same whichever way a Cluster refers to it. */
+function findArchive(
   { metadata }: Cluster,
-  { barmanObjectStore: store, plugin, name }: z.infer<typeof archiverShape> & { readonly name: string },
+  { barmanObjectStore, plugin, name }: z.infer<typeof archiverShape> & { readonly name: string },
   stores: Stores,
-): string | undefined {
-  if (plugin === undefined) return store && join(store.destinationPath, store.serverName || name);
-  const { barmanObjectName = plugin.name, serverName } = plugin.parameters;
-  const found = stores.find((one) => formatId(one) === `${metadata.namespace}/${barmanObjectName}`);
-  return join(found?.spec.configuration.destinationPath ?? barmanObjectName, serverName || metadata.name);
+) {
+  const { barmanObjectName = plugin?.name, serverName } = plugin?.parameters ?? {};
+  const [store, server] =
+    plugin === undefined
+      ? [barmanObjectStore, barmanObjectStore?.serverName || name]
+      : [
+          stores.find((one) => formatId(one) === `${metadata.namespace}/${barmanObjectName}`)?.spec
+            .configuration,
+          serverName || metadata.name,
+        ];
+  const path = store?.destinationPath ?? barmanObjectName;
+  return path === undefined
+    ? undefined
+    : { name: `${path.replace(/\/+$/, "")}/${server}`, endpoint: store?.endpointURL ?? "" };
 }
+
+/** The address of a Service, such as http://minio:9000 or https://garage.storage.svc.cluster.local. */
+const SERVICE_URL = /^\w+:\/\/(?:[\w-]+|[\w.-]+\.svc(?:\.[\w.-]*)?)(?:[:/]|$)/;
 
 /** Why the archive may not lead to the database's current data. */
 function findDefect(
   cluster: Cluster,
-  archive: string,
+  archive: { readonly name: string; readonly endpoint: string },
   backups: readonly ObjectOf<typeof Backups>[],
 ): string | undefined {
   const { namespace, name, annotations } = cluster.metadata;
@@ -144,6 +161,8 @@ function findDefect(
     findCondition(cluster, "ContinuousArchiving", "True") === undefined
   )
     return "its WAL archiving does not work";
+  if (SERVICE_URL.test(archive.endpoint))
+    return "its archive is on a server in this cluster, which may lose its volume too";
   // A base backup on timeline 1 does not lead to the timeline 100 that a restore by castle has begun.
   const isCurrent = (wal: string) =>
     Math.floor(Number.parseInt(wal.slice(0, 8), 16) / TIMELINE_STEP) >=
@@ -154,7 +173,7 @@ function findDefect(
       spec.cluster.name === name &&
       spec.method !== "volumeSnapshot" &&
       phase === "completed" &&
-      (serverName === undefined || archive.endsWith(`/${serverName}`)) &&
+      (serverName === undefined || archive.name.endsWith(`/${serverName}`)) &&
       (beginWal === undefined || isCurrent(beginWal)),
   );
   return hasBase ? undefined : "no completed Backup of CloudNativePG has its current data";
@@ -165,12 +184,14 @@ function findObstacle(cluster: Cluster, archive: string, stores: Stores): string
   const { recovery } = cluster.spec.bootstrap;
   if (recovery === undefined) return NO_RECOVERY;
   const external = cluster.spec.externalClusters.find(({ name }) => name === recovery.source);
-  const source = external && nameArchive(cluster, external, stores);
+  const source = external && findArchive(cluster, external, stores)?.name;
   if (source !== archive) return `its bootstrap.recovery reads ${source ?? "another source"}`;
   if (Object.keys(recovery.recoveryTarget ?? {}).length > 0)
     return "its bootstrap.recovery has a recoveryTarget";
+  if ((recovery.backup ?? recovery.volumeSnapshots) !== undefined)
+    return "its bootstrap.recovery starts from a Backup or a VolumeSnapshot, which may be gone";
   const isChecked = cluster.metadata.annotations["cnpg.io/skipEmptyWalArchiveCheck"] !== "enabled";
-  return isChecked && nameDestination(cluster, stores) === archive
+  return isChecked && findDestination(cluster, stores)?.name === archive
     ? "its Cluster needs a new serverName to archive to"
     : undefined;
 }

@@ -131,3 +131,11 @@ describe("an endpoint with a path", () => {
     );
   });
 });
+
+it.each(["<html>Sign in</html>", "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"])(
+  "does not take %s for a bucket without backups",
+  async (body) => {
+    const { storage } = await open([[200, {}, body]]);
+    await expect(storage.list()).rejects.toThrow("did not return a complete listing");
+  },
+);

@@ -47,6 +47,11 @@ export function createS3Storage(connection: S3Connection & S3Location): BackupSt
       message: `${place.endpoint} keeps returning the same page when listing ${description}`,
       hint: "check the server's version, or choose another location: castle backup --to s3://BUCKET/PREFIX",
     });
+  const notListingError = () =>
+    new CastleError("backup/place", {
+      message: `${place.endpoint} did not return a complete listing of ${description}`,
+      hint: "check that AWS_ENDPOINT_URL_S3 is the server's S3 API, and not its console or a login page",
+    });
   return {
     description,
     location: { s3: place },
@@ -64,8 +69,14 @@ export function createS3Storage(connection: S3Connection & S3Location): BackupSt
         const { status, bytes } = await call("GET", undefined, { query });
         if (status === 404) throw missingBucketError();
         const xml = bytes.toString("utf8");
-        items.push(...parseItems(xml, listed));
         const token = elementText(xml, "NextContinuationToken");
+        // Such as the page of a proxy or a console, which must not count as a bucket without backups.
+        if (
+          !xml.includes("<ListBucket") ||
+          (token === undefined && elementText(xml, "IsTruncated") === "true")
+        )
+          throw notListingError();
+        items.push(...parseItems(xml, listed));
         if (token !== undefined && token === next) throw endlessListError();
         next = token;
       } while (next !== undefined);
