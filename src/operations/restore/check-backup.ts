@@ -58,6 +58,7 @@ export async function checkBackup(
       keys,
       backup: await readStorageObjects(keys, signal),
       live: live && (await readStorageObjects(live, signal)),
+      taken: new Date(contents.manifest.taken),
       acceptDataLoss,
     };
     return { loss, storage, detail: `${history.objects} objects from ${contents.manifest.taken}` };

@@ -10,7 +10,7 @@ import {
 
 const check = storageCastles();
 const [A, B, C] = NODES;
-const FAILED = { spec: { healthyAt: "", failedAt: "1970-01-01T00:00:00Z" } };
+const FAILED = { spec: { healthyAt: "", failedAt: expect.stringMatching(/^2/) } };
 const REPLICA = "longhorn.io/replicas/r";
 const backup = buildLonghorn([A, B]);
 const intact = { [A]: onDisk(A, { "v-00000000": {} }), [B]: onDisk(B, { "v-00000001": {} }) };
@@ -34,7 +34,7 @@ describe("Longhorn", () => {
     expect(edited[`${REPLICA}0`]).toBeUndefined();
     expect(edited[`${REPLICA}1`]).toMatchObject(FAILED);
     expect(edited["longhorn.io/engines/e"].status.replicaModeMap).toBeNull();
-    expect(notes).toEqual([expect.stringContaining(`home/photos on ${B}`)]);
+    expect(notes[0]).toContain(`home/photos on ${B}`);
   });
 
   it("open replicas are salvaged, because the restart separates them", async () => {
@@ -150,11 +150,16 @@ describe("Longhorn", () => {
     expect(edited["longhorn.io/volumes/v"].spec.size).toBe(String(2 ** 30));
   });
 
-  it("a standby volume must still be one", async () => {
+  it.each([
+    ["", { restoreRequired: true }],
+    ["vol://source", { cloneStatus: { state: "initiated" } }],
+    ["vol://source", {}],
+    ["snap://source/1", { cloneStatus: { state: "failed" } }],
+  ])("a volume that was being filled must still be: %s %j", async (dataSource, status) => {
     const volume = {
       metadata: { name: "v" },
-      spec: { size: String(2 ** 30) },
-      status: { restoreRequired: true },
+      spec: { size: String(2 ** 30), dataSource },
+      status,
     };
     const standby = { ...backup, "longhorn.io/volumes/v": volume };
     const checks = await Promise.all(
@@ -201,6 +206,7 @@ describe("Rook", () => {
   it.each([
     ["no failover", ["a", "b", "c"], undefined, 0],
     ["one failover", ["a", "b", "cd"], undefined, 0],
+    ["one failover that took two attempts", ["a", "bd", "cd"], undefined, 0],
     ["two failovers", ["a", "be", "cd"], undefined, 1],
     ["two wiped nodes", ["a", "", ""], "abc", 1],
     ["a failover that may have replaced another one than the wiped one", ["a", "b", "d"], undefined, 1],
@@ -216,11 +222,15 @@ describe("Rook", () => {
     );
   });
 
-  it("monitors on claims are compared with the current objects", async () => {
-    const ceph = buildCeph("abc", { mon: { volumeClaimTemplate: {} } });
-    const checks = await Promise.all([ceph, undefined].map((live) => check({ backup: ceph, live })));
-    expect(checks.map(({ refusals }) => refusals.length)).toEqual([0, 1]);
-  });
+  const zones = [{ name: "a", volumeClaimTemplate: {} }];
+  it.each([{ volumeClaimTemplate: {} }, { zones }, { stretchCluster: { zones } }])(
+    "monitors on claims are compared with the current objects: %j",
+    async (mon) => {
+      const ceph = buildCeph("abc", { mon });
+      const checks = await Promise.all([ceph, undefined].map((live) => check({ backup: ceph, live })));
+      expect(checks.map(({ refusals }) => refusals.length)).toEqual([0, 1]);
+    },
+  );
 
   it.each([
     [{ confirmation: "yes-really-destroy-data" }, { deletionTimestamp: "2027-01-01T00:00:00Z" }, 1],

@@ -7,7 +7,7 @@ import type { Effect } from "../../../lifecycle/effects.ts";
 import { listAdoptedDisks } from "../../../lifecycle/infrastructure/data-disks.ts";
 import type { NodeClients } from "../../../lifecycle/infrastructure/node-clients.ts";
 import { type RestoreTargets, selectByState } from "../survey-nodes.ts";
-import { readLonghornDisks } from "./longhorn-disks.ts";
+import { describeUnlistedNodes, readLonghornDisks } from "./longhorn-disks.ts";
 import { readLonghorn } from "./longhorn-objects.ts";
 import { compareLonghorn, findVolumeRisks } from "./longhorn.ts";
 import { findMayastorRisks, readMayastor } from "./mayastor.ts";
@@ -27,6 +27,7 @@ export interface StorageSource {
   readonly backup: StorageObjects;
   /** Undefined if the cluster's etcd cannot be read. */
   readonly live: StorageObjects | undefined;
+  readonly taken: Date;
   readonly acceptDataLoss: boolean;
 }
 
@@ -73,14 +74,21 @@ export async function checkStorage(
   return { ...found, ...judge([...risks, ...others], source, notes) };
 }
 
-async function checkLonghorn(survey: DiskSurvey, { keys, live, backup: { longhorn } }: StorageSource) {
+async function checkLonghorn(survey: DiskSurvey, { keys, live, taken, backup: { longhorn } }: StorageSource) {
   if (longhorn === undefined || longhorn.nodes.length === 0) return { ...NOTHING, risks: [] };
   const known = [...keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
-  const disks = await readLonghornDisks(survey, longhorn, known);
-  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn?.volumes ?? []);
+  const nodes = [...(live?.longhorn?.nodes ?? []), ...longhorn.nodes];
+  const disks = await readLonghornDisks(survey, { ...longhorn, nodes }, known);
+  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn?.volumes ?? [], taken);
   const values = encodeEdits(keys, edits);
   if (values === undefined) return { ...NOTHING, risks: [describeUnreadable("edit Longhorn's")] };
-  return { ...compared, values, unreadDisks: disks.filter(({ problem }) => problem !== undefined).length };
+  const notes = [...compared.notes, ...describeUnlistedNodes(survey, nodes)];
+  return {
+    ...compared,
+    notes,
+    values,
+    unreadDisks: disks.filter(({ problem }) => problem !== undefined).length,
+  };
 }
 
 async function listBlankNodes(run: CastleRun, { nodes }: RestoreTargets): Promise<readonly string[]> {

@@ -3,6 +3,8 @@ import type { Keys } from "../../../backup/snapshot/history.ts";
 import { flag, objectShape, text } from "../../../kubernetes/model/meta.ts";
 import { readStored, type Stored } from "./stored-objects.ts";
 
+export const DEFAULT_PATH = "/var/lib/longhorn/";
+
 const replicaShape = objectShape.extend({
   spec: z.object({
     volumeName: text,
@@ -11,12 +13,13 @@ const replicaShape = objectShape.extend({
     dataDirectoryName: text,
     /** Empty until it has all data. It stays when the replica fails. */
     healthyAt: text,
+    lastHealthyAt: text,
     failedAt: text,
     active: flag,
   }),
 });
 const volumeShape = objectShape.extend({
-  spec: z.object({ size: z.coerce.number(), dataEngine: text }),
+  spec: z.object({ size: z.coerce.number(), dataEngine: text, dataSource: text }),
   status: z
     .object({
       kubernetesStatus: z.object({ namespace: text, pvcName: text }).prefault({}),
@@ -32,9 +35,14 @@ const nodeShape = objectShape.extend({
     .object({ diskStatus: z.record(z.string(), z.looseObject({ diskUUID: text })).nullish() })
     .prefault({}),
 });
+const orphanShape = z.object({
+  spec: z.object({ nodeID: text, parameters: z.object({ DataName: text }).nullish() }),
+});
 const settingShape = objectShape.extend({ value: text });
 
 export type Replica = Stored<z.infer<typeof replicaShape>>;
+
+export type LonghornNode = Stored<z.infer<typeof nodeShape>>;
 
 export interface LonghornVolume {
   readonly key: string;
@@ -53,7 +61,10 @@ export interface LonghornVolume {
 
 export interface LonghornObjects {
   readonly volumes: readonly LonghornVolume[];
-  readonly nodes: readonly Stored<z.infer<typeof nodeShape>>[];
+  readonly nodes: readonly LonghornNode[];
+  readonly orphans: readonly z.infer<typeof orphanShape>[];
+  /** Of the disk that Longhorn gives to a new node. Undefined if that depends on the node's labels. */
+  readonly defaultPath: string | undefined;
   /** Longhorn deletes the folders that no Replica names. */
   readonly deletesOrphans: boolean;
 }
@@ -65,9 +76,16 @@ export function readLonghorn(keys: Keys): LonghornObjects | undefined {
   const engines = readStored(keys, "longhorn.io/engines", engineShape);
   const nodes = readStored(keys, "longhorn.io/nodes", nodeShape);
   const settings = readStored(keys, "longhorn.io/settings", settingShape);
-  if (!volumes || !replicas || !engines || !nodes || !settings) return undefined;
+  const orphans = readStored(keys, "longhorn.io/orphans", orphanShape);
+  if (!volumes || !replicas || !engines || !nodes || !settings || !orphans) return undefined;
+  const getSetting = (name: string) => settings.find(({ metadata }) => metadata.name === name)?.value;
   return {
     nodes,
+    orphans,
+    defaultPath:
+      getSetting("create-default-disk-labeled-nodes") === "true"
+        ? undefined
+        : getSetting("default-data-path") || DEFAULT_PATH,
     volumes: volumes.map(
       ({ key, metadata: { name }, spec, status: { kubernetesStatus: pvc, ...status } }) => ({
         key,
@@ -75,7 +93,10 @@ export function readLonghorn(keys: Keys): LonghornObjects | undefined {
         claim: pvc.pvcName === "" ? name : `${pvc.namespace}/${pvc.pvcName}`,
         size: spec.size,
         isV2: spec.dataEngine === "v2",
-        isBeingFilled: status.restoreRequired || status.cloneStatus.state === "initiated",
+        isBeingFilled:
+          status.restoreRequired ||
+          (/^(vol|snap):/.test(spec.dataSource) &&
+            ["", "initiated", "failed"].includes(status.cloneStatus.state)),
         replicas: replicas.filter((one) => one.spec.volumeName === name && !one.metadata.deletionTimestamp),
         engines: engines.flatMap((one) => (one.spec.volumeName === name ? one.key : [])),
       }),

@@ -1,7 +1,7 @@
 /* Makes the objects of one Longhorn volume match its folders: docs/decisions/restore-and-storage-systems.md. */
-import { posix } from "node:path";
-import type { ReplicaFolder } from "./longhorn-disks.ts";
-import { isHealthy, type LonghornVolume, type Replica } from "./longhorn-objects.ts";
+import { type LonghornDisk, listPaths, type ReplicaFolder } from "./longhorn-disks.ts";
+import { describeFolders, isNamed, isSamePath, type SortedFolders } from "./longhorn-folders.ts";
+import { isHealthy, type LonghornObjects, type LonghornVolume, type Replica } from "./longhorn-objects.ts";
 import type { ObjectEdit } from "./stored-objects.ts";
 
 export interface VolumeRepair {
@@ -9,54 +9,49 @@ export interface VolumeRepair {
   readonly outcome: "kept" | "empty" | "faulted";
   readonly edits: readonly ObjectEdit[];
   readonly notes: readonly string[];
+  /** The folders that the owner may still need, and that Longhorn may take for orphans. */
+  readonly spared: readonly ReplicaFolder[];
 }
 
-/** As in Longhorn's salvage. */
-const SAME_WRITE_SECONDS = 5;
 const LUKS_HEADER_BYTES = 16 * 1024 ** 2;
-/** A failure time that no salvage takes for one of the last. */
-const LONG_AGO = "1970-01-01T00:00:00Z";
 
 const STOPPED = { "spec.desireState": "stopped", status: { currentState: "stopped" } };
-/** Without `healthyAt`, Longhorn neither starts nor salvages it. It rebuilds it from another one. */
-const FAILED = { ...STOPPED, "spec.healthyAt": "", "spec.failedAt": LONG_AGO };
 const NOWHERE = { nodeID: "", diskID: "", diskPath: "", dataDirectoryName: "" };
 
-/** @param hasUnreadDisks further folders may exist */
 export function repairVolume(
   volume: LonghornVolume,
-  folders: readonly ReplicaFolder[],
-  hasUnreadDisks: boolean,
+  folders: SortedFolders,
+  objects: LonghornObjects,
+  disks: readonly LonghornDisk[],
 ): VolumeRepair {
   const { claim, replicas } = volume;
-  const current = selectCurrent(volume, folders);
-  const [newest] = current;
-  const [spare] = replicas.toSorted((one, other) => Number(other.spec.active) - Number(one.spec.active));
-  if (newest === undefined || spare === undefined) {
-    if (hasUnreadDisks || folders.length > 0)
-      return { outcome: "faulted", edits: editReplicas(volume, replicas, FAILED), notes: [] };
-    const isUnused = replicas.every(({ spec }) => spec.healthyAt === "" && spec.failedAt === "");
-    return {
-      outcome: isUnused ? "kept" : "empty",
-      edits: editReplicas(volume, replicas, moveTo(NOWHERE, "")),
-      notes: [],
-    };
-  }
+  const { current, recent } = folders;
+  const newest = current.find((folder) => hasDisk(objects, folder)) ?? current[0];
+  // Longhorn deletes a replica that is not active.
+  const active = replicas.filter(({ spec }) => spec.active);
+  if (newest === undefined || active.length === 0) return repairWithoutFolder(volume, folders, disks);
   const kept = replicas.filter((one) => isHealthy(one) && current.some((folder) => isNamed(folder, one)));
-  const revived = kept.length > 0 ? undefined : (replicas.find((one) => isNamed(newest, one)) ?? spare);
+  const revived = kept.length > 0 ? undefined : (active.find((one) => isNamed(newest, one)) ?? active[0]);
+  const used = revived ? [newest] : current.filter((folder) => kept.some((one) => isNamed(folder, one)));
+  const lacksDisk = revived !== undefined && !hasDisk(objects, newest);
+  const spared = lacksDisk
+    ? recent.filter((folder) => folder !== newest)
+    : [...folders.doubtful, ...folders.recreated];
   const failed = replicas.filter((one) => !kept.includes(one) && one !== revived);
-  const edits = editReplicas(volume, failed, FAILED);
+  const edits = failReplicas(
+    volume,
+    failed,
+    (one) => !isRead(disks, one) || [...used, ...spared].some((folder) => isNamed(folder, one)),
+  );
   const notes: string[] = [];
   if (revived !== undefined) {
-    edits.push(
-      ...editReplicas(
-        volume,
-        [revived],
-        moveTo(newest.place, new Date(1000 * newest.modified).toISOString()),
-      ),
-    );
+    const healthyAt = new Date(1000 * newest.modified).toISOString();
+    edits.push(...editReplicas(volume, [revived], moveTo(newest.place, healthyAt)));
+    const { diskPath, nodeID } = newest.place;
     notes.push(
-      `None of the backup's Longhorn replicas of ${claim} is current. It keeps its data from ${describeFolder(newest)}.`,
+      lacksDisk
+        ? `The data of ${claim} is in ${describeFolders(used)}, on a disk that the backup lacks. The volume starts only after you add the disk ${diskPath} to Longhorn's node ${nodeID}, with exactly that path.`
+        : `None of the backup's Longhorn replicas of ${claim} is current. It keeps its data from ${describeFolders(used)}.`,
     );
   } else if (failed.some(isHealthy)) {
     const nodes = failed.filter(isHealthy).map(({ spec }) => spec.nodeID);
@@ -65,7 +60,7 @@ export function repairVolume(
     );
   }
   // Open replicas stop at different writes when the nodes restart. Longhorn knows that only of volumes that were attached.
-  if (kept.length > 1 && current.some(({ meta }) => meta?.Dirty))
+  if (used.length > 1 && used.some(({ meta, modified }) => meta?.Dirty || modified !== used[0]?.modified))
     edits.push(
       ...editAll(volume.engines, { "spec.salvageRequested": true, "status.salvageExecuted": false }),
     );
@@ -74,37 +69,68 @@ export function repairVolume(
     edits.push(...editSize(volume, String(size)));
     notes.push(`The Longhorn volume of ${claim} was expanded since the backup, and keeps its size.`);
   }
-  return { outcome: "kept", edits, notes };
+  return { outcome: "kept", edits, notes, spared };
 }
 
-export function describeFolder({ place: { diskPath, dataDirectoryName, nodeID } }: ReplicaFolder): string {
-  return `${posix.join(diskPath, "replicas", dataDirectoryName)} on ${nodeID}`;
+function repairWithoutFolder(
+  volume: LonghornVolume,
+  { recent, leftOver }: SortedFolders,
+  disks: readonly LonghornDisk[],
+): VolumeRepair {
+  const { claim, replicas } = volume;
+  const hasUnreadDisks = disks.some(({ problem }) => problem !== undefined);
+  if (hasUnreadDisks || recent.length > 0) {
+    const note = hasUnreadDisks
+      ? `The Longhorn volume of ${claim} stays faulted, so that it does not start empty. Once all nodes respond and all disks are mounted, restore the same backup again.`
+      : `The Longhorn volume of ${claim} stays faulted, because castle can use none of its folders: ${describeFolders(recent)}.`;
+    const spared = [...recent, ...leftOver].filter(
+      (folder) => !replicas.some((one) => one.spec.active && isNamed(folder, one)),
+    );
+    const edits = failReplicas(volume, replicas, ({ spec }) => !spec.active);
+    return { outcome: "faulted", edits, notes: [note], spared };
+  }
+  const isUnused = replicas.every(({ spec }) => spec.healthyAt === "" && spec.failedAt === "");
+  return {
+    outcome: isUnused ? "kept" : "empty",
+    edits: editReplicas(volume, replicas, moveTo(NOWHERE, "")),
+    notes: [],
+    spared: leftOver,
+  };
 }
 
-function isNamed({ place }: ReplicaFolder, { spec }: Replica): boolean {
-  return (
-    place.nodeID === spec.nodeID &&
-    place.dataDirectoryName === spec.dataDirectoryName &&
-    posix.resolve(place.diskPath) === posix.resolve(spec.diskPath)
+/** Whether the restored Node has the disk of this folder. Otherwise its replica does not start. */
+function hasDisk({ nodes, defaultPath }: LonghornObjects, { place }: ReplicaFolder): boolean {
+  const own = nodes.filter(({ metadata }) => metadata.name === place.nodeID);
+  const paths = own.length > 0 ? listPaths(own) : [defaultPath];
+  return paths.some((path) => path !== undefined && isSamePath(path, place.diskPath));
+}
+
+function isRead(disks: readonly LonghornDisk[], { spec }: Replica): boolean {
+  return disks.some(
+    ({ node, path, problem }) =>
+      node === spec.nodeID && isSamePath(path, spec.diskPath) && problem === undefined,
   );
 }
 
 /**
- * The folders with the last write, newest first. A folder that Longhorn has only created is empty, and yet the newest.
- * So those with a snapshot, which every rebuild leaves, go first, and then those that had the data at the backup.
+ * Without `healthyAt`, Longhorn neither starts nor salvages a replica. With `lastHealthyAt`, it leaves its folder alone
+ * until another replica is healthy. Then it overwrites or deletes that folder.
+ * @param isDetached whether the Replica must stop naming its folder, so that the folder stays
  */
-function selectCurrent(
-  { replicas }: LonghornVolume,
-  folders: readonly ReplicaFolder[],
-): readonly ReplicaFolder[] {
-  const complete = folders.filter(({ meta }) => meta !== undefined && !meta.Rebuilding && meta.Error === "");
-  const candidates = [
-    complete.filter(({ meta }) => meta?.Parent !== ""),
-    complete.filter((folder) => replicas.some((one) => one.spec.healthyAt !== "" && isNamed(folder, one))),
-    complete,
-  ].find(({ length }) => length > 0);
-  const sorted = candidates?.toSorted((one, other) => other.modified - one.modified) ?? [];
-  return sorted.filter(({ modified }) => modified + SAME_WRITE_SECONDS >= (sorted[0]?.modified ?? 0));
+function failReplicas(
+  volume: LonghornVolume,
+  replicas: readonly Replica[],
+  isDetached: (replica: Replica) => boolean,
+): ObjectEdit[] {
+  const now = new Date().toISOString();
+  return replicas.flatMap((replica) =>
+    editReplicas(volume, [replica], {
+      ...(isDetached(replica) ? moveTo(NOWHERE, "") : STOPPED),
+      "spec.healthyAt": "",
+      "spec.lastHealthyAt": replica.spec.lastHealthyAt || now,
+      "spec.failedAt": now,
+    }),
+  );
 }
 
 function moveTo(where: ReplicaFolder["place"], healthyAt: string): ObjectEdit[1] {

@@ -1,6 +1,7 @@
-import type { LonghornDisk } from "./longhorn-disks.ts";
+import { type LonghornDisk, listFolders } from "./longhorn-disks.ts";
+import { describeFolders, type SortedFolders, sortFolders } from "./longhorn-folders.ts";
 import { isHealthy, type LonghornObjects, type LonghornVolume } from "./longhorn-objects.ts";
-import { describeFolder, repairVolume } from "./longhorn-volume.ts";
+import { repairVolume, type VolumeRepair } from "./longhorn-volume.ts";
 import { NEWER_BACKUP, type Risk } from "./risk.ts";
 import type { ObjectEdit } from "./stored-objects.ts";
 
@@ -12,46 +13,44 @@ export interface LonghornComparison {
   readonly isEmpty: ReadonlyMap<string, boolean>;
 }
 
-const AGAIN = "and run the same command again";
+type Repair = VolumeRepair & SortedFolders & { readonly claim: string };
+
+const COPY = "castle talosctl -- -n NODE copy PATH FOLDER";
 
 /** Compares the backup's volumes of the v1 data engine with the disks. */
 export function compareLonghorn(
   objects: LonghornObjects,
   disks: readonly LonghornDisk[],
   live: readonly LonghornVolume[],
+  taken: Date,
 ): LonghornComparison {
-  const folders = disks.flatMap(({ content }) => content?.folders ?? []);
+  const folders = listFolders(disks);
   const problems = [...new Set(disks.flatMap(({ problem }) => problem ?? []))];
   const repairs = objects.volumes
     .filter(({ isV2 }) => !isV2)
     .map((volume) => {
       const own = folders.filter((folder) => folder.volume === volume.name);
-      return { claim: volume.claim, own, ...repairVolume(volume, own, problems.length > 0) };
+      const sorted = sortFolders(volume, own, objects.orphans, taken);
+      return { claim: volume.claim, ...sorted, ...repairVolume(volume, sorted, objects, disks) };
     });
-  const faulted = repairs.filter(({ outcome }) => outcome === "faulted");
   const risks: Risk[] = [];
   if (problems.length > 0 && repairs.length > 0)
     risks.push({
       message: `castle cannot tell which Longhorn replicas of ${joinClaims(repairs)} have the last writes: ${problems.join("; ")}`,
-      hint: `repair the node or its disk, ${AGAIN}`,
+      hint: "repair the node or its disk, and run the same command again; if a worker responds only once etcd is back, restore the same backup twice, first with --accept-data-loss",
       otherwise: `use only the replicas that castle can read${objects.deletesOrphans ? ", and let Longhorn delete the others as orphans" : ""}`,
       effects: repairs.flatMap(({ claim, outcome }) =>
         outcome === "kept" ? { kind: "lose-volume-copy", claim } : [],
       ),
     });
-  const notes = repairs.flatMap((repair) => repair.notes);
-  for (const { claim, own } of faulted)
-    notes.push(
-      own.length > 0 && problems.length === 0
-        ? `The Longhorn volume of ${claim} stays faulted, because its only folders are incomplete: ${own.map(describeFolder).join(", ")}.`
-        : `The Longhorn volume of ${claim} stays faulted, so that it does not start empty. Once all disks are mounted, run the restore again.`,
-    );
+  risks.push(...repairs.flatMap((repair) => findFolderRisks(repair, objects.deletesOrphans)));
+  const notes = repairs.flatMap((repair) => [...repair.notes, ...describeUnused(repair)]);
   const newer = folders.filter((folder) => objects.volumes.every(({ name }) => name !== folder.volume));
-  const places = newer.map(describeFolder).join(", ");
+  const places = describeFolders(newer);
   if (newer.length > 0 && objects.deletesOrphans)
     risks.push({
       message: `Longhorn is set to delete orphans, and would delete these replicas of volumes that the backup does not have: ${places}`,
-      hint: `${NEWER_BACKUP}; or save them with castle talosctl -- -n NODE copy PATH FOLDER`,
+      hint: `${NEWER_BACKUP}; or save them with ${COPY}`,
       otherwise: "let Longhorn delete them",
       effects: [...new Set(newer.map(({ volume }) => volume))].map((volume) => ({
         kind: "lose-volume",
@@ -69,6 +68,41 @@ export function compareLonghorn(
     risks,
     isEmpty: new Map(repairs.map(({ claim, outcome }) => [claim, outcome === "empty"])),
   };
+}
+
+function findFolderRisks(
+  { claim, outcome, doubtful, spared }: Repair,
+  deletesOrphans: boolean,
+): readonly Risk[] {
+  const effects = [{ kind: "lose-volume-copy", claim } as const];
+  const risks: Risk[] = [];
+  if (doubtful.length > 0)
+    risks.push({
+      message: `The last writes of ${claim} may be in ${describeFolders(doubtful)}. castle cannot use a folder whose volume.meta is damaged, whose rebuild has not finished, or that the backup lists as an orphan`,
+      hint: `${NEWER_BACKUP}; or save the data with ${COPY}`,
+      otherwise: outcome === "kept" ? "start the volume from an older replica" : "leave the volume faulted",
+      effects: outcome === "kept" ? effects : [],
+    });
+  if (deletesOrphans && spared.length > 0)
+    risks.push({
+      message: `Longhorn is set to delete orphans, and would delete these folders, which may have data that ${claim} lacks: ${describeFolders(spared)}`,
+      hint: `save them with ${COPY}`,
+      otherwise: "let Longhorn delete them",
+      effects,
+    });
+  return risks;
+}
+
+function describeUnused({ claim, leftOver, recreated }: Repair): readonly string[] {
+  const groups = [
+    [leftOver, "were outdated at the backup"],
+    [recreated, "are newer, but seem to have been created empty"],
+  ] as const;
+  return groups.flatMap(([folders, reason]) =>
+    folders.length > 0
+      ? `castle does not use these folders of ${claim}, which ${reason}: ${describeFolders(folders)}.`
+      : [],
+  );
 }
 
 /** What the folders do not show. @param live the volumes in the cluster's etcd, if that can be read */

@@ -9,11 +9,13 @@ import { type DiskSurvey, readFolder } from "./node-folders.ts";
 import { NEWER_BACKUP, type Risk } from "./risk.ts";
 import { readStored } from "./stored-objects.ts";
 
+const claimShape = z.object({ volumeClaimTemplate: z.unknown().optional() });
+const zonesShape = z.object({ zones: z.array(claimShape).nullish() });
 const clusterShape = objectShape.extend({
   spec: z.object({
     dataDirHostPath: text,
     external: z.object({ enable: flag }).prefault({}),
-    mon: z.object({ volumeClaimTemplate: z.unknown().optional() }).prefault({}),
+    mon: claimShape.extend({ ...zonesShape.shape, stretchCluster: zonesShape.nullish() }).prefault({}),
     cleanupPolicy: z.object({ confirmation: text, wipeDevicesFromOtherClusters: flag }).prefault({}),
   }),
 });
@@ -82,7 +84,8 @@ async function countUsableMonitors(
   live: CephCluster | undefined,
 ): Promise<number> {
   const isLive = ({ id }: { id: string }) => live?.monitors.some((one) => one.id === id) === true;
-  if (spec.mon.volumeClaimTemplate !== undefined) return monitors.filter(isLive).length;
+  const templates = [spec.mon, ...(spec.mon.zones ?? []), ...(spec.mon.stretchCluster?.zones ?? [])];
+  if (templates.some((one) => one.volumeClaimTemplate !== undefined)) return monitors.filter(isLive).length;
   const found = survey.nodes.map(async (surveyed) => {
     const { content = [] } = await readFolder(survey, surveyed, spec.dataDirHostPath, {
       read: (_, names) => names,
@@ -95,6 +98,6 @@ async function countUsableMonitors(
     folders.some(({ id, node }) => id === one.id && node === one.node),
   );
   const newer = folders.filter(({ id }) => monitors.every((one) => id.padStart(3) > one.id.padStart(3)));
-  // Without the current objects, each newer monitor may have replaced any of them.
-  return Math.max(present.length - newer.length, present.filter(isLive).length);
+  // Without the current objects, each newer monitor may have replaced any of them. A failed attempt uses its ID again.
+  return Math.max(present.length - new Set(newer.map(({ id }) => id)).size, present.filter(isLive).length);
 }
