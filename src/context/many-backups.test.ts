@@ -112,8 +112,15 @@ it("lists all backups of a year, although the requests together take longer than
     timeout.mockRestore();
     vi.useRealTimers();
   });
-  const { context, names } = await open(365, { wait: () => vi.advanceTimersByTime(20) });
+  // Small steps, because the other requests move the clock while a connection is being accepted.
+  let elapsed = 0;
+  const wait = () => {
+    elapsed += 7;
+    vi.advanceTimersByTime(7);
+  };
+  const { context, names } = await open(365, { wait });
   expect(await listWithinTimeout(context)).toMatchObject({ backups: names.map((name) => ({ name })) });
+  expect(elapsed).toBeGreaterThan(4_000);
 });
 
 it("finds the newest backup without reading the others", async () => {

@@ -14,7 +14,7 @@ import type { CastleContext } from "../../context/context.ts";
 const server = createServer(({ headers: { authorization = "" }, method }, response) => {
   const isAllowed =
     authorization.includes("=good/") || (authorization.includes("=reader/") && method === "GET");
-  response.writeHead(isAllowed ? 200 : 403).end();
+  response.writeHead(isAllowed ? 200 : 403).end("<ListBucketResult/>");
 }).listen(0, "127.0.0.1");
 await once(server, "listening");
 afterAll(() => void server.close());
