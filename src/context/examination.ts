@@ -1,4 +1,3 @@
-import { mayBeUnread } from "../backup/newest-backups.ts";
 import { type Examination, runningVersions } from "../doctor/examination.ts";
 import { examineClaims } from "../doctor/examine/examine.ts";
 import { selectObjects } from "../doctor/manifests/live-objects.ts";
@@ -105,7 +104,8 @@ export async function examineData(
   const claims = found.claims.map((claim) => {
     if ("silent" in listing) return findClaimState(claim, undefined);
     const state = findClaimState(claim, listing.backups, listing.copies);
-    if (state.protection !== "selected" || state.backup !== undefined || !mayBeUnread(listing, claim))
+    // Also a new claim may be in an older backup, if it was deleted and created again.
+    if (state.protection !== "selected" || state.backup !== undefined || listing.unreadBefore === undefined)
       return state;
     const unread = "none of the newest backups has it; castle volumes looks at all";
     return { ...state, reason: state.reason === undefined ? unread : `${state.reason}; ${unread}` };
