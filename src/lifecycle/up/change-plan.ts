@@ -28,6 +28,8 @@ export interface ChangePlan {
   readonly finishes?: (unfinished: UnfinishedOperation | InterruptedRestore) => boolean;
   /** The volumes of a backup, for a cluster that does not respond; by default, those of the newest one. */
   readonly backupVolumes?: VolumeList | undefined;
+  /** Longhorn may delete the volumes that are newer than that backup. */
+  readonly mayDeleteOrphans?: boolean;
   /** Set if --yes is not enough to lose volumes. @param losses completes "This would …" */
   readonly refuseLoss?: ((losses: string) => CastleError) | undefined;
 }

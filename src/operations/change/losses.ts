@@ -141,7 +141,7 @@ const advise = (claim: string) => `If a newer backup has it: castle volumes rest
 async function findOrphanedVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
-  { effects, backupVolumes }: ChangePlan,
+  { effects, backupVolumes, mayDeleteOrphans }: ChangePlan,
 ): Promise<Omit<ChangeReview, "refusals">> {
   if (backupVolumes === undefined) return { effects: [], notes: [] };
   const { castle } = run ?? context;
@@ -164,7 +164,9 @@ async function findOrphanedVolumes(
     notes: [
       ...orphans.map(({ claim, path, copies }) => {
         const place = `${path === undefined ? "" : ` in ${path}`} on ${copies?.flat().join(", ") ?? "the nodes"}`;
-        return `The volume of ${claim} is newer than the backup. Its data stays${place}, but a new claim may get an empty volume. ${advise(claim)}`;
+        const unless =
+          mayDeleteOrphans === true && path === undefined ? " unless Longhorn deletes it as an orphan" : "";
+        return `The volume of ${claim} is newer than the backup. Its data stays${place}${unless}, but a new claim may get an empty volume. ${advise(claim)}`;
       }),
       ...newer
         .filter((one) => !orphans.includes(one))

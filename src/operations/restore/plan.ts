@@ -19,7 +19,7 @@ import { assertEtcdClearable } from "./clear-etcd.ts";
 import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 import { openNodeClients } from "./restore-secrets.ts";
-import { checkStorage, type StorageSource } from "./storage/check-storage.ts";
+import { checkStorage, mayDeleteOrphans, type StorageSource } from "./storage/check-storage.ts";
 import {
   type RestoreTargets,
   refuseUnreachable,
@@ -50,6 +50,8 @@ export interface WipeFlags {
 export interface RestorePlan extends ChangePlan {
   readonly wipes: Wipes;
   readonly emptyClaims: readonly string[];
+  /** The risks for storage systems that it names, and that --accept-data-loss therefore covers. */
+  readonly acceptedRisks?: readonly string[];
   /** What may bring the cluster back without a restore. */
   readonly alternative?: string | undefined;
 }
@@ -105,6 +107,7 @@ export async function planClusterRestore(
         ...(await planMachineRestarts(run, selectByState(nodes, "empty"))),
       ],
       emptyClaims,
+      acceptedRisks: storage.accepted,
       alternative,
       refusals: [
         ...refuseUnreachable(run, nodes),
@@ -145,7 +148,7 @@ export async function planWithoutLab(
 
 function buildPlan(
   castle: Castle,
-  { contents, layout, volumes }: RestoreSource,
+  { contents, layout, volumes, storage }: RestoreSource,
   { acceptDataLoss }: WipeFlags,
   { nodes, wipes }: RestoreTargets,
 ): Omit<RestorePlan, "emptyClaims"> {
@@ -166,6 +169,7 @@ function buildPlan(
     wipes,
     finishes: () => true,
     backupVolumes: { source: "backup", at: taken, volumes: layout.volumes },
+    mayDeleteOrphans: mayDeleteOrphans(storage),
     refuseLoss: acceptDataLoss ? undefined : dataLossError,
   };
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { CastleError } from "../../errors/castle-error.ts";
 import { isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
@@ -32,9 +33,10 @@ const MOUNT_TIMEOUT_MS = 60_000;
 export async function removeEtcd(
   run: CastleRun,
   clients: NodeClients,
-  source: RestoreSource,
-  { wipes }: RestorePlan,
+  given: RestoreSource,
+  { wipes, acceptedRisks = [] }: RestorePlan,
 ) {
+  const source = { ...given, storage: { ...given.storage, planned: acceptedRisks } };
   const { home, report, store } = run;
   const { nodes, planes, restarts, storage } = await runStep(
     report,
@@ -63,7 +65,8 @@ export async function removeEtcd(
   });
   // Until now, Longhorn could still replace a replica.
   const latest = await checkStorage(run, clients, source.storage, { nodes, wipes });
-  const { values, notes } = latest.unreadDisks > storage.unreadDisks ? storage : latest;
+  const { values, notes, refusals } = latest.unreadDisks > storage.unreadDisks ? storage : latest;
+  if (refusals[0] !== undefined) throw unfinishedError(refusals[0]);
   for (const message of notes) report({ type: "warning", message });
   // Those that still exist register again when they boot.
   await runStep(report, { id: "forget", title: "Nodes removed from discovery" }, () => forgetCastle(run));
@@ -76,6 +79,13 @@ export async function removeEtcd(
   const empty = listPhysical({ nodes: selectByState(nodes, "empty") });
   await changeLedger(home, (ledger) => releaseLeases(clearLedger(ledger), empty));
   return { nodes, lost, emptyClaims, values };
+}
+
+function unfinishedError({ code, message, hint }: CastleError): CastleError {
+  return new CastleError(code, {
+    message: `${message}\netcd's data is already removed, so the cluster stays down until you repeat the restore`,
+    ...(hint !== undefined && { hint }),
+  });
 }
 
 async function prepareNodes(run: CastleRun, clients: NodeClients, source: RestoreSource, wipes: Wipes) {

@@ -124,6 +124,7 @@ describe("Longhorn", () => {
   ])("a newer volume is named, and with %s: %s, has %i refusals", async (name, value, count) => {
     const { refusals, notes } = await check({
       backup: { ...backup, [`longhorn.io/settings/${name}`]: { metadata: { name }, value } },
+      live: backup,
       files: { ...intact, [C]: onDisk(C, { "new-12345678": {} }) },
     });
     expect(refusals).toHaveLength(count);

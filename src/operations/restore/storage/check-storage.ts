@@ -9,6 +9,7 @@ import type { NodeClients } from "../../../lifecycle/infrastructure/node-clients
 import { type RestoreTargets, selectByState } from "../survey-nodes.ts";
 import { describeUnlistedNodes, readLonghornDisks } from "./longhorn-disks.ts";
 import { readLonghorn } from "./longhorn-objects.ts";
+import { deletesOrphans, findNewerVolumeRisks } from "./longhorn-orphans.ts";
 import { compareLonghorn, findVolumeRisks } from "./longhorn.ts";
 import { findMayastorRisks, readMayastor } from "./mayastor.ts";
 import type { DiskSurvey } from "./node-folders.ts";
@@ -29,6 +30,8 @@ export interface StorageSource {
   readonly live: StorageObjects | undefined;
   readonly taken: Date;
   readonly acceptDataLoss: boolean;
+  /** The `accepted` of the plan, once there is one. --accept-data-loss covers no other risk. */
+  readonly planned?: readonly string[] | undefined;
 }
 
 export interface StorageCheck {
@@ -40,6 +43,8 @@ export interface StorageCheck {
   readonly notes: readonly string[];
   readonly effects: readonly Effect[];
   readonly refusals: readonly CastleError[];
+  /** The messages of the risks that --accept-data-loss covers. */
+  readonly accepted: readonly string[];
 }
 
 const NOTHING: StorageCheck = {
@@ -49,7 +54,14 @@ const NOTHING: StorageCheck = {
   notes: [],
   effects: [],
   refusals: [],
+  accepted: [],
 };
+
+/** Whether Longhorn may delete the folders that the backup does not name. */
+export function mayDeleteOrphans({ backup, live }: StorageSource): boolean {
+  const deletes = deletesOrphans({ backup: backup.longhorn, live: live?.longhorn });
+  return deletes ?? backup.longhorn?.nodes.length !== 0;
+}
 
 /** Compares the backup's objects of Longhorn, Rook and Mayastor with the disks. Changes nothing. */
 export async function checkStorage(
@@ -59,13 +71,14 @@ export async function checkStorage(
   targets: RestoreTargets,
 ): Promise<StorageCheck> {
   const { longhorn, ceph, mayastor } = source.backup;
-  if (longhorn?.nodes.length === 0 && ceph?.length === 0 && !mayastor.isInstalled) return NOTHING;
+  const hasNone = longhorn?.nodes.length === 0 && ceph?.length === 0 && !mayastor.isInstalled;
+  if (hasNone && !mayDeleteOrphans(source)) return NOTHING;
   const survey = { ...run, ...targets, clients, blank: await listBlankNodes(run, targets) };
   const off = selectByState(targets.nodes, "off").map(({ name }) => name);
   const hasDisks = (name: string) =>
     ceph?.length !== 0 || longhorn?.nodes.some(({ metadata }) => metadata.name === name);
   if (off.some(hasDisks)) {
-    const note = `castle compares the storage system's objects with its disks once it has started ${off.join(", ")}, and stops before it removes etcd's data if they may not match.`;
+    const note = `castle compares the storage system's objects with its disks once it has started ${off.join(", ")}, and stops before it removes etcd's data if it finds a risk that this plan does not name.`;
     return { ...NOTHING, ...judge(findObjectRisks(source), source, [note]) };
   }
   const { risks, notes, ...found } = await checkLonghorn(survey, source);
@@ -79,7 +92,7 @@ async function checkLonghorn(survey: DiskSurvey, { keys, live, taken, backup: { 
   const known = [...keys.keys()].flatMap((key) => /^\/registry\/minions\/(.+)/.exec(key)?.[1] ?? []);
   const nodes = [...(live?.longhorn?.nodes ?? []), ...longhorn.nodes];
   const disks = await readLonghornDisks(survey, { ...longhorn, nodes }, known);
-  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn?.volumes ?? [], taken);
+  const { edits, ...compared } = compareLonghorn(longhorn, disks, live?.longhorn, taken);
   const values = encodeEdits(keys, edits);
   if (values === undefined) return { ...NOTHING, risks: [describeUnreadable("edit Longhorn's")] };
   const notes = [...compared.notes, ...describeUnlistedNodes(survey, nodes)];
@@ -114,6 +127,7 @@ function findObjectRisks({ backup, live }: StorageSource): readonly Risk[] {
     ...(backup.longhorn === undefined
       ? [describeUnreadable("read Longhorn's")]
       : findVolumeRisks(backup.longhorn.volumes, live?.longhorn?.volumes ?? [])),
+    ...findNewerVolumeRisks({ backup: backup.longhorn, live: live?.longhorn }),
     ...(backup.ceph === undefined ? [describeUnreadable("read Rook's")] : []),
     ...findMayastorRisks(backup.mayastor, live?.mayastor),
   ];
@@ -127,12 +141,24 @@ function describeUnreadable(action: string): Risk {
   };
 }
 
-function judge(risks: readonly Risk[], { acceptDataLoss }: StorageSource, notes: readonly string[]) {
+function judge(risks: readonly Risk[], { acceptDataLoss, planned }: StorageSource, notes: readonly string[]) {
+  const covered = risks.filter(({ message }) => acceptDataLoss && (planned?.includes(message) ?? true));
+  const accepted = covered.map(({ message }) => message);
   return {
-    notes: [...notes, ...(acceptDataLoss ? risks.map(({ message }) => `${message}.`) : [])],
+    accepted,
+    notes: [...notes, ...accepted.map((message) => `${message}.`)],
     effects: risks.flatMap(({ effects = [] }) => effects),
-    refusals: acceptDataLoss ? [] : risks.map(toError),
+    refusals: risks
+      .filter((risk) => !covered.includes(risk))
+      .map(acceptDataLoss ? toUnplannedError : toError),
   };
+}
+
+function toUnplannedError({ message, hint, otherwise }: Risk): CastleError {
+  return new CastleError("backup/data-loss", {
+    message: `${message}. The plan did not name this, so castle stopped`,
+    hint: `${hint}; or run the same command again, which makes a new plan, to ${otherwise}`,
+  });
 }
 
 function toError({ message, hint, otherwise }: Risk): CastleError {

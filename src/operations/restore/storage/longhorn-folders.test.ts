@@ -36,7 +36,7 @@ describe("a folder that is older than the backup", () => {
     ["an Orphan names", { ...backup, ...orphan }, onC({ modified: 100 })],
     ["had failed", withSecondReplica({ failedAt: "1970-01-01T00:02:00Z" }), onB({ modified: 100 })],
   ])("is named, and not used, if it is one that %s", async (_, objects, files) => {
-    const { edited, isEmpty, notes } = await check({ backup: objects, files });
+    const { edited, isEmpty, notes } = await check({ backup: objects, live: objects, files });
     expect([edited[R0].spec, edited[R1].spec]).toMatchObject([NOWHERE, NOWHERE]);
     expect(isEmpty.get("home/photos")).toBe(true);
     expect(notes).toEqual([expect.stringMatching(/outdated at the backup.*replicas\/v-/)]);

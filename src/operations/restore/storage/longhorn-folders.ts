@@ -92,7 +92,9 @@ export function isSamePath(one: string, other: string): boolean {
   return posix.resolve(one) === posix.resolve(other);
 }
 
-export function describeFolders(folders: readonly ReplicaFolder[]): string {
+export function describeFolders(
+  folders: readonly { readonly place: Omit<ReplicaFolder["place"], "diskID"> }[],
+): string {
   return folders
     .map(
       ({ place }) => `${posix.join(place.diskPath, "replicas", place.dataDirectoryName)} on ${place.nodeID}`,

@@ -1,8 +1,9 @@
 import { type LonghornDisk, listFolders } from "./longhorn-disks.ts";
 import { describeFolders, type SortedFolders, sortFolders } from "./longhorn-folders.ts";
 import { isHealthy, type LonghornObjects, type LonghornVolume } from "./longhorn-objects.ts";
+import { compareOrphans, deletesOrphans, UNKNOWN_DELETION } from "./longhorn-orphans.ts";
 import { repairVolume, type VolumeRepair } from "./longhorn-volume.ts";
-import { NEWER_BACKUP, type Risk } from "./risk.ts";
+import { COPY, NEWER_BACKUP, type Risk } from "./risk.ts";
 import type { ObjectEdit } from "./stored-objects.ts";
 
 export interface LonghornComparison {
@@ -15,15 +16,15 @@ export interface LonghornComparison {
 
 type Repair = VolumeRepair & SortedFolders & { readonly claim: string };
 
-const COPY = "castle talosctl -- -n NODE copy PATH FOLDER";
-
 /** Compares the backup's volumes of the v1 data engine with the disks. */
 export function compareLonghorn(
   objects: LonghornObjects,
   disks: readonly LonghornDisk[],
-  live: readonly LonghornVolume[],
+  live: LonghornObjects | undefined,
   taken: Date,
 ): LonghornComparison {
+  const states = { backup: objects, live };
+  const deletes = deletesOrphans(states);
   const folders = listFolders(disks);
   const problems = [...new Set(disks.flatMap(({ problem }) => problem ?? []))];
   const repairs = objects.volumes
@@ -38,30 +39,19 @@ export function compareLonghorn(
     risks.push({
       message: `castle cannot tell which Longhorn replicas of ${joinClaims(repairs)} have the last writes: ${problems.join("; ")}`,
       hint: "repair the node or its disk, and run the same command again; if a worker responds only once etcd is back, restore the same backup twice, first with --accept-data-loss",
-      otherwise: `use only the replicas that castle can read${objects.deletesOrphans ? ", and let Longhorn delete the others as orphans" : ""}`,
+      otherwise: `use only the replicas that castle can read${deletes === true ? ", and let Longhorn delete the others as orphans" : ""}`,
       effects: repairs.flatMap(({ claim, outcome }) =>
         outcome === "kept" ? { kind: "lose-volume-copy", claim } : [],
       ),
     });
-  risks.push(...repairs.flatMap((repair) => findFolderRisks(repair, objects.deletesOrphans)));
+  risks.push(...repairs.flatMap((repair) => findFolderRisks(repair, deletes === true)));
   const notes = repairs.flatMap((repair) => [...repair.notes, ...describeUnused(repair)]);
-  const newer = folders.filter((folder) => objects.volumes.every(({ name }) => name !== folder.volume));
-  const places = describeFolders(newer);
-  if (newer.length > 0 && objects.deletesOrphans)
-    risks.push({
-      message: `Longhorn is set to delete orphans, and would delete these replicas of volumes that the backup does not have: ${places}`,
-      hint: `${NEWER_BACKUP}; or save them with ${COPY}`,
-      otherwise: "let Longhorn delete them",
-      effects: [...new Set(newer.map(({ volume }) => volume))].map((volume) => ({
-        kind: "lose-volume",
-        claim: live.find(({ name }) => name === volume)?.claim ?? "unclaimed",
-        volume,
-      })),
-    });
-  else if (newer.length > 0)
-    notes.push(
-      `Longhorn keeps these replicas of volumes that the backup does not have as orphans: ${places}.`,
-    );
+  const orphans = compareOrphans(states, folders, problems);
+  risks.push(...orphans.risks);
+  notes.push(...orphans.notes);
+  const hasUnused =
+    problems.length + orphans.notes.length > 0 || repairs.some(({ spared }) => spared.length > 0);
+  if (deletes === undefined && hasUnused) notes.push(UNKNOWN_DELETION);
   return {
     edits: [...repairs.flatMap(({ edits }) => edits), ...adoptNewDisks(objects, disks)],
     notes,
@@ -70,10 +60,7 @@ export function compareLonghorn(
   };
 }
 
-function findFolderRisks(
-  { claim, outcome, doubtful, spared }: Repair,
-  deletesOrphans: boolean,
-): readonly Risk[] {
+function findFolderRisks({ claim, outcome, doubtful, spared }: Repair, deletes: boolean): readonly Risk[] {
   const effects = [{ kind: "lose-volume-copy", claim } as const];
   const risks: Risk[] = [];
   if (doubtful.length > 0)
@@ -83,7 +70,7 @@ function findFolderRisks(
       otherwise: outcome === "kept" ? "start the volume from an older replica" : "leave the volume faulted",
       effects: outcome === "kept" ? effects : [],
     });
-  if (deletesOrphans && spared.length > 0)
+  if (deletes && spared.length > 0)
     risks.push({
       message: `Longhorn is set to delete orphans, and would delete these folders, which may have data that ${claim} lacks: ${describeFolders(spared)}`,
       hint: `save them with ${COPY}`,

@@ -11,3 +11,5 @@ export interface Risk {
 }
 
 export const NEWER_BACKUP = "if the Kubernetes API still responds, take a new backup and restore that one";
+
+export const COPY = "castle talosctl -- -n NODE copy PATH FOLDER";
