@@ -50,7 +50,14 @@ export const LonghornVolumes = defineKind(LONGHORN, "Volume", {
 
 export const LonghornReplicas = defineKind(LONGHORN, "Replica", {
   /** `healthyAt` is empty until the replica has been rebuilt. */
-  spec: z.object({ volumeName: text, nodeID: text, diskID: text, healthyAt: text, failedAt: text }),
+  spec: z.object({
+    volumeName: text,
+    nodeID: text,
+    diskID: text,
+    healthyAt: text,
+    lastHealthyAt: text,
+    failedAt: text,
+  }),
   status: z.object({ currentState: text }).prefault({}),
 });
 

@@ -20,6 +20,7 @@ import { formatClaim } from "../../volumes/layout.ts";
 import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
+import { explainFaultedVolumes } from "./faulted-volumes.ts";
 import { nameOwner, recoverGroup } from "./recover-group.ts";
 
 const PARALLEL_GROUPS = 6;
@@ -59,8 +60,9 @@ export async function recoverClaims(
     stuckClasses: new Set<string>(),
   };
   const attempt = (group: readonly RecoveryHold[], work: () => Promise<unknown>) =>
-    work().catch((error: unknown) => {
-      if (!isFailure(error)) throw error;
+    work().catch(async (cause: unknown) => {
+      if (!isFailure(cause)) throw cause;
+      const error = await explainFaultedVolumes(session, group, cause);
       recovery.failures.push({ holds: group, error });
       report({ type: "warning", message: notRestoredError(group, error).message });
     });

@@ -51,7 +51,7 @@ export function repairVolume(
     notes.push(
       lacksDisk
         ? `The data of ${claim} is in ${describeFolders(used)}, on a disk that the backup lacks. The volume starts only after you add the disk ${diskPath} to Longhorn's node ${nodeID}, with exactly that path.`
-        : `None of the backup's Longhorn replicas of ${claim} is current. It keeps its data from ${describeFolders(used)}.`,
+        : `None of the backup's Longhorn replicas of ${claim} is current. The volume starts from ${describeFolders(used)}.`,
     );
   } else if (failed.some(isHealthy)) {
     const nodes = failed.filter(isHealthy).map(({ spec }) => spec.nodeID);

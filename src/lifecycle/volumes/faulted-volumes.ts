@@ -1,0 +1,30 @@
+import { CastleError } from "../../errors/castle-error.ts";
+import { ignoreFailure } from "../../errors/failure.ts";
+import { LonghornReplicas } from "../../kubernetes/model/operators.ts";
+import { listIfServed } from "../../kubernetes/model/read.ts";
+import type { RecoveryHold } from "../../volumes/holds.ts";
+import { formatClaim } from "../../volumes/layout.ts";
+import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
+
+/** A new volume would not help a claim whose Longhorn volume a restore has left faulted: its last writes are still on a disk. */
+export async function explainFaultedVolumes(
+  { api, signal }: Pick<VolumeAccess, "api" | "signal">,
+  group: readonly RecoveryHold[],
+  error: CastleError,
+): Promise<CastleError> {
+  if (/^(?:backup\/|secrets\/|lifecycle\/needs-yes)/.test(error.code)) return error;
+  const replicas = (await listIfServed(api, LonghornReplicas, { signal }).catch(ignoreFailure)) ?? [];
+  const faulted = group.filter(({ recovery: { saved } }) => {
+    const own = replicas.filter(({ spec }) => spec.volumeName === saved.claim.spec.volumeName);
+    return (
+      own.length > 0 &&
+      own.every(({ spec }) => spec.healthyAt === "" && spec.lastHealthyAt !== "" && spec.failedAt !== "")
+    );
+  });
+  if (faulted.length === 0) return error;
+  return new CastleError("volume/not-restored", {
+    message: `${error.message}. The Longhorn volume of ${faulted.map(({ claim }) => formatClaim(claim)).join(", ")} is faulted, and its disks may have newer data than the backup`,
+    hint: "if a restore of the cluster could not read a disk, repeat that restore once all nodes respond and all disks are mounted; it reverts the Kubernetes objects again",
+    cause: error,
+  });
+}
