@@ -150,7 +150,7 @@ describe("a disk that the backup lacks", () => {
   it("is spelled as Longhorn will spell it on a new node", async () => {
     const { edited, notes } = await check({ backup, files: onC() });
     expect(edited[R0].spec.diskPath).toBe(`${DISK}/`);
-    expect(notes).toEqual([expect.stringContaining("keeps its data")]);
+    expect(notes).toEqual([expect.stringContaining("The volume starts from")]);
   });
 
   it("is not preferred to a known one with the same data", async () => {
