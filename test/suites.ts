@@ -1,9 +1,10 @@
 import { manifestParts } from "../src/parts/manifest-parts.ts";
 import { configSuites } from "./config-suites.ts";
+import { dataSuites } from "./data-suites.ts";
 import { longSuites } from "./long-suites.ts";
 import { monitoringSuites } from "./monitoring-suites.ts";
 import { previewSuites } from "./preview-suites.ts";
-import { API_SERVER, BARE, CHROMIUM, FLUX, PLATFORM, STORAGE, type Suite } from "./suite.ts";
+import { API_SERVER, BARE, CHROMIUM, FLUX, PLATFORM, type Suite } from "./suite.ts";
 
 /** What `npm test` runs. It needs only Node.js and Git. */
 export const unitSuite: Suite = {
@@ -189,48 +190,7 @@ const regularSuites: readonly Suite[] = [
     sets: PLATFORM,
     parts: ["etcd"],
   },
-  {
-    name: "volumes",
-    tests: [
-      "test/contract/backup-{folder-server,full-location}",
-      "test/contract/backup-retention",
-      "test/contract/{released-backups,storage-class,*volume*}",
-      "test/e2e/volumes*",
-    ],
-    covers: [
-      "src/{volumes,agent,backup,lifecycle/volumes,operations/verify}/**",
-      "src/cli/commands/volumes*",
-    ],
-    sets: STORAGE,
-    parts: [...API_SERVER, "restic"],
-  },
-  {
-    name: "data",
-    tests: ["test/contract/saved-claims", "test/contract/*-holds", "test/e2e/data*"],
-    covers: [
-      "src/{volumes,agent,lifecycle/{backup,volumes},operations/restore}/**",
-      "src/operations/change/{backup-copies,*-claims,*-restores,claim-recovery}.ts",
-      "src/operations/rehearsal/twin-volumes*",
-      "src/flux/remediation*",
-      "test/fixtures/data/**",
-    ],
-    sets: STORAGE,
-    parts: [
-      ...API_SERVER,
-      ...FLUX,
-      "kube-controller-manager",
-      "local-path-provisioner",
-      "restic",
-      "talosctl",
-    ],
-  },
-  {
-    name: "drivers",
-    tests: ["test/contract/drivers/*"],
-    covers: ["src/{volumes,lifecycle/volumes}/**", "src/kubernetes/webhook-*"],
-    parts: [...API_SERVER, ...FLUX, "kube-controller-manager", "kubectl", "helm", "restic"],
-    tools: [{ name: "sqlite3", package: "sqlite3" }],
-  },
+  ...dataSuites,
   {
     name: "trust",
     tests: ["test/e2e/trust*"],
