@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Diagnosis } from "../doctor/disease.ts";
+import type { Diagnosis } from "../doctor/finding.ts";
 import { formatFindings } from "./diagnosis-text.ts";
 
 const tag = (name: string): Diagnosis => ({

@@ -1,5 +1,5 @@
 import { type Undiagnosed, diseases } from "../doctor/diagnose.ts";
-import type { Diagnosis } from "../doctor/disease.ts";
+import type { Diagnosis } from "../doctor/finding.ts";
 import { formatCount } from "../support/format.ts";
 
 export interface Findings {

@@ -1,5 +1,6 @@
 import { basename, dirname, resolve } from "node:path";
 import { listCopies, type StoredCopy } from "../backup/copies.ts";
+import type { BackupsExamination } from "../backup/examination.ts";
 import { type NewestBackups, readNewestBackups } from "../backup/newest-backups.ts";
 import { isOld } from "../backup/restorable.ts";
 import { createFolderStorage } from "../backup/storage/folder.ts";
@@ -7,7 +8,6 @@ import { cacheReads } from "../backup/storage/listed-files.ts";
 import { createS3Storage, parseS3Address } from "../backup/storage/s3/s3.ts";
 import type { BackupStorage } from "../backup/storage/storage.ts";
 import type { StoredBackup } from "../backup/stored-backups.ts";
-import type { BackupsExamination } from "../doctor/examination.ts";
 import { CastleError } from "../errors/castle-error.ts";
 import { ignoreFailure } from "../errors/failure.ts";
 import type { SecretStore } from "../secrets/store.ts";

@@ -10,7 +10,7 @@ import type { PartsStore } from "../parts/store.ts";
 import type { ImageSources, OwnImages, PlatformInputs } from "../lifecycle/castle-run.ts";
 import type { Infrastructure } from "../lifecycle/infrastructure.ts";
 import { type LabPlatformParts, REGISTRY_PORT } from "../lifecycle/infrastructure/lab.ts";
-import { pullOfficialBase } from "../publish/pack/official-base.ts";
+import { pullOfficialBase } from "../image/official-base.ts";
 import type { Castle } from "../spec/castle.ts";
 import { ownImage } from "../spec/defaults.ts";
 import { hasLabServices } from "../spec/lab.ts";

@@ -1,5 +1,6 @@
 import { diagnoseAmong, diseases } from "../doctor/diagnose.ts";
-import type { Diagnosis, Disease } from "../doctor/disease.ts";
+import type { Disease } from "../doctor/disease.ts";
+import type { Diagnosis } from "../doctor/finding.ts";
 import type { Manifest } from "../doctor/manifests/manifest.ts";
 import { isCrd } from "../doctor/schema/definitions.ts";
 import { formatObject, indexObjects } from "./owner.ts";

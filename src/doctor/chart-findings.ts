@@ -1,5 +1,6 @@
 import { hideValues } from "../kubernetes/helm.ts";
-import type { Diagnosis, DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./disease.ts";
+import type { Diagnosis } from "./finding.ts";
 import { openCommand } from "./remedy.ts";
 
 /** What installs a chart. It has the same place as the chart's objects. */

@@ -1,9 +1,9 @@
 import type { KubernetesApi } from "../kubernetes/api.ts";
 import type { Castle } from "../spec/castle.ts";
 import { applicationDiseases, diagnoseAmong } from "./diagnose.ts";
-import type { Diagnosis } from "./disease.ts";
 import { type NamespaceScope, readNamespace } from "./examine/objects.ts";
 import { readPodDetails } from "./examine/pod-details.ts";
+import type { Diagnosis } from "./finding.ts";
 
 interface NamespaceQuestion extends NamespaceScope {
   readonly castle: Castle;

@@ -1,5 +1,5 @@
 import { traceToValues } from "./chart-findings.ts";
-import type { DoctorInput, Diagnosis, Disease } from "./disease.ts";
+import type { DoctorInput, Disease } from "./disease.ts";
 import { addressConflict } from "./diseases/address-conflict.ts";
 import { certificateExpiry } from "./diseases/certificate-expiry.ts";
 import { certificateName } from "./diseases/certificate-name.ts";
@@ -47,6 +47,7 @@ import { traefikMiddleware } from "./diseases/traefik-middleware.ts";
 import { unboundClaim } from "./diseases/unbound-claim.ts";
 import { versionSkew } from "./diseases/version-skew.ts";
 import { explainMissingArp, isOffNetwork } from "./address-holders.ts";
+import type { Diagnosis } from "./finding.ts";
 import { reduceToCauses } from "./root-causes.ts";
 
 /** Problems that stop an application from running. These rules need only the objects in its namespace. */

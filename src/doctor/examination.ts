@@ -1,3 +1,4 @@
+import type { BackupsExamination } from "../backup/examination.ts";
 import type { Maintenance } from "../spec/maintenance.ts";
 import type { ScheduleStatus } from "../volumes/schedule/status.ts";
 import type { ClaimState } from "../volumes/claim-text.ts";
@@ -135,22 +136,6 @@ export interface StorePair {
   readonly kept: string | undefined;
   readonly live: string | undefined;
 }
-
-export type BackupsExamination =
-  | {
-      readonly place: string;
-      readonly newest: Date | undefined;
-      /** The volumes that the newest backup could not read. */
-      readonly lacks?: readonly string[] | undefined;
-      readonly proved: boolean;
-      /** When a backup was last verified. */
-      readonly provedAt?: Date | undefined;
-      /** Of the newest verified backup: how it was verified, and the claims whose data it does not have. */
-      readonly verified?:
-        | { readonly level: "cluster" | "data"; readonly lacks: readonly string[] }
-        | undefined;
-    }
-  | { readonly silent: string };
 
 export type NodeExamination = { readonly node: CastleNode } & (
   | { readonly silent: string }

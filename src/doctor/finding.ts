@@ -13,3 +13,14 @@ export interface Finding {
 
 /** A check's findings (empty if it passed), or the reason it has no result. */
 export type Verdict = readonly Finding[] | { readonly unknown: string };
+
+/** A finding with the evidence for its cause. */
+export interface Diagnosis extends Finding {
+  /** The rule's ID. */
+  readonly disease: string;
+  readonly evidence: readonly string[];
+  /** The command that fixes the problem or opens the place to fix it. */
+  readonly command?: string;
+  /** Other objects that fail because of this problem. */
+  readonly symptoms?: readonly string[];
+}

@@ -1,6 +1,6 @@
 import { formatCure } from "../ghosts/cure-text.ts";
 import type { AssessedGhost } from "../ghosts/ghost.ts";
-import type { Diagnosis } from "./disease.ts";
+import type { Diagnosis } from "./finding.ts";
 
 /** Converts the ghosts that `src/ghosts` classified into diagnoses. */
 export function diagnoseGhosts(ghosts: readonly AssessedGhost[]): readonly Diagnosis[] {

@@ -2,20 +2,20 @@ import { Kustomizations } from "../flux/model.ts";
 import { objectShape } from "../kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../platform/app-names.ts";
 import { quoteForShell } from "../support/quote.ts";
-import type { DoctorInput } from "./disease.ts";
 import { findFluxOwner } from "./manifests/flux-objects.ts";
+import type { ManifestInput } from "./manifests/input.ts";
 import { parseObject } from "./manifests/live-objects.ts";
 import { type Manifest, objectName } from "./manifests/manifest.ts";
 
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(["Namespace", "Node"]);
 
 /** Uses `castle kubectl` for clusters that castle manages, and plain kubectl otherwise. */
-export function kubectlCommand({ castle }: Pick<DoctorInput, "castle">, args: string): string {
+export function kubectlCommand({ castle }: Pick<ManifestInput, "castle">, args: string): string {
   return castle === undefined ? `kubectl ${args}` : `castle kubectl -- ${args}`;
 }
 
-type RemedyInput = Pick<DoctorInput, "castle" | "at"> & {
-  readonly manifests?: DoctorInput["manifests"];
+type RemedyInput = Pick<ManifestInput, "castle" | "at"> & {
+  readonly manifests?: ManifestInput["manifests"];
 };
 
 /** The command to edit an object: in its file, in the cluster, or in Git if Flux or Argo CD manages it. */

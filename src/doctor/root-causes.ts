@@ -1,5 +1,6 @@
 import { isPlatform, nameApplication } from "./checks/application-name.ts";
-import type { Diagnosis, DiagnosisBody, DoctorInput } from "./disease.ts";
+import type { DiagnosisBody, DoctorInput } from "./disease.ts";
+import type { Diagnosis } from "./finding.ts";
 import { objectName } from "./manifests/manifest.ts";
 import { quoteMessage } from "../support/quote.ts";
 import { describeApplication } from "./remedy.ts";

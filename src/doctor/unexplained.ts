@@ -1,4 +1,4 @@
-import type { Diagnosis } from "./disease.ts";
+import type { Diagnosis } from "./finding.ts";
 import type { CheckResult } from "./health.ts";
 
 /** The health findings that no diagnosis explains, so that symptoms are not reported twice. */

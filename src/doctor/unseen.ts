@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { APPS } from "../platform/app-names.ts";
-import type { DoctorInput, UnseenObjects } from "./disease.ts";
+import type { DoctorInput } from "./disease.ts";
+import type { UnseenObjects } from "./manifests/input.ts";
 import type { Manifest } from "./manifests/manifest.ts";
 import { isVariable } from "./manifests/variables.ts";
 

@@ -1,5 +1,3 @@
-import type { SavedClaim } from "../backup/contents.ts";
-import type { CastleError } from "../errors/castle-error.ts";
 import type { RegistryClient } from "../image/registry-client.ts";
 import type { Report } from "../journal/step.ts";
 import type { KubernetesApi } from "../kubernetes/api.ts";
@@ -7,10 +5,6 @@ import type { MachineRun } from "../machines/provider.ts";
 import type { SecretStore } from "../secrets/store.ts";
 import type { Castle } from "../spec/castle.ts";
 import type { Secret } from "../support/secret.ts";
-import type { OpenCopies } from "../volumes/claims/copies.ts";
-import type { Copy } from "../volumes/claims/volume-content.ts";
-import type { RecoveryHold } from "../volumes/holds.ts";
-import type { VolumeRestore } from "../volumes/restore-plan.ts";
 import type { Effect } from "./effects.ts";
 import type { CastleHome } from "./home.ts";
 import type { Infrastructure } from "./infrastructure.ts";
@@ -42,8 +36,6 @@ export interface CastleRun {
   readonly listBackedUpVolumes?:
     | (() => Promise<readonly { readonly claim: string; readonly node: string }[]>)
     | undefined;
-  /** Undefined: a temporary cluster, whose claims get no data. */
-  readonly recovery?: ClaimRecovery | undefined;
   /** The command, for messages. */
   readonly verb?: string;
   /** The effects that were checked and agreed to. Undefined: a temporary cluster, which has nothing to lose. */
@@ -120,22 +112,4 @@ export interface PlatformInputs {
   readonly gitReadToken?: Secret | undefined;
   /** Overwrite manual changes in castle's generated folder. */
   readonly overwrite: boolean;
-}
-
-/** How `up` finds the data of the claims that have a recovery hold, and where it reports. */
-export interface ClaimRecovery {
-  readonly openCopies: OpenCopies;
-  /** The names of those claims of a new etcd that need a hold. */
-  readonly selectWaiting: (claims: readonly SavedClaim[]) => Promise<readonly string[]>;
-  /** Adds the restores that the plan has not foreseen to it. @throws CastleError lifecycle/needs-yes */
-  readonly planHolds: (api: KubernetesApi, holds: readonly RecoveryHold[]) => Promise<void>;
-  /** The snapshot that the plan restores to this claim. @throws CastleError backup/… if the backups cannot be read */
-  readonly findCopy: (claim: string) => Promise<Copy | undefined>;
-  /** Places the holds that could not be placed before the API responded. */
-  readonly hold?: (api: KubernetesApi) => Promise<unknown>;
-  readonly results: VolumeRestore[];
-  /** The claims that were restored, or did not need it. */
-  readonly checked: Set<string>;
-  /** These claims keep their holds. The command fails after its other work. */
-  readonly failures: { readonly holds: readonly RecoveryHold[]; readonly error: CastleError }[];
 }

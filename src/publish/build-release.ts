@@ -19,8 +19,8 @@ import {
 } from "./build/site-program.ts";
 import { warnOfDatedPages } from "./build/unpublished-pages.ts";
 import type { Delivery } from "./delivery/delivery.ts";
-import { assertSupportedLayout, CASTLE_BASE_IMAGE } from "./lock/site-lock.ts";
-import { assertArchitecture, findBase } from "./pack/base-image.ts";
+import { assertSupportedLayout } from "./lock/site-lock.ts";
+import { assertArchitecture, CASTLE_BASE_IMAGE, findBase } from "../image/base-image.ts";
 import { isPage, packRelease } from "./pack/pack-release.ts";
 import type { PublishHost } from "./publish-site.ts";
 import type { PackedRelease, SiteLock, SourceFacts } from "./release.ts";

@@ -5,10 +5,10 @@ import { resolveSiteBase } from "./build-release.ts";
 import { remoteUrls } from "./build/hugo-settings.ts";
 import { REPOSITORY_FILES, VISIBLE_IGNORED_FILES } from "./build/output-rules.ts";
 import type { Delivery } from "./delivery/delivery.ts";
-import { assertSupportedLayout, CASTLE_BASE_IMAGE, LOCK_FILE, parseSiteLock } from "./lock/site-lock.ts";
-import { type Architecture, readBaseImage } from "./pack/base-image.ts";
+import { assertSupportedLayout, LOCK_FILE, parseSiteLock } from "./lock/site-lock.ts";
+import { type Architecture, CASTLE_BASE_IMAGE, readBaseImage, SITE_PORT } from "../image/base-image.ts";
 import { FIRST_TIME, SMALLEST_COMPRESSED, TEXT_ENDINGS, TIME_SPAN } from "./pack/served-file.ts";
-import { renderServerConfiguration, SITE_PORT, SITE_ROOT } from "./pack/server-configuration.ts";
+import { renderServerConfiguration, SITE_ROOT } from "./pack/server-configuration.ts";
 import type { PublishHost } from "./publish-site.ts";
 import type { SiteLock } from "./release.ts";
 

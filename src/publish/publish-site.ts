@@ -7,7 +7,7 @@ import { chooseBuildRoot } from "./build/build-root.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import type { Receipt } from "./delivery/receipt.ts";
 import { readSiteLock } from "./lock/site-lock.ts";
-import type { Architecture } from "./pack/base-image.ts";
+import type { Architecture } from "../image/base-image.ts";
 import { planRelease, type PublishPlan } from "./publish-plan.ts";
 import { publish, type PublishOptions } from "./publish.ts";
 import { checkSource } from "./source/check-source.ts";

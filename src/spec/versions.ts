@@ -1,5 +1,6 @@
 import { kubernetesReleases, versions } from "../versions.ts";
 import { parseVersion } from "../support/version.ts";
+import type { Castle } from "./castle.ts";
 
 /** The default versions, with which castle is built and benchmarked. */
 export const DEFAULT_TALOS = versions.talos;
@@ -57,4 +58,13 @@ export function majorMinor(version: string): { readonly major: number; readonly 
 /** The minor version of a valid 1.x version: 34 of v1.34.4. */
 export function minorOf(version: string): number {
   return majorMinor(version)?.minor ?? 0;
+}
+
+/** The same cluster with different versions, regardless of castle.yaml. */
+export function withVersions(castle: Castle, { talos, kubernetes }: Partial<Versions>): Castle {
+  return {
+    ...castle,
+    talos: { ...castle.talos, version: talos ?? castle.talos.version },
+    kubernetes: { version: kubernetes ?? castle.kubernetes.version },
+  };
 }

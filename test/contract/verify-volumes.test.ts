@@ -10,7 +10,7 @@ import { createFolderStorage } from "../../src/backup/storage/folder.ts";
 import { formatSidecars, readBackups, writeProof } from "../../src/backup/stored-backups.ts";
 import { loadCastle } from "../../src/context/spec-file.ts";
 import type { StepEvent } from "../../src/journal/step.ts";
-import { verifyVolumes } from "../../src/operations/verify/verify-volumes.ts";
+import { verifyVolumes } from "../../src/lifecycle/backup/verify-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { sha256 } from "../../src/support/sha256.ts";
 import { DISK_PATH } from "../../src/volumes/layout.ts";

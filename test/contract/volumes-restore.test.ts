@@ -3,7 +3,7 @@ import { execa } from "execa";
 import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { createFolderStorage } from "../../src/backup/storage/folder.ts";
-import { verifyVolumes } from "../../src/operations/verify/verify-volumes.ts";
+import { verifyVolumes } from "../../src/lifecycle/backup/verify-volumes.ts";
 import { planOneRestore, restoreAllVolumes } from "../../src/lifecycle/volumes/restore-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { readDisks } from "../../src/volumes/inventory.ts";

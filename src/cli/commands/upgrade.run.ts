@@ -5,7 +5,7 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { homeOf } from "../../lifecycle/home.ts";
 import { describeCoverage, type Rehearsal } from "../../operations/rehearsal/rehearse.ts";
 import { requestPause } from "../../operations/upgrade/pause.ts";
-import { withVersions } from "../../operations/upgrade/versions-edit.ts";
+import { withVersions } from "../../spec/versions.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";

@@ -11,10 +11,10 @@ import { CastleError } from "../../errors/castle-error.ts";
 import { ignoreFailure } from "../../errors/failure.ts";
 import { find } from "../../kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../kubernetes/model/storage.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type Effect, isOverwritten } from "../../lifecycle/effects.ts";
 import { cancelRestore, planCancellation } from "../../lifecycle/volumes/cancel-restore.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
+import type { RecoveryRun } from "../../lifecycle/volumes/recovery-run.ts";
 import { type ClaimRequest, planClaimRestore, restoreClaim } from "../../lifecycle/volumes/restore-claim.ts";
 import { toRestoreEffect } from "../../lifecycle/volumes/restore-effects.ts";
 import { planOneRestore, restoreOneVolume } from "../../lifecycle/volumes/restore-volumes.ts";
@@ -162,7 +162,7 @@ interface Method {
   readonly place: string;
   readonly replaced: boolean;
   /** @returns the node on which it was written */
-  readonly write: (access: VolumeAccess, run: CastleRun) => Promise<string>;
+  readonly write: (access: VolumeAccess, run: RecoveryRun) => Promise<string>;
 }
 
 /** A folder of a data disk needs no claim, and its pods keep running during the transfer. */

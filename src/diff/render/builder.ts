@@ -1,7 +1,7 @@
 import { join, relative } from "node:path";
 import type { Charts, Release } from "../../doctor/charts/release.ts";
-import type { UnseenObjects } from "../../doctor/disease.ts";
 import { selectString } from "../../doctor/manifests/fields.ts";
+import type { UnseenObjects } from "../../doctor/manifests/input.ts";
 import type { App } from "../../doctor/repository/app.ts";
 import { isApp, WrittenApps } from "../../doctor/repository/apps.ts";
 import { type Build, readDirectory } from "../../doctor/repository/build.ts";

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { AT, healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
-import type { BackupsExamination, Examination } from "../examination.ts";
+import type { BackupsExamination } from "../../backup/examination.ts";
+import type { Examination } from "../examination.ts";
 import { backupAge } from "./backup-age.ts";
 import { judgeHealth } from "../health.ts";
 

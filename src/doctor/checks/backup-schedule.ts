@@ -1,6 +1,8 @@
+import { describeLowMemory } from "../../volumes/schedule/memory.ts";
 import { findScheduleChange, SCHEDULE_NAME } from "../../volumes/schedule/status.ts";
 import { STORAGE_NAMESPACE } from "../../volumes/layout.ts";
 import type { Check } from "../check.ts";
+import { type Examination, reachableNodes } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
@@ -32,4 +34,18 @@ export const backupSchedule: Check = {
 
 function warn(message: string, fix: string): readonly Finding[] {
   return [{ severity: "warning", object: `CronJob ${STORAGE_NAMESPACE}/${SCHEDULE_NAME}`, message, fix }];
+}
+
+/** A reminder that etcd has outgrown the request, which does not make the cluster unhealthy. */
+export function findLowBackupMemory(examination: Examination) {
+  const { schedule } = examination;
+  const sizes = reachableNodes(examination).flatMap(({ etcd }) => etcd?.status.size ?? []);
+  if (
+    schedule === undefined ||
+    "silent" in schedule ||
+    schedule.memoryMib === undefined ||
+    sizes.length === 0
+  )
+    return [];
+  return [describeLowMemory(schedule.memoryMib, Math.max(...sizes)) ?? []].flat();
 }

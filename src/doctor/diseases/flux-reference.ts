@@ -1,8 +1,9 @@
 import { APPS, appKustomization } from "../../platform/app-names.ts";
 import type { DiagnosisBody, Disease } from "../disease.ts";
 import { isTrue, selectMap, selectString, selectValues } from "../manifests/fields.ts";
+import { isSuspended } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
-import { type Inventory, checkFiles, isSuspended, locate } from "../references/inventory.ts";
+import { type Inventory, checkFiles, locate } from "../references/inventory.ts";
 import { type Reference, checkReference, readTarget } from "../references/resolve.ts";
 
 const SOURCES = ["GitRepository", "OCIRepository", "HelmRepository", "HelmChart", "Bucket"];

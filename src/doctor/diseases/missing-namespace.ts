@@ -1,13 +1,12 @@
 import type { DiagnosisBody, Disease } from "../disease.ts";
 import { selectString, selectStrings } from "../manifests/fields.ts";
-import { isLegacyKustomization } from "../manifests/flux-objects.ts";
+import { isLegacyKustomization, isSuspended } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import {
   checkFiles,
   findFluxApp,
   type Inventory,
   isKustomization,
-  isSuspended,
   listImplicitNamespaces,
   locate,
   readNamespace,

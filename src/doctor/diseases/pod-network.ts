@@ -1,7 +1,8 @@
 import { CLUSTER_DNS_SERVICE } from "../cluster-dns.ts";
-import type { Diagnosis, DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
+import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
 import type { ClusterExamination } from "../examination.ts";
 import { clusterState } from "../examine/cluster.ts";
+import type { Diagnosis } from "../finding.ts";
 import {
   describeReadiness,
   INSTALL_NETWORK,

@@ -1,5 +1,5 @@
-import type { DoctorInput } from "../disease.ts";
 import { selectString, selectValues } from "./fields.ts";
+import type { ManifestInput } from "./input.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
 /** A Helm chart that the files install. */
@@ -20,7 +20,7 @@ export function listChartReleases({
   manifests,
   elsewhere = [],
   unseen = [],
-}: DoctorInput): readonly ChartRelease[] {
+}: ManifestInput): readonly ChartRelease[] {
   const sources = [...manifests, ...elsewhere].filter(({ kind }) =>
     /^(?:OCIRepository|HelmChart)$/.test(kind),
   );

@@ -91,3 +91,7 @@ export function isLegacyKustomization(apiVersion: unknown): boolean {
 export function keepsFlux(manifests: readonly Manifest[]): boolean {
   return manifests.some(({ kind, name }) => kind === "Kustomization" && name === KEPT_SYNC_NAME);
 }
+
+export function isSuspended({ body, appliedBy }: Manifest): boolean {
+  return isTrue([body, appliedBy?.body], "spec.suspend");
+}

@@ -1,6 +1,7 @@
 import { APPS } from "../../platform/app-names.ts";
 import type { DiagnosisBody, DoctorInput } from "../disease.ts";
 import { isTrue, selectString, selectStrings } from "../manifests/fields.ts";
+import { isSuspended } from "../manifests/flux-objects.ts";
 import { type Manifest, objectName } from "../manifests/manifest.ts";
 import { openCommand } from "../remedy.ts";
 
@@ -41,10 +42,6 @@ function assessCoverage({
 
 export function isKustomization({ kind, apiVersion }: Manifest): boolean {
   return kind === "Kustomization" && apiVersion.startsWith("kustomize.toolkit.fluxcd.io/");
-}
-
-export function isSuspended({ body, appliedBy }: Manifest): boolean {
-  return isTrue([body, appliedBy?.body], "spec.suspend");
 }
 
 /** The Flux object that applies a manifest, unless it is suspended or a parent outside the files may patch it. */

@@ -1,10 +1,11 @@
 import type { DiagnosisBody } from "../disease.ts";
 import { listStrings, selectString } from "../manifests/fields.ts";
+import { isSuspended } from "../manifests/flux-objects.ts";
 import type { Manifest } from "../manifests/manifest.ts";
 import { isVariable } from "../manifests/variables.ts";
 import { isTypo } from "../schema/suggest.ts";
 import { unseenObjects } from "../unseen.ts";
-import { type Inventory, isSuspended, locate, readNamespace } from "./inventory.ts";
+import { type Inventory, locate, readNamespace } from "./inventory.ts";
 
 export interface Target {
   readonly kind: string;

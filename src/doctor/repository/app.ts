@@ -1,5 +1,5 @@
 import type { ChartUse } from "../charts/release.ts";
-import type { UnseenObjects } from "../disease.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import type { BuildFault } from "./build.ts";
 import type { Overlay } from "./kustomization.ts";
 import type { BuiltObject, Fields } from "./objects.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { z } from "zod";
-import type { UnseenObjects } from "../disease.ts";
 import { selectMap, selectString, selectStrings } from "../manifests/fields.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import type { App, Apps } from "./app.ts";
 import { generateApplications } from "./application-sets.ts";
 import {

@@ -1,5 +1,5 @@
 import { join, relative } from "node:path";
-import type { Diagnosis } from "../disease.ts";
+import type { Diagnosis } from "../finding.ts";
 import { openCommand } from "../remedy.ts";
 import type { App } from "./app.ts";
 import type { Build } from "./build.ts";

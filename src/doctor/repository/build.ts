@@ -1,5 +1,5 @@
 import { relative } from "node:path";
-import type { UnseenObjects } from "../disease.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import { type BuiltObject, copyFields, nameOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
 

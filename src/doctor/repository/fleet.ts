@@ -1,6 +1,6 @@
 import { dirname, join } from "node:path";
-import type { UnseenObjects } from "../disease.ts";
 import { selectStrings } from "../manifests/fields.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import { type SourceFiles, isBelow } from "./source-files.ts";
 
 /** The chart of the Rancher Fleet bundle that contains a folder. Fleet adds its output to the kustomization's resources. */

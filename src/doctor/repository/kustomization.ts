@@ -1,5 +1,5 @@
 import type { ChartUse } from "../charts/release.ts";
-import type { UnseenObjects } from "../disease.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import { type YamlDocument, readDocuments } from "../manifests/yaml-documents.ts";
 import type { BuildFault } from "./build.ts";
 import { type BuiltObject, type Fields, fieldsOf, listOf, textOf } from "./objects.ts";

@@ -1,5 +1,5 @@
 import { basename, resolve } from "node:path";
-import type { UnseenObjects } from "../disease.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import { itemsOf } from "../manifests/manifest.ts";
 import { readDocuments } from "../manifests/yaml-documents.ts";
 import { type BuildFault, listUnreadable } from "./build.ts";

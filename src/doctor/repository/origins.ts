@@ -1,5 +1,5 @@
 import { parse } from "yaml";
-import type { Diagnosis } from "../disease.ts";
+import type { Diagnosis } from "../finding.ts";
 import type { FieldChange, Manifest } from "../manifests/manifest.ts";
 import { type YamlFile, lineAt } from "../manifests/yaml-documents.ts";
 import { openCommand } from "../remedy.ts";

@@ -1,9 +1,10 @@
 import { APPS } from "../../platform/app-names.ts";
 import type { Charts } from "../charts/release.ts";
-import type { Diagnosis, UnseenObjects } from "../disease.ts";
+import type { Diagnosis } from "../finding.ts";
 import { selectValues } from "../manifests/fields.ts";
+import { isSuspended } from "../manifests/flux-objects.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import { type Manifest, manifestOf, objectName } from "../manifests/manifest.ts";
-import { isSuspended } from "../references/inventory.ts";
 import { openCommand } from "../remedy.ts";
 import type { App } from "./app.ts";
 import type { Build } from "./build.ts";

@@ -2,9 +2,10 @@ import { existsSync } from "node:fs";
 import { basename, dirname, extname, join, resolve } from "node:path";
 import { APPS } from "../../platform/app-names.ts";
 import type { Charts } from "../charts/release.ts";
-import type { DoctorInput, Diagnosis } from "../disease.ts";
+import type { Diagnosis } from "../finding.ts";
 import { listChartReleases } from "../manifests/chart-releases.ts";
 import { parseHeredocs } from "../manifests/heredoc.ts";
+import type { ManifestInput } from "../manifests/input.ts";
 import {
   type LooseDocument,
   type Manifest,
@@ -24,7 +25,7 @@ const FALLBACK_NOTE =
 /** The contents of a file, a folder of manifests, or a repository. */
 export interface ReadPath {
   /** One for each cluster, and for each app whose cluster is unknown. */
-  readonly charts: readonly DoctorInput[];
+  readonly charts: readonly ManifestInput[];
   /** Build errors. */
   readonly diagnoses: readonly Diagnosis[];
   /** Messages about files that cannot be read or built, with FILE:LINE. */
@@ -73,7 +74,7 @@ export async function readPath(
   let patches: readonly string[] | undefined;
   const listPatches = () => (patches ??= collectPatches(files));
   const charts = parts.map(
-    (part): DoctorInput => ({
+    (part): ManifestInput => ({
       ...part,
       others: [],
       repository: { isWhole: files.given === files.root, documents: plain.others, listPatches },
@@ -117,7 +118,7 @@ function collectPatches(files: SourceFiles): readonly string[] {
 function countCharts(
   files: SourceFiles,
   yaml: readonly string[],
-  inputs: readonly DoctorInput[],
+  inputs: readonly ManifestInput[],
   names: Iterable<string> = [],
 ): number {
   const releases = inputs.flatMap(listChartReleases).filter(({ manifest }) => manifest?.name !== APPS);

@@ -1,7 +1,8 @@
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { mapLimit } from "../../support/map-limit.ts";
-import type { Diagnosis, UnseenObjects } from "../disease.ts";
+import type { Diagnosis } from "../finding.ts";
+import type { UnseenObjects } from "../manifests/input.ts";
 import { type Manifest, manifestOf } from "../manifests/manifest.ts";
 import type { App } from "./app.ts";
 import { WrittenApps, isApp } from "./apps.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FLUX_RELEASE, listPinnedModules } from "../../../scripts/platform-modules.ts";
-import type { DoctorInput } from "../disease.ts";
 import { refusedObject } from "../diseases/refused-object.ts";
+import type { ManifestInput } from "../manifests/input.ts";
 import { readYaml } from "../manifests/manifest.ts";
 import { platformSchema } from "./schema.ts";
 
@@ -11,7 +11,7 @@ function read(yaml: string) {
   return manifests;
 }
 
-function check(yaml: string, more: Partial<DoctorInput> = {}): string {
+function check(yaml: string, more: Partial<ManifestInput> = {}): string {
   return refusedObject
     .diagnose({ manifests: read(yaml), others: [], ...more })
     .map(({ severity, message }) => `${severity} ${message}`)

@@ -1,4 +1,4 @@
-import type { DoctorInput } from "../disease.ts";
+import type { ManifestInput } from "../manifests/input.ts";
 import type { Manifest } from "../manifests/manifest.ts";
 import { readDocuments } from "../manifests/yaml-documents.ts";
 import { DefinitionSpec, compileDefinitions } from "./compile.ts";
@@ -19,7 +19,7 @@ const BUILT_IN =
   /^(?:v1|(?:apps|batch|autoscaling|policy|extensions|[a-z]+\.k8s\.io|rbac\.authorization\.k8s\.io)\/v\w+)$/;
 
 /** Returns a function that lists the definitions that may apply to an object. CRDs of its own cluster take precedence. */
-export function indexDefinitions(input: DoctorInput): (manifest: Manifest) => readonly Definition[] {
+export function indexDefinitions(input: ManifestInput): (manifest: Manifest) => readonly Definition[] {
   const own = input.manifests.filter(isCrd);
   const others = (input.elsewhere ?? []).filter(isCrd);
   return ({ apiVersion, kind }) => {

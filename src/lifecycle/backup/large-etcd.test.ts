@@ -3,10 +3,11 @@ import { healthyExamination } from "../../../test/fixtures/examination/healthy.t
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { fakeCastles, respondWith, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
 import { talosconfig } from "../../../test/fixtures/talos/node.ts";
+import { findLowBackupMemory } from "../../doctor/checks/backup-schedule.ts";
 import { buildAgent } from "../../volumes/agent-bundle.ts";
 import { buildSchedule } from "../../volumes/schedule/manifests.ts";
 import { assertEtcdReadable, readEtcd } from "./read-etcd.ts";
-import { findLowBackupMemory, planMemoryRequest } from "./schedule-memory.ts";
+import { planMemoryRequest } from "./schedule-memory.ts";
 
 const MIB = 1024 ** 2;
 const raise = fakeCastles();

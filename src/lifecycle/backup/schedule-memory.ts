@@ -1,4 +1,3 @@
-import { type Examination, reachableNodes } from "../../doctor/examination.ts";
 import { parseQuantity } from "../../doctor/schema/formats.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
 import { Nodes } from "../../kubernetes/model/core.ts";
@@ -38,18 +37,4 @@ async function readDatabaseSizes(run: MemoryRun): Promise<readonly number[]> {
     clients.close(),
   );
   return members.map(({ size }) => size);
-}
-
-/** A reminder that etcd has outgrown the request, which does not make the cluster unhealthy. */
-export function findLowBackupMemory(examination: Examination) {
-  const { schedule } = examination;
-  const sizes = reachableNodes(examination).flatMap(({ etcd }) => etcd?.status.size ?? []);
-  if (
-    schedule === undefined ||
-    "silent" in schedule ||
-    schedule.memoryMib === undefined ||
-    sizes.length === 0
-  )
-    return [];
-  return [describeLowMemory(schedule.memoryMib, Math.max(...sizes)) ?? []].flat();
 }

@@ -11,6 +11,7 @@ import { FluxWatcher } from "../platform/flux/flux-wait.ts";
 import { warnOfUnreadyApps } from "../platform/flux/unready-apps.ts";
 import { type PreparedPlatform, preparePlatform } from "../platform/prepare-platform.ts";
 import { restoreExternalVolumes, saveExternalVolumes } from "../volumes/external-volumes.ts";
+import type { RecoveryRun } from "../volumes/recovery-run.ts";
 import { recreateClaims, saveClaims } from "../volumes/saved-claims.ts";
 import { uncordonLeftovers } from "./change-node.ts";
 import { waitUntilHealthy } from "./health.ts";
@@ -173,7 +174,7 @@ async function withRoots({ infrastructure, platform }: CastleRun): Promise<Castl
 }
 
 /** Runs before anything creates claims or their pods. */
-export async function prepareClaims(run: CastleRun, { api, isEmpty }: OpenCluster): Promise<void> {
+export async function prepareClaims(run: RecoveryRun, { api, isEmpty }: OpenCluster): Promise<void> {
   await withApiRetry(run, async () => run.recovery?.hold?.(api));
   await restoreExternalVolumes(run, api);
   await withApiRetry(run, () => recreateClaims(run, api, isEmpty));

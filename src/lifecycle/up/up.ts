@@ -1,7 +1,6 @@
 import { ignoreFailure } from "../../errors/failure.ts";
 import { warnOnFailure } from "../../journal/step.ts";
 import { saveValues } from "../../secrets/values.ts";
-import type { CastleRun } from "../castle-run.ts";
 import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
 import { assertAddressesAvailable } from "../infrastructure/ledger/address-guard.ts";
 import { assertUpMayResume } from "../infrastructure/ledger/unfinished.ts";
@@ -9,6 +8,7 @@ import { MachineStartup } from "../infrastructure/machine-startup.ts";
 import { installPlatform, type PlatformResult } from "../platform/install-platform.ts";
 import { omitMissingImages } from "../platform/missing-images.ts";
 import { recoverClaims } from "../volumes/recover-claims.ts";
+import type { RecoveryRun } from "../volumes/recovery-run.ts";
 import { NodeConfiguration } from "./configure-all.ts";
 import { failFast } from "./fail-fast.ts";
 import {
@@ -50,12 +50,12 @@ export interface UpResult {
  * Creates the cluster, or updates a running one to its spec. Every step checks first and does only what is missing, so
  * that the next run resumes an interrupted one.
  */
-export function up(run: CastleRun): Promise<UpResult> {
+export function up(run: RecoveryRun): Promise<UpResult> {
   return watchConsoles(run, raise);
 }
 
 /** Each phase starts once those in its list have ended. The others run in parallel, and the first failure ends all. */
-async function raise(original: CastleRun): Promise<UpResult> {
+async function raise(original: RecoveryRun): Promise<UpResult> {
   const start = performance.now();
   const elapsed = () => Math.round(performance.now() - start);
   const { run, after, all } = failFast(await omitMissingImages(await resolveReplaced(original)));

@@ -18,10 +18,10 @@ import {
 } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
-import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { explainFaultedVolumes } from "./faulted-volumes.ts";
 import { nameOwner, recoverGroup } from "./recover-group.ts";
+import type { RecoveryRun } from "./recovery-run.ts";
 
 const PARALLEL_GROUPS = 6;
 
@@ -30,7 +30,7 @@ const PARALLEL_GROUPS = 6;
  * @param installed settles when everything that may install a storage driver has been applied
  */
 export async function recoverClaims(
-  run: CastleRun,
+  run: RecoveryRun,
   api: KubernetesApi,
   installed: Promise<unknown>,
 ): Promise<void> {

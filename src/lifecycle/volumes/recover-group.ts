@@ -32,11 +32,12 @@ import { isSameClaim } from "../../volumes/names.ts";
 import type { VolumeRestore } from "../../volumes/restore-plan.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import { stopPods, type VolumeAccess } from "../../volumes/stop-workloads.ts";
-import type { CastleRun, ClaimRecovery } from "../castle-run.ts";
+import type { CastleRun } from "../castle-run.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { createFolder, findDisk } from "./claim-folders.ts";
 import { type FillSession, fillMembers } from "./fill-claims.ts";
 import { recoverDatabase } from "./recover-database.ts";
+import type { ClaimRecovery } from "./recovery-run.ts";
 
 export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" | "effects" | "timeout"> {
   readonly pods: TemporaryPods;

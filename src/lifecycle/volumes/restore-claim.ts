@@ -28,10 +28,10 @@ import { isSameClaim } from "../../volumes/names.ts";
 import { parseHeldClaim, type VolumeRestore } from "../../volumes/restore-plan.ts";
 import { findDatabase } from "../../volumes/selection.ts";
 import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
-import type { CastleRun } from "../castle-run.ts";
 import type { Effect } from "../effects.ts";
 import { notRestoredError } from "./recover-claims.ts";
 import { recoverGroup } from "./recover-group.ts";
+import type { RecoveryRun } from "./recovery-run.ts";
 import { listOverwrites, toRestoreEffect } from "./restore-effects.ts";
 import { mergeClaims } from "./saved-claims.ts";
 
@@ -278,7 +278,7 @@ const CLEANUP_TIMEOUT_MS = 15_000;
 
 /** If this fails before it has changed a volume, the pods start again. Otherwise they wait for the next run, or `castle up`. */
 export async function restoreClaim(
-  run: CastleRun,
+  run: RecoveryRun,
   api: KubernetesApi,
   plan: ClaimRestore,
 ): Promise<VolumeRestore> {

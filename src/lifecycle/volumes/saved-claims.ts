@@ -29,6 +29,7 @@ import { findDatabase, lacksHolds, surveyClaims } from "../../volumes/selection.
 import { requireAgreement } from "../agreement.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { findRestore } from "../effects.ts";
+import type { RecoveryRun } from "./recovery-run.ts";
 import { toRecovery } from "./restore-effects.ts";
 
 const savedShape = z.object({
@@ -113,7 +114,7 @@ async function hasClaims(api: Api, signal: AbortSignal): Promise<boolean> {
 }
 
 /** In a new etcd, creates the saved claims with holds. Has to run before anything else creates claims or pods. */
-export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty: boolean): Promise<void> {
+export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmpty: boolean): Promise<void> {
   const { castle, report, signal } = run;
   const saved = await readSaved(run);
   // The backups may have claims although this checkout selects none.
@@ -150,7 +151,7 @@ export async function recreateClaims(run: CastleRun, api: KubernetesApi, isEmpty
 }
 
 async function listDueClaims(
-  run: CastleRun,
+  run: RecoveryRun,
   api: Api,
   saved: Saved,
   cluster: string,

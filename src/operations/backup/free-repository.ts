@@ -12,7 +12,7 @@ import { describeRepository, type VolumeRepository } from "../../volumes/reposit
 import { findUnusedSnapshots } from "../../volumes/repository-upkeep.ts";
 import { removePartialUploads } from "../../volumes/restic-folder.ts";
 import { readWriters, retryLocked, type Writer } from "../../volumes/restic-locks.ts";
-import { type LocalRestic, runLocalRestic } from "../verify/verify-volumes.ts";
+import { type LocalRestic, runLocalRestic } from "../../lifecycle/backup/verify-volumes.ts";
 
 interface FreeRun extends LocalRestic, Writer {
   readonly repository: VolumeRepository;

@@ -24,7 +24,7 @@ import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import type { Api } from "../../kubernetes/model/read.ts";
 import { readSecrets } from "../../lifecycle/backup/create-backup.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { RecoveryRun } from "../../lifecycle/volumes/recovery-run.ts";
 import { formerName, type SecretStore } from "../../secrets/store.ts";
 import { clusterIdentity } from "../../talos/cluster-identity.ts";
 import { type Copies, listClaimsOf, type OpenCopies } from "../../volumes/claims/copies.ts";
@@ -107,7 +107,7 @@ export async function listOwnCopies(
  */
 export async function noteRestores(
   context: CastleContext,
-  { store, recovery }: CastleRun,
+  { store, recovery }: RecoveryRun,
   canceled: readonly string[] = [],
 ): Promise<void> {
   const results = recovery?.results ?? [];

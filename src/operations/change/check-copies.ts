@@ -6,7 +6,7 @@ import { runStep } from "../../journal/step.ts";
 import { run } from "../../support/run.ts";
 import type { Copy } from "../../volumes/claims/volume-content.ts";
 import { localResticEnvironment } from "../../volumes/repository.ts";
-import { verifyVolumes, type VolumesVerification } from "../verify/verify-volumes.ts";
+import { verifyVolumes, type VolumesVerification } from "../../lifecycle/backup/verify-volumes.ts";
 import type { Decision } from "./decide-restores.ts";
 
 const CHECK_TIMEOUT_MS = 600_000;

@@ -2,7 +2,7 @@ import type { SavedClaim } from "../../backup/contents.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { KubernetesApi } from "../../kubernetes/api.ts";
-import type { CastleRun, ClaimRecovery } from "../../lifecycle/castle-run.ts";
+import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type Effect, findRestore, hasEffect, isOverwritten } from "../../lifecycle/effects.ts";
 import {
   type ClusterAccess,
@@ -13,6 +13,7 @@ import {
 } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
 import { notRestoredError } from "../../lifecycle/volumes/recover-claims.ts";
+import type { ClaimRecovery } from "../../lifecycle/volumes/recovery-run.ts";
 import { openForSnapshot } from "../../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { listRecoveries, type RecoveryHold } from "../../volumes/holds.ts";

@@ -18,6 +18,7 @@ import { assertNoCaRotation, isInPhase, readCaRotation } from "../../lifecycle/i
 import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
 import { assertInterruptible } from "../../lifecycle/infrastructure/etcd/quorum-guard.ts";
+import { assertEtcdJoinable } from "../../lifecycle/infrastructure/etcd/versions.ts";
 import { assertAddressesAvailable } from "../../lifecycle/infrastructure/ledger/address-guard.ts";
 import { assertNothingUnfinished } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { assertMachinesListed } from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
@@ -40,7 +41,6 @@ import {
 } from "../../lifecycle/up/preconditions.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
-import { assertEtcdJoinable } from "../upgrade/etcd-versions.ts";
 import { assertFluxCredentialsCurrent } from "../../lifecycle/platform/retired-credentials.ts";
 
 /** A read-only check. It sees what a command does, and never which command it is. */

@@ -9,6 +9,7 @@ import { type Effect, hasEffect, isDestructive } from "../../lifecycle/effects.t
 import { withScratchLedger } from "../../lifecycle/home.ts";
 import { saveOwnKeys } from "../../lifecycle/platform/sops-secret.ts";
 import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
+import type { RecoveryRun } from "../../lifecycle/volumes/recovery-run.ts";
 import { readGivenKeys } from "../../secrets/own-keys.ts";
 import { createAgreement, subtractEffects } from "./agreement.ts";
 import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "./backup-schedule.ts";
@@ -65,7 +66,7 @@ export interface GuardedChange<P extends ChangePlan, T> extends Planner<P> {
   readonly confirm?: CastleRun["confirm"];
   /** It fails if the backup schedule cannot be updated. Otherwise that is a warning: a repair must not depend on S3. */
   readonly needsSchedule?: boolean;
-  readonly apply: (run: CastleRun, plan: P) => Promise<T>;
+  readonly apply: (run: RecoveryRun, plan: P) => Promise<T>;
 }
 
 export interface Reviewed<P> {

@@ -16,12 +16,11 @@ import {
   isUntested,
   type SeenVersions,
 } from "../../spec/untested.ts";
-import type { Versions } from "../../spec/versions.ts";
+import { type Versions, withVersions } from "../../spec/versions.ts";
 import { activeConfig } from "../../talos/active-config.ts";
 import { readComponentImages, versionOfImage } from "../../talos/component-images.ts";
 import { getVersion } from "../../talos/machine.ts";
 import { readCredentials } from "../../talos/talosconfig.ts";
-import { withVersions } from "../upgrade/versions-edit.ts";
 
 /** The effects that write a machine configuration. */
 export const CONFIGURING = [

@@ -11,13 +11,13 @@ import { listLocked } from "../../spec/locked-files.ts";
 import { type ParsedSpec, parseSpec } from "../../spec/parse.ts";
 import { NOT_READ, type ReferencedFile } from "../../spec/references.ts";
 import { parsePlaceholder } from "../../spec/values.ts";
+import { withVersions } from "../../spec/versions.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { renderConfigs } from "../../talos/config.ts";
 import { buildPatches } from "../../talos/patches.ts";
 import { generateSecrets } from "../../talos/secrets.ts";
 import { QUICK_SECRETS_CONTRACT, UNUSED_DISK_KEY } from "../../talos/validate.ts";
-import { withVersions } from "../upgrade/versions-edit.ts";
 import { joinReports, MAX_FILE_MIB, type NodeReport, readTreeFile, type TreeFile } from "./node-files.ts";
 import { explainRestart, findRemovedDisks, findShrunkDisks } from "./node-machines.ts";
 

@@ -16,7 +16,7 @@ import { parseClaim } from "../../volumes/layout.ts";
 import { parseHeldClaim } from "../../volumes/restore-plan.ts";
 import { buildRestoreArguments } from "../../volumes/restore-source.ts";
 import { matches } from "../../volumes/selection.ts";
-import { type LocalRestic, runLocalRestic } from "../verify/verify-volumes.ts";
+import { type LocalRestic, runLocalRestic } from "../../lifecycle/backup/verify-volumes.ts";
 
 /** A volume of the cluster on the twin. Without a copy or a reason, it is meant to start empty. */
 export interface TwinVolume {

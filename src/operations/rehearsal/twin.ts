@@ -21,6 +21,7 @@ import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { localKubeconfig } from "../../lifecycle/infrastructure/client-config.ts";
 import { withApiRetry } from "../../lifecycle/infrastructure/cluster-access.ts";
 import { up } from "../../lifecycle/up/up.ts";
+import type { RecoveryRun } from "../../lifecycle/volumes/recovery-run.ts";
 import { findReleases } from "../../parts/releases.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { known } from "../../spec/known.ts";
@@ -30,7 +31,7 @@ import { formatBytes } from "../../support/format.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { openRestoreSource } from "../../volumes/restore-source.ts";
 import { removeAbandonedCastle, toSecretValues, withThrowawayCastle } from "../verify/throwaway-castle.ts";
-import type { LocalRestic } from "../verify/verify-volumes.ts";
+import type { LocalRestic } from "../../lifecycle/backup/verify-volumes.ts";
 import { listSnapshotPods, measureImages, NODE_KEYS } from "./snapshot-pods.ts";
 import { type OpenRegistry, supplyImages } from "./supply-images.ts";
 import { assertTwinFits, estimatePodMemory } from "./twin-memory.ts";
@@ -89,7 +90,7 @@ export interface Twin {
   /** @returns the images that their registries do not have */
   readonly supply: (images: readonly string[]) => Promise<readonly Finding[]>;
   /** Creates the nodes, and waits for their pod network. From then on, new claims get volumes. */
-  readonly start: (overrides?: Partial<CastleRun>) => Promise<KubernetesApi>;
+  readonly start: (overrides?: Partial<RecoveryRun>) => Promise<KubernetesApi>;
   /** After `start`: why a workload lacks data, by its name. */
   readonly listUntestable: () => Promise<ReadonlyMap<string, string>>;
 }
@@ -193,7 +194,7 @@ export function withTwin<T>(
     const ended = new AbortController();
     const signal = AbortSignal.any([run.signal, ended.signal]);
     let started: { storage: TwinStorage; api: KubernetesApi; binding: Promise<void> } | undefined;
-    const start = async (overrides: Partial<CastleRun> = {}) => {
+    const start = async (overrides: Partial<RecoveryRun> = {}) => {
       await up({ ...run, snapshot, ...overrides });
       const api = new KubernetesApi(await localKubeconfig(run, known(await run.store.get("kubeconfig"))));
       const storage = { api, volumes, folder, taken: backup.manifest.taken, signal };

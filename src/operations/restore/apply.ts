@@ -13,6 +13,7 @@ import {
 } from "../../lifecycle/infrastructure/ledger/unfinished.ts";
 import { up } from "../../lifecycle/up/up.ts";
 import { openVolumeRepository } from "../../lifecycle/volumes/open-repository.ts";
+import type { RecoveryRun } from "../../lifecycle/volumes/recovery-run.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { listClaimsOf } from "../../volumes/claims/copies.ts";
 import { editSnapshot, pauseWorkloads } from "../../volumes/paused-workloads.ts";
@@ -29,7 +30,7 @@ import type { SurveyedNode } from "./survey-nodes.ts";
  * over, so that no half-restored etcd is used. Until etcd and the disks have their data, a marker in the secret store
  * keeps `castle up` from starting empty.
  */
-export async function applyRestore(run: CastleRun, source: RestoreSource, plan: RestorePlan) {
+export async function applyRestore(run: RecoveryRun, source: RestoreSource, plan: RestorePlan) {
   const { report, store } = run;
   const {
     contents: { secrets },

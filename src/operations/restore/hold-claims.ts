@@ -12,7 +12,7 @@ import {
 } from "../../kubernetes/model/pod.ts";
 import { type Api, get, list } from "../../kubernetes/model/read.ts";
 import { changeIfExists } from "../../kubernetes/read-resource.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { RecoveryRun } from "../../lifecycle/volumes/recovery-run.ts";
 import { toRecovery } from "../../lifecycle/volumes/restore-effects.ts";
 import { mergeClaims } from "../../lifecycle/volumes/saved-claims.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
@@ -28,7 +28,7 @@ const WholePods = { ...Pods, shape: savedPodShape };
  * @param lost the claims whose nodes are new or wiped
  */
 export async function holdRestoredClaims(
-  { effects = [], recovery: progress, signal }: CastleRun,
+  { effects = [], recovery: progress, signal }: RecoveryRun,
   api: KubernetesApi,
   { contents, volumes }: RestoreSource,
   lost: readonly string[],

@@ -3,13 +3,13 @@ import { ignoreFailure, isFailure } from "../../errors/failure.ts";
 import { runStep } from "../../journal/step.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { type MembershipRun, readEtcdMembership } from "../../lifecycle/infrastructure/etcd/membership.ts";
+import { findEtcdChange, pinsEtcd, readEtcdVersions } from "../../lifecycle/infrastructure/etcd/versions.ts";
 import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { poll } from "../../support/poll.ts";
 import { isOlder, parseVersion } from "../../support/version.ts";
 import { etcdCancelDowngrade, etcdEnableDowngrade, etcdValidateDowngrade } from "../../talos/etcd.ts";
-import { findEtcdChange, pinsEtcd, readEtcdVersions } from "./etcd-versions.ts";
 
 /*
  * Seconds after its last member starts a new minor version, etcd converts its data, and the previous version refuses to

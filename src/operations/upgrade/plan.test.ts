@@ -3,9 +3,9 @@ import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { fortress, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
+import { withVersions } from "../../spec/versions.ts";
 import type { RunningNode } from "./components.ts";
 import { chooseTargets, planUpgrade } from "./plan.ts";
-import { withVersions } from "./versions-edit.ts";
 
 const raised = fakeCastles();
 const stubs: StubApi[] = [];

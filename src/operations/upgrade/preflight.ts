@@ -22,7 +22,7 @@ import { selectKernelArgs } from "./schematics.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
 import { isSingleNode, listStorageNodes } from "../../spec/workload-nodes.ts";
-import { findOutdatedEtcd } from "./etcd-versions.ts";
+import { findOutdatedEtcd } from "./outdated-etcd.ts";
 import { findTupprUpgrades } from "./tuppr.ts";
 import { CastleError } from "../../errors/castle-error.ts";
 import type { CastleNode } from "../../spec/castle.ts";

@@ -3,9 +3,9 @@ import type { Finding } from "../../doctor/finding.ts";
 import type { Castle, CastleNode, UserPatch } from "../../spec/castle.ts";
 import { checkComponents, createSubject } from "../../spec/mistakes/find-mistakes.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
+import { withVersions } from "../../spec/versions.ts";
 import { splitDocuments } from "../../talos/config-text.ts";
 import type { UpgradeStep } from "./path.ts";
-import { withVersions } from "./versions-edit.ts";
 
 /**
  * The flags, feature gates and kubelet fields with which a component would not start during an upgrade or after it, each

@@ -3,6 +3,7 @@ import { assertLabVersions } from "../../context/lab.ts";
 import { assertConfigsValid } from "../../context/validate-configs.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { getLab } from "../../spec/lab.ts";
+import { withVersions } from "../../spec/versions.ts";
 import { type ChangeFlags, runChange } from "../change/run-change.ts";
 import { type BackupSummary, createBackupTools } from "./backup.ts";
 import type { UpgradeOptions } from "./options.ts";
@@ -11,7 +12,6 @@ import { reviewUpgrade, type UpgradeReview } from "./review.ts";
 import { createUpgradeTools } from "./tools.ts";
 import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
-import { withVersions } from "./versions-edit.ts";
 import { assertVersionsAllowed } from "../change/version-guard.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {

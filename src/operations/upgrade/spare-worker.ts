@@ -22,8 +22,8 @@ import {
   type SpecSource,
 } from "../../lifecycle/nodes/spec-edit.ts";
 import type { UpgradeStep } from "./path.ts";
-import type { Versions } from "../../spec/versions.ts";
-import { runWithVersions, withVersions } from "./versions-edit.ts";
+import { type Versions, withVersions } from "../../spec/versions.ts";
+import { runWithVersions } from "./versions-edit.ts";
 import { turnStorageOff } from "../../spec/edit/spec-edit.ts";
 import type { Effect } from "../../lifecycle/effects.ts";
 

@@ -1,6 +1,5 @@
 import type { BuildSystem } from "./lab-installer.ts";
-import { withVersions } from "./versions-edit.ts";
-import type { Versions } from "../../spec/versions.ts";
+import { type Versions, withVersions } from "../../spec/versions.ts";
 import type { CastleContext } from "../../context/context.ts";
 import { assertLabVersions } from "../../context/lab.ts";
 import { openParts } from "../../context/parts.ts";

@@ -5,7 +5,7 @@ import { decodeText } from "../../support/decode-text.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../../lifecycle/castle-run.ts";
 import { runForCastle, specChangedError, type SpecSource } from "../../lifecycle/nodes/spec-edit.ts";
-import type { Versions } from "../../spec/versions.ts";
+import { type Versions, withVersions } from "../../spec/versions.ts";
 
 /**
  * Writes the versions that run now into castle.yaml, and changes no other byte of it.
@@ -20,15 +20,6 @@ export async function writeVersions(source: SpecSource, versions: Partial<Versio
     await writeFileAtomic(path, edited.text, (await stat(path)).mode % 0o1000);
   }
   return { ...source, text: edited.text };
-}
-
-/** The same cluster with different versions, regardless of castle.yaml. */
-export function withVersions(castle: Castle, { talos, kubernetes }: Partial<Versions>): Castle {
-  return {
-    ...castle,
-    talos: { ...castle.talos, version: talos ?? castle.talos.version },
-    kubernetes: { version: kubernetes ?? castle.kubernetes.version },
-  };
 }
 
 export function runWithVersions(run: CastleRun, versions: Partial<Versions>): CastleRun {

@@ -6,7 +6,7 @@ import { fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { selectLabVersions } from "../../lab/host-kernel.ts";
 import { explainNoLab, explainNoReadyLab } from "./verify-backup.ts";
-import { createTarCounter } from "./count-tar.ts";
+import { createTarCounter } from "../../lifecycle/backup/count-tar.ts";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { createThrowawaySpec } from "./throwaway-castle.ts";
 

@@ -10,7 +10,7 @@ import type { CastleContext } from "../../context/context.ts";
 import { findRestic } from "../../context/programs.ts";
 import { loadUserIdentity } from "../../context/secret-store.ts";
 import { type ObjectsVerification, verifyObjects } from "./verify-objects.ts";
-import { verifyVolumes, type VolumesVerification } from "./verify-volumes.ts";
+import { verifyVolumes, type VolumesVerification } from "../../lifecycle/backup/verify-volumes.ts";
 import { parseHistory } from "../../lifecycle/backup/read-etcd.ts";
 import { castleHome } from "../../lifecycle/home.ts";
 import { sha256 } from "../../support/sha256.ts";

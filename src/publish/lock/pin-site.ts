@@ -8,10 +8,10 @@ import { list } from "../../kubernetes/model/read.ts";
 import { versions } from "../../versions.ts";
 import { findHugoOnPath, readHugoVersion } from "../build/find-hugo.ts";
 import { isHugoSite } from "../build/hugo-settings.ts";
-import type { Architecture } from "../pack/base-image.ts";
+import { type Architecture, CASTLE_BASE_IMAGE } from "../../image/base-image.ts";
 import type { PublishHost } from "../publish-site.ts";
 import { LAYOUT, type SiteBuild, type SiteLock } from "../release.ts";
-import { CASTLE_BASE_IMAGE, LOCK_FILE, parseSiteLock, renderSiteLock } from "./site-lock.ts";
+import { LOCK_FILE, parseSiteLock, renderSiteLock } from "./site-lock.ts";
 
 interface LockOptions {
   /** The site's folder. */
@@ -70,7 +70,7 @@ async function selectBase(
   if (present !== undefined) return (await readOwn().catch(ignoreFailure)) ?? present;
   if (nodes?.isLab === true) return readOwn();
   // Loaded on demand: publishing an unchanged site needs no base image.
-  const { pullOfficialBase } = await import("../pack/official-base.ts");
+  const { pullOfficialBase } = await import("../../image/official-base.ts");
   return (await pullOfficialBase(host, nodes?.architecture ?? (await readArchitecture(api, signal)))).base;
 }
 

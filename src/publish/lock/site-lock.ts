@@ -184,6 +184,3 @@ export function assertSupportedLayout({ layout }: SiteLock): void {
     details: { layout },
   });
 }
-
-/** The name of castle's own base image in a lock. Its real location is the repository of the site's releases. */
-export const CASTLE_BASE_IMAGE = "castle.local/nginx-base";

@@ -13,11 +13,11 @@ import {
   type SiteLock,
   type SourceFacts,
 } from "../release.ts";
-import { type BaseImage, readBaseImage } from "./base-image.ts";
+import { type BaseImage, readBaseImage, SITE_PORT } from "../../image/base-image.ts";
 import { type CachedLayer, LayerCache } from "./layer-cache.ts";
 import { type LayerEntry, writeReleaseLayer } from "./release-layer.ts";
 import { renderSbom } from "./sbom.ts";
-import { renderServerConfiguration, SITE_PORT, SITE_ROOT } from "./server-configuration.ts";
+import { renderServerConfiguration, SITE_ROOT } from "./server-configuration.ts";
 import { parentFolders, selectContent, siteEntries } from "./site-entries.ts";
 
 interface PackOptions {

@@ -1,12 +1,10 @@
+import { SITE_PORT } from "../../image/base-image.ts";
 import type { OutputFile } from "../build/output-tree.ts";
 import { MEDIA_TYPES } from "./media-types.ts";
 import { fingerprint } from "./served-file.ts";
 
 /** Folder of the pages, on every base image; the base image's own pages are not served. */
 export const SITE_ROOT = "srv/site";
-
-/** Port of every release. It needs no privileges, so pods can run as any user. */
-export const SITE_PORT = 8080;
 
 interface ServerOptions {
   /** The release's tag. */

@@ -8,7 +8,7 @@ import { pushImage } from "../../../src/image/image-push.ts";
 import { writeSiteImage } from "../../../src/image/site-image.ts";
 import { writeLayer } from "../../../src/image/layer-writer.ts";
 import { buildRelease } from "../../../src/publish/build-release.ts";
-import { readBaseImage } from "../../../src/publish/pack/base-image.ts";
+import { readBaseImage } from "../../../src/image/base-image.ts";
 import { LAYOUT, type PackedRelease } from "../../../src/publish/release.ts";
 import { checkSource } from "../../../src/publish/source/check-source.ts";
 import { canRunLab, part } from "../../fixtures/parts.ts";

@@ -10,7 +10,7 @@ import { pushPlaceholder } from "../../../src/lifecycle/platform/prepare-platfor
 import { resolveSiteBase } from "../../../src/publish/build-release.ts";
 import { findHugo } from "../../../src/publish/build/find-hugo.ts";
 import { pinSite } from "../../../src/publish/lock/pin-site.ts";
-import { readBaseImage } from "../../../src/publish/pack/base-image.ts";
+import { readBaseImage } from "../../../src/image/base-image.ts";
 import { versions } from "../../../src/versions.ts";
 import { fakeTerminal } from "../../fixtures/cli-context.ts";
 import { canRunLab, partsStore } from "../../fixtures/parts.ts";

@@ -1,19 +1,16 @@
-import type { Finding } from "../../doctor/finding.ts";
-import { type MembershipRun, readMemberStatus } from "../../lifecycle/infrastructure/etcd/membership.ts";
-import type { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
-import type { CastleNode } from "../../spec/castle.ts";
-import { getAt } from "../../spec/config-tree.ts";
-import { controlPlanes } from "../../spec/control-planes.ts";
-import { minorOf } from "../../spec/versions.ts";
-import { isOlder } from "../../support/version.ts";
-import { activeConfig } from "../../talos/active-config.ts";
-import { splitDocuments } from "../../talos/config-text.ts";
-import type { UpgradeStep } from "./path.ts";
-import { releasesFor } from "./releases.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { withClusterAccess } from "../../lifecycle/infrastructure/cluster-access.ts";
-import { getVersion } from "../../talos/machine.ts";
+import { type MembershipRun, readMemberStatus } from "./membership.ts";
+import type { NodeClients } from "../node-clients.ts";
+import type { CastleNode } from "../../../spec/castle.ts";
+import { getAt } from "../../../spec/config-tree.ts";
+import { controlPlanes } from "../../../spec/control-planes.ts";
+import { minorOf } from "../../../spec/versions.ts";
+import { isOlder } from "../../../support/version.ts";
+import { activeConfig } from "../../../talos/active-config.ts";
+import { splitDocuments } from "../../../talos/config-text.ts";
+import { CastleError } from "../../../errors/castle-error.ts";
+import type { CastleRun } from "../../castle-run.ts";
+import { withClusterAccess } from "../cluster-access.ts";
+import { getVersion } from "../../../talos/machine.ts";
 
 export interface EtcdChange {
   /** The minor version of Talos that brings it. */
@@ -70,41 +67,6 @@ export async function readEtcdVersions(
     ),
     unreachable: found.flatMap(({ node, status }) => (status === undefined ? node.name : [])),
   };
-}
-
-/** Members that are too old for the first Talos step. Later steps start from a release that castle has chosen. */
-export async function findOutdatedEtcd(
-  run: MembershipRun,
-  clients: NodeClients,
-  steps: readonly UpgradeStep[],
-): Promise<readonly Finding[]> {
-  const { castle } = run;
-  const step = steps.find(({ product }) => product === "talos");
-  const change = step && findEtcdChange(step.from[0] ?? step.to, step.to);
-  if (change === undefined) return [];
-  const { members, unreachable } = await readEtcdVersions(run, clients);
-  // Once a member runs the newer etcd, finishing the step is the only way to the same version everywhere.
-  if (members.some(({ version }) => !isOlder(version, change.newer))) return [];
-  const talos = releasesFor(castle.hypervisor).talos.get(change.talos - 1);
-  const kubernetes = steps.find(({ product }) => product === "kubernetes")?.from.at(-1);
-  const findings = unreachable.map(
-    (object): Finding => ({
-      severity: "critical",
-      object,
-      message: "its etcd does not report its version",
-      fix: "castle status",
-    }),
-  );
-  for (const { node, version } of members) {
-    if (!isOlder(version, change.minimum) || (await pinsEtcd(run, clients, node))) continue;
-    findings.push({
-      severity: "critical",
-      object: node.name,
-      message: `it runs etcd ${version}, but etcd ${change.newer} in Talos 1.${change.talos} requires ${change.minimum} or later first`,
-      fix: `castle upgrade --talos ${talos}${kubernetes === undefined ? "" : ` --kubernetes ${kubernetes}`}`,
-    });
-  }
-  return findings;
 }
 
 /**

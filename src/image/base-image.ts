@@ -2,16 +2,20 @@ import { randomBytes } from "node:crypto";
 import { readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
-import { pullImage } from "../../image/image-pull.ts";
-import type { Layer } from "../../image/layer.ts";
-import { blobFile, readLayoutImage } from "../../image/layout-image.ts";
-import type { RegistryClient } from "../../image/registry-client.ts";
-import { exists } from "../../support/exists.ts";
-import { SITE_PORT } from "./server-configuration.ts";
-import { CASTLE_BASE_IMAGE } from "../lock/site-lock.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { pullImage } from "./image-pull.ts";
+import type { Layer } from "./layer.ts";
+import { blobFile, readLayoutImage } from "./layout-image.ts";
+import type { RegistryClient } from "./registry-client.ts";
+import { exists } from "../support/exists.ts";
 
 export type Architecture = BaseImage["document"]["architecture"];
+
+/** Port of every release. It needs no privileges, so pods can run as any user. */
+export const SITE_PORT = 8080;
+
+/** The name of castle's own base image in a lock. Its real location is the repository of the site's releases. */
+export const CASTLE_BASE_IMAGE = "castle.local/nginx-base";
 
 const PIN_AGAIN = "remove the line `base:` from castle.lock, then: castle publish --lock";
 

@@ -1,14 +1,20 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { parseImageName } from "../../image/image-name.ts";
-import { selectPlatform } from "../../image/layout-image.ts";
-import { mediaTypes } from "../../image/descriptor.ts";
-import { openUpstream } from "../../image/open-registry.ts";
-import type { PublishHost } from "../publish-site.ts";
+import { CastleError } from "../errors/castle-error.ts";
+import { parseImageName } from "./image-name.ts";
+import { selectPlatform } from "./layout-image.ts";
+import { mediaTypes } from "./descriptor.ts";
+import { openUpstream } from "./open-registry.ts";
 import { type Architecture, assertArchitecture, findBase } from "./base-image.ts";
 
 /** Of the registries that nginx publishes to, only Docker Hub keeps an image after its tag has moved. */
 const NAME = "docker.io/nginxinc/nginx-unprivileged";
 const TAG = "stable-alpine-slim";
+
+interface PullOptions {
+  /** Folder of castle's cache. */
+  readonly cache: string;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly signal: AbortSignal;
+}
 
 /**
  * Pulls the current official unprivileged nginx into the cache.
@@ -16,7 +22,7 @@ const TAG = "stable-alpine-slim";
  * @throws CastleError image/…, build/base
  */
 export async function pullOfficialBase(
-  { cache, environment, signal }: Pick<PublishHost, "cache" | "environment" | "signal">,
+  { cache, environment, signal }: PullOptions,
   architecture: Architecture,
 ): Promise<{ readonly base: string; readonly layout: string }> {
   const place = openUpstream(parseImageName(NAME), { environment, signal });

@@ -16,7 +16,7 @@ import {
 } from "../../volumes/repository.ts";
 import { watchOutput } from "../../volumes/restic.ts";
 import { buildRestoreArguments } from "../../volumes/restore-source.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
+import type { CastleRun } from "../castle-run.ts";
 import { volumePath } from "../../volumes/layout.ts";
 import { parseHeldClaim } from "../../volumes/restore-plan.ts";
 import { createTarCounter } from "./count-tar.ts";

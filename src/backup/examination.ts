@@ -1,0 +1,16 @@
+/** What `castle health` and the dashboard know about the backups. */
+export type BackupsExamination =
+  | {
+      readonly place: string;
+      readonly newest: Date | undefined;
+      /** The volumes that the newest backup could not read. */
+      readonly lacks?: readonly string[] | undefined;
+      readonly proved: boolean;
+      /** When a backup was last verified. */
+      readonly provedAt?: Date | undefined;
+      /** Of the newest verified backup: how it was verified, and the claims whose data it does not have. */
+      readonly verified?:
+        | { readonly level: "cluster" | "data"; readonly lacks: readonly string[] }
+        | undefined;
+    }
+  | { readonly silent: string };
