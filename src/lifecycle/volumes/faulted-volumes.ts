@@ -6,7 +6,7 @@ import type { RecoveryHold } from "../../volumes/holds.ts";
 import { formatClaim } from "../../volumes/layout.ts";
 import type { VolumeAccess } from "../../volumes/stop-workloads.ts";
 
-/** A new volume would not help a claim whose Longhorn volume a restore has left faulted: its last writes are still on a disk. */
+/** If a restore has left a Longhorn volume faulted, its last writes are still on a disk, so no hint may delete that volume. */
 export async function explainFaultedVolumes(
   { api, signal }: Pick<VolumeAccess, "api" | "signal">,
   group: readonly RecoveryHold[],
@@ -22,9 +22,13 @@ export async function explainFaultedVolumes(
     );
   });
   if (faulted.length === 0) return error;
+  const commands = faulted.map(
+    ({ claim, recovery: { saved } }) =>
+      `castle volumes restore ${formatClaim(claim)} --class ${saved.claim.spec.storageClassName || "CLASS"}`,
+  );
   return new CastleError("volume/not-restored", {
     message: `${error.message}. The Longhorn volume of ${faulted.map(({ claim }) => formatClaim(claim)).join(", ")} is faulted, and its disks may have newer data than the backup`,
-    hint: "if a restore of the cluster could not read a disk, repeat that restore once all nodes respond and all disks are mounted; it reverts the Kubernetes objects again",
+    hint: `if a restore of the cluster could not read a disk, repeat that restore once all nodes respond and all disks are mounted; it reverts the Kubernetes objects again. Otherwise, restore the backup to a new volume, which keeps the faulted one: ${commands.join(" && ")}`,
     cause: error,
   });
 }
