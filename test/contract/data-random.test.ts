@@ -6,7 +6,7 @@ import { simulate } from "../fixtures/simulation/simulate.ts";
 
 /** One sequence for each kind of event with which it can start. */
 const folders = readSettings({ seed: FIRST_DATA_SEED, sequences: 13 });
-const longhorn = readSettings({ seed: FIRST_LONGHORN_SEED, sequences: 7 });
+const longhorn = readSettings({ seed: FIRST_LONGHORN_SEED, sequences: 8 });
 
 // A replay gives both the same seed.
 it.skipIf(!canRunLab).for(folders.seed === longhorn.seed ? [folders] : [folders, longhorn])(
