@@ -11,6 +11,7 @@ import { openBackupStorage } from "../../context/backups.ts";
 import { loadCastle } from "../../context/spec-file.ts";
 import { describeEffects, hasEffect, listWipes, type Partition } from "../../lifecycle/effects.ts";
 import { castleHome } from "../../lifecycle/home.ts";
+import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
 import { known } from "../../spec/known.ts";
 import { findLosses } from "./losses.ts";
 import { reviewPlan } from "./review.ts";
@@ -211,3 +212,15 @@ it.each([[["attic"]], [["home-worker-1", "removed-node"]]])(
     );
   },
 );
+
+it.each<[Partial<ChangePlan>, string]>([
+  [{}, ","],
+  [{ mayDeleteOrphans: true }, " unless Longhorn deletes it as an orphan,"],
+  [{ effects: [{ kind: "lose-unknown-volumes" }] }, " unless its storage system deletes it,"],
+])("a restore with %j says whether a newer volume stays", async (plan, ending) => {
+  const { context, backUp } = await prepare();
+  await backUp({ "home/mail": "replicated" });
+  const backupVolumes = { source: "backup", at: "2020-01-01T00:00:00Z", volumes: [] } as const;
+  const { notes } = await findLosses(context, undefined, { effects: [], backupVolumes, ...plan });
+  expect(notes[0]).toContain(`home/mail is newer than the backup. Its data stays on the nodes${ending}`);
+});

@@ -137,12 +137,19 @@ async function findLostVolumes(
 
 const advise = (claim: string) => `If a newer backup has it: castle volumes restore ${claim}.`;
 
+/** Completes "Its data stays". For example, Mayastor deletes every volume that the restored etcd lacks. */
+function describeDeletion({ effects, mayDeleteOrphans }: ChangePlan): string {
+  if (hasEffect(effects, "lose-unknown-volumes")) return " unless its storage system deletes it";
+  return mayDeleteOrphans === true ? " unless Longhorn deletes it as an orphan" : "";
+}
+
 /** The volumes on the nodes that are newer than the backup to which a restore takes etcd back. */
 async function findOrphanedVolumes(
   context: CastleContext,
   run: CastleRun | undefined,
-  { effects, backupVolumes, mayDeleteOrphans }: ChangePlan,
+  plan: ChangePlan,
 ): Promise<Omit<ChangeReview, "refusals">> {
+  const { effects, backupVolumes } = plan;
   if (backupVolumes === undefined) return { effects: [], notes: [] };
   const { castle } = run ?? context;
   const emptied = listEmptied(castle, effects);
@@ -164,8 +171,7 @@ async function findOrphanedVolumes(
     notes: [
       ...orphans.map(({ claim, path, copies }) => {
         const place = `${path === undefined ? "" : ` in ${path}`} on ${copies?.flat().join(", ") ?? "the nodes"}`;
-        const unless =
-          mayDeleteOrphans === true && path === undefined ? " unless Longhorn deletes it as an orphan" : "";
+        const unless = path === undefined ? describeDeletion(plan) : "";
         return `The volume of ${claim} is newer than the backup. Its data stays${place}${unless}, but a new claim may get an empty volume. ${advise(claim)}`;
       }),
       ...newer

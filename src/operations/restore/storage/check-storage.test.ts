@@ -244,7 +244,9 @@ describe("Rook", () => {
       live: buildCeph("a"),
       files: withMonitors("a"),
     };
-    expect((await check(setup)).refusals).toHaveLength(count);
+    const { refusals, effects } = await check(setup);
+    expect(refusals).toHaveLength(count);
+    expect(effects).toEqual(Array.from({ length: count }, () => ({ kind: "lose-unknown-volumes" })));
   });
 });
 
@@ -268,5 +270,12 @@ describe("Mayastor", () => {
       [withVolume, undefined].map((live) => check({ backup: withVolume, live })),
     );
     expect(checks.map(({ refusals }) => refusals.length)).toEqual([0, 1]);
+  });
+
+  it("without them, the plan has a loss of unknown volumes", async () => {
+    expect(await check({ backup: installed, acceptDataLoss: true })).toMatchObject({
+      refusals: [],
+      effects: [{ kind: "lose-unknown-volumes" }],
+    });
   });
 });

@@ -37,7 +37,9 @@ export function findMayastorRisks(
       message: `OpenEBS Mayastor would delete the volumes that are newer than the backup: ${which}`,
       hint: NEWER_BACKUP,
       otherwise: "go on if there are none, or you can do without them",
-      effects: newer?.map(({ name, claim }) => ({ kind: "lose-volume", claim, volume: name })) ?? [],
+      effects: newer?.map(({ name, claim }) => ({ kind: "lose-volume", claim, volume: name })) ?? [
+        { kind: "lose-unknown-volumes" },
+      ],
     },
   ];
 }

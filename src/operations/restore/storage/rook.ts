@@ -66,6 +66,7 @@ export async function findCephRisks(
       message: `The cleanupPolicy of ${name} in this backup lets Rook erase the disks of a Ceph cluster that was created since`,
       hint: "restore a backup without that policy",
       otherwise: "go on if Ceph was not installed again",
+      effects: [{ kind: "lose-unknown-volumes" }],
     });
   const usable = await countUsableMonitors(survey, cluster, live);
   if (2 * usable <= monitors.length)
