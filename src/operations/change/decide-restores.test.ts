@@ -184,6 +184,18 @@ it.each([{}, { snapshot: sha256("2027-01-02") }])(
   },
 );
 
+it("does not promise to keep a populator's files in a volume that it overwrites", async () => {
+  const { saved: plain, ...photos } = createCandidate("photos");
+  const dataSourceRef = { apiGroup: "volsync.backube", kind: "ReplicationDestination", name: "photos" };
+  const saved = { ...plain, claim: { ...plain.claim, spec: { ...plain.claim.spec, dataSourceRef } } };
+  const describe = async (overwrites: boolean) =>
+    (
+      await plan([createCopy("2027-01-01")], [{ ...photos, saved, recovery: { saved, overwrites } }])
+    ).notes.join();
+  expect(await describe(false)).toContain("castle keeps those files");
+  expect(await describe(true)).not.toContain("castle keeps those files");
+});
+
 function createInstance(archive: Partial<WalArchive>): Candidate & Required<Pick<Candidate, "saved">> {
   const { saved, ...candidate } = createCandidate("pg-1");
   const labels = { "cnpg.io/cluster": "pg", "cnpg.io/pvcRole": "PG_DATA" };

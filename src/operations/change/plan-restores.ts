@@ -133,7 +133,9 @@ export function describeDecisions(
     notes: [
       ...[...fates].map(([fate, claims]) => fate.replace("CLAIMS", claims.join(", "))),
       ...describeArchives(decisions),
-      ...decisions.flatMap(({ copy, saved }) => (copy && saved ? describeSource(saved) : [])),
+      ...decisions.flatMap(({ copy, saved, recovery }) =>
+        copy && saved ? describeSource(saved, recovery?.overwrites === true) : [],
+      ),
       ...warnings,
     ],
     differences: warnings,

@@ -40,10 +40,10 @@ export function keepPopulator(claim: Definition): Definition {
   return findSource(claim)?.isPopulator === true ? claim : dropSource(claim);
 }
 
-/** For a plan that restores the claim. */
-export function describeSource({ claim, place }: SavedClaim): readonly string[] {
+/** For a plan that restores the claim. @param overwrites the backup also replaces a populator's files */
+export function describeSource({ claim, place }: SavedClaim, overwrites: boolean): readonly string[] {
   const [source, name] = [findSource(claim), formatClaim(claim.metadata)];
-  if (source === undefined || place === "external") return [];
+  if (source === undefined || place === "external" || (source.isPopulator && overwrites)) return [];
   return [
     source.isPopulator
       ? `If ${name} needs a new volume, the ${source.name} fills it. castle keeps those files, and restores its backup only if there are none.`
