@@ -28,11 +28,11 @@ const WORKLOADS = new RegExp(
 
 /**
  * A copy of the snapshot in which both are paused until castle applies them again.
- * @param claims no pod starts with one of these, no new pod is scheduled, and Helm waits, until `resumeScheduler`
+ * @param claims no pod starts with one of these, no new pod is scheduled, and Helm waits, until `resumeLeaders`
  */
 export function pauseWorkloads(snapshot: Buffer, claims: readonly string[] = []): Buffer {
   return editSnapshot(snapshot, (key, value) => {
-    if (claims.length > 0 && LEADERS.test(key)) pauseScheduler(value);
+    if (claims.length > 0 && LEADERS.test(key)) pauseLeader(value);
     if (key.startsWith("/registry/pods/")) hideClaims(value, key.split("/")[3], claims);
     if (!WORKLOADS.test(key)) return;
     for (const [path, paused] of PAUSES)
@@ -69,7 +69,7 @@ const HOLDER = "castle-restore";
 const LONG_DURATION = Buffer.of(0x10, 0x80, 0x80, 0x80, 0x01);
 
 /** Gives a leader's Lease to a holder that does not exist. Its shorter name makes room for the longer duration. */
-export function pauseScheduler(lease: Buffer): void {
+export function pauseLeader(lease: Buffer): void {
   const spec = readSpec(lease);
   const [holder] = spec?.list(1) ?? [];
   // Both numbers must take one byte.
@@ -87,7 +87,7 @@ export function pauseScheduler(lease: Buffer): void {
   );
 }
 
-export async function resumeScheduler(api: Api, signal: AbortSignal): Promise<void> {
+export async function resumeLeaders(api: Api, signal: AbortSignal): Promise<void> {
   for (const { metadata, spec } of await list(api, Leases, { signal }))
     if (spec.holderIdentity.startsWith(HOLDER)) await remove(api, Leases, { ...metadata, signal });
 }

@@ -18,7 +18,7 @@ import { mergeClaims } from "../../lifecycle/volumes/saved-claims.ts";
 import { nameSaved, readDefinitions } from "../../volumes/claims/definitions.ts";
 import { listRecoveries, placeRecoveries, type Recovery } from "../../volumes/holds.ts";
 import { TEMPORARY_LABEL } from "../../volumes/layout.ts";
-import { resumeScheduler } from "../../volumes/paused-workloads.ts";
+import { resumeLeaders } from "../../volumes/paused-workloads.ts";
 import type { RestoreSource } from "./plan.ts";
 
 const WholePods = { ...Pods, shape: savedPodShape };
@@ -75,7 +75,7 @@ export async function holdRestoredClaims(
         signal,
       });
   }
-  await resumeScheduler(api, signal);
+  await resumeLeaders(api, signal);
 }
 
 /** The claim's pods that no controller would create again. */

@@ -12,12 +12,7 @@ import type { CastleRun } from "../../../lifecycle/castle-run.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import { poll } from "../../../support/poll.ts";
-import {
-  editSnapshot,
-  pauseScheduler,
-  readSpec,
-  resumeScheduler,
-} from "../../../volumes/paused-workloads.ts";
+import { editSnapshot, pauseLeader, readSpec, resumeLeaders } from "../../../volumes/paused-workloads.ts";
 import { ADMISSION_RULES, WEBHOOK } from "./admission.ts";
 import { touchDeployer } from "./flux-stage.ts";
 import type { Scope } from "./scope.ts";
@@ -53,7 +48,7 @@ export function shrinkToOneNode(castle: Castle): Castle {
 /** A copy of the snapshot in which no pod starts until `holdTwin`: each is on a node that does not exist. */
 export function detachPods(snapshot: Buffer): Buffer {
   return editSnapshot(snapshot, (key, value) => {
-    if (key === "/registry/leases/kube-system/kube-scheduler") pauseScheduler(value);
+    if (key === "/registry/leases/kube-system/kube-scheduler") pauseLeader(value);
     if (key.startsWith("/registry/pods/") && !value.includes("kubernetes.io/config.mirror"))
       readSpec(value)?.bytes(10).fill("x");
   });
@@ -87,7 +82,7 @@ export async function holdTwin(
   for (const pod of await list(api, Pods, { signal }))
     if (findOwner(pod)?.kind !== "Node" || pod.spec.nodeName !== castle.nodes[0]?.name)
       await killPod(api, pod, signal);
-  await resumeScheduler(api, signal);
+  await resumeLeaders(api, signal);
 }
 
 function killPod(api: Api, { metadata }: Pod, signal: AbortSignal): Promise<void> {

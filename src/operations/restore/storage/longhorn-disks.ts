@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { z } from "zod";
 import { ignoreFailure } from "../../../errors/failure.ts";
 import { flag, text } from "../../../kubernetes/model/meta.ts";
+import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import type { TalosClient } from "../../../talos/client.ts";
 import { listNodeFolder, readModifiedTimes, readNodeFile } from "../../../talos/files.ts";
@@ -138,11 +139,7 @@ export function describeUnlistedNodes(survey: DiskSurvey, nodes: readonly Longho
 async function readDisk(client: TalosClient, nodeID: string, diskPath: string, signal: AbortSignal) {
   const readJson = async <T>(path: string, shape: z.ZodType<T>) => {
     const content = await readNodeFile(client, posix.join(diskPath, path), { signal }).catch(ignoreMissing);
-    try {
-      return shape.parse(JSON.parse(content ?? ""));
-    } catch {
-      return undefined;
-    }
+    return shape.safeParse(parseJson(content ?? "")).data;
   };
   const diskID = (await readJson(DISK_CONFIG, configShape))?.diskUUID ?? "";
   const root = posix.join(diskPath, "replicas");
