@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { documents } from "../src/cli/documents.ts";
-import { generateKey } from "../src/secrets/age.ts";
+import { generateKey } from "../src/clients/secrets/age.ts";
 import { serveNightlyBackups } from "../test/fixtures/nightly-bucket.ts";
 
 const SPEC = `castle: home

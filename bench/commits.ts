@@ -1,4 +1,4 @@
-import { renderImageApp } from "../src/lifecycle/apps/manifests.ts";
+import { renderImageApp } from "../src/features/apps/manifests.ts";
 import { poll } from "../src/support/poll.ts";
 import { BlogCastle } from "../test/e2e/blog-castle.ts";
 import { CastleCommand, EVENTUALLY } from "../test/e2e/castle-command.ts";

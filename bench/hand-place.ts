@@ -8,9 +8,9 @@ import { readHostLimits } from "../src/lab/machine/host.ts";
 import type { PartsStore } from "../src/parts/store.ts";
 import type { Castle, MachinePatch } from "../src/spec/castle.ts";
 import { run } from "../src/support/run.ts";
-import { configContract } from "../src/talos/config.ts";
-import { labEnvironment } from "../src/talos/node-environment.ts";
-import { buildPatches } from "../src/talos/patches.ts";
+import { configContract } from "../src/clients/talos/config.ts";
+import { labEnvironment } from "../src/clients/talos/node-environment.ts";
+import { buildPatches } from "../src/clients/talos/patches.ts";
 
 export interface HandPlace {
   /** Folder of the unchanged scripts. */

@@ -1,5 +1,5 @@
 import type { PartsStore } from "../src/parts/store.ts";
-import { readLayoutImage } from "../src/image/layout-image.ts";
+import { readLayoutImage } from "../src/clients/registry/layout-image.ts";
 
 /** GiB of the images of a cluster with the platform and monitoring. Each blob counts once, as in a registry. */
 export async function measureImageSize(store: PartsStore): Promise<number> {

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ignoreFailure } from "../src/errors/failure.ts";
+import { ignoreFailure } from "../src/support/errors/failure.ts";
 import { labFolders } from "../src/lab/folders.ts";
 import { poll } from "../src/support/poll.ts";
 import { COMMAND_INTERVAL_MS } from "../test/e2e/castle-command.ts";

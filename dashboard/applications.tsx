@@ -1,4 +1,4 @@
-import type { DashboardApp } from "../src/dashboard/document.ts";
+import type { DashboardApp } from "../src/features/dashboard/document.ts";
 import { Card, Mark, type Mood } from "./marks.tsx";
 
 const MOODS: Readonly<Record<DashboardApp["state"], Mood>> = {

@@ -1,4 +1,4 @@
-import type { DashboardBackups, DashboardSupport } from "../src/dashboard/document.ts";
+import type { DashboardBackups, DashboardSupport } from "../src/features/dashboard/document.ts";
 import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";

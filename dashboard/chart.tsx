@@ -1,5 +1,5 @@
 import { useMemo } from "preact/hooks";
-import type { DashboardChart } from "../src/dashboard/document.ts";
+import type { DashboardChart } from "../src/features/dashboard/document.ts";
 import { formatClock, place, type Span } from "./time.ts";
 
 const TITLES: Readonly<Record<DashboardChart["kind"], string>> = {

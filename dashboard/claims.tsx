@@ -1,5 +1,5 @@
-import type { DashboardClaims } from "../src/dashboard/document.ts";
-import { type ClaimState, describeProtection } from "../src/volumes/claim-text.ts";
+import type { DashboardClaims } from "../src/features/dashboard/document.ts";
+import { type ClaimState, describeProtection } from "../src/cluster/volumes/claim-text.ts";
 import { Card, Mark, type Mood } from "./marks.tsx";
 
 const MOODS: Readonly<Record<ClaimState["protection"], Mood>> = {

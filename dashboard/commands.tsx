@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext, useState } from "preact/hooks";
-import { splitCommands } from "../src/dashboard/commands-in-text.ts";
+import { splitCommands } from "../src/features/dashboard/commands-in-text.ts";
 
 /** The file to pass to commands with -f; undefined for the default file. */
 export const SpecFile = createContext<string | undefined>(undefined);

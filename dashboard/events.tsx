@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { DashboardEvent } from "../src/dashboard/document.ts";
+import type { DashboardEvent } from "../src/features/dashboard/document.ts";
 import { Mark } from "./marks.tsx";
 import { formatClock, formatSeconds, place, type Span } from "./time.ts";
 

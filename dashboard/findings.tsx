@@ -1,4 +1,4 @@
-import type { DashboardDocument } from "../src/dashboard/document.ts";
+import type { DashboardDocument } from "../src/features/dashboard/document.ts";
 import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
 

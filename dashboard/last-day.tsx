@@ -1,5 +1,9 @@
 import { useState } from "preact/hooks";
-import type { DashboardChart, DashboardEvent, DashboardEventKind } from "../src/dashboard/document.ts";
+import type {
+  DashboardChart,
+  DashboardEvent,
+  DashboardEventKind,
+} from "../src/features/dashboard/document.ts";
 import { Chart } from "./chart.tsx";
 import { EventList, eventKey, Lane, Moment } from "./events.tsx";
 import { Card } from "./marks.tsx";

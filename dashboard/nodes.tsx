@@ -1,4 +1,4 @@
-import type { DashboardNode } from "../src/dashboard/document.ts";
+import type { DashboardNode } from "../src/features/dashboard/document.ts";
 import { Mark, Meter, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
 

@@ -1,4 +1,4 @@
-import type { DashboardRun, DashboardStep } from "../src/dashboard/document.ts";
+import type { DashboardRun, DashboardStep } from "../src/features/dashboard/document.ts";
 import { Hint } from "./commands.tsx";
 import { Card, Mark, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";

@@ -1,4 +1,4 @@
-import type { DashboardSite } from "../src/dashboard/document.ts";
+import type { DashboardSite } from "../src/features/dashboard/document.ts";
 import { Mark, type Mood } from "./marks.tsx";
 
 export function Site({ site, castle }: { readonly site: DashboardSite; readonly castle: number }) {

@@ -12,10 +12,10 @@ const KEPT = 24 * 60 * 60_000;
 
 /** Runtime assets, which are copied next to the bundle. */
 const READ = [
-  "src/talos/proto",
+  "src/clients/talos/proto",
   "src/lab/lan/discovery/cluster.proto",
-  "src/doctor/schema/kubernetes.json",
-  "src/doctor/schema/platform.json",
+  "src/manifests/read/schema/kubernetes.json",
+  "src/manifests/read/schema/platform.json",
 ];
 
 /** `git archive`, which also makes the downloads of Git hosts, fills this in: see .gitattributes. */
@@ -47,14 +47,14 @@ await build({
   sourcemap: true,
   sourcesContent: false,
 });
-// The programs that run in the cluster, in the format that src/volumes/agent-bundle.ts unpacks.
-for (const entry of await readdir(join(root, "src/agent"))) {
+// The programs that run in the cluster, in the format that src/cluster/volumes/agent-bundle.ts unpacks.
+for (const entry of await readdir(join(root, "src/features/backup/agent"))) {
   if (!entry.endsWith(".main.ts")) continue;
-  const entryPoints = [join(root, "src/agent", entry)];
+  const entryPoints = [join(root, "src/features/backup/agent", entry)];
   const { outputFiles } = await build({ ...FOR_NODE, entryPoints, write: false });
   const files = { "main.mjs": outputFiles[0].text };
-  for (const name of (await readdir(join(root, "src/talos"), { recursive: true })).toSorted()) {
-    if (name.endsWith(".proto")) files[name] = await readFile(join(root, "src/talos", name), "utf8");
+  for (const name of (await readdir(join(root, "src/clients/talos"), { recursive: true })).toSorted()) {
+    if (name.endsWith(".proto")) files[name] = await readFile(join(root, "src/clients/talos", name), "utf8");
   }
   const file = join(dist, `agent-${entry.replace(".main.ts", "")}.gz`);
   await writeFile(file, gzipSync(JSON.stringify(files)));

@@ -1,4 +1,4 @@
-// Compares src/talos/proto with the originals that parts/talos pins: every call, field name, number and type.
+// Compares src/clients/talos/proto with the originals that parts/talos pins: every call, field name, number and type.
 //   node scripts/check-protos.js [GOMODCACHE]
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ const WIRE = {
 };
 
 const ours = loadSync(["machine.proto", "lifecycle.proto", "resource.proto", "etcd.proto"], {
-  includeDirs: [fileURLToPath(new URL("../src/talos/proto", import.meta.url))],
+  includeDirs: [fileURLToPath(new URL("../src/clients/talos/proto", import.meta.url))],
   keepCase: true,
 });
 

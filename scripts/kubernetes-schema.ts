@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { z } from "zod";
 import { downloadModule } from "./go-module.ts";
 
-// Generates src/doctor/schema/kubernetes.json, the fields of the built-in kinds. Run it for a new release:
+// Generates src/manifests/read/schema/kubernetes.json, the fields of the built-in kinds. Run it for a new release:
 //   npx tsx scripts/kubernetes-schema.ts 1.37.3
 // Types come from the OpenAPI document. Enum values, which it lacks, come from the Go source.
 
@@ -24,7 +24,7 @@ const Definition = z.looseObject({
 });
 const OpenApi = z.object({ definitions: z.record(z.string(), Definition) });
 
-/** Types that are no objects in YAML, as src/doctor/schema/schema.ts calls them. */
+/** Types that are no objects in YAML, as src/manifests/read/schema/schema.ts calls them. */
 const SCALARS = new Map([
   ["io.k8s.apimachinery.pkg.api.resource.Quantity", "quantity"],
   ["io.k8s.apimachinery.pkg.util.intstr.IntOrString", "int-or-string"],
@@ -59,7 +59,7 @@ const sorted = Object.fromEntries(byName(types));
 const lines = Object.entries(sorted).map(
   ([name, fields]) => `${JSON.stringify(name)}:${JSON.stringify(fields)}`,
 );
-const target = fileURLToPath(new URL("../src/doctor/schema/kubernetes.json", import.meta.url));
+const target = fileURLToPath(new URL("../src/manifests/read/schema/kubernetes.json", import.meta.url));
 writeFileSync(
   target,
   `{"version":"v${version}",\n"kinds":${JSON.stringify(kinds)},\n"types":{\n${lines.join(",\n")}\n}}\n`,
@@ -87,7 +87,7 @@ function wordsOf(type: string, allowed: readonly string[] | undefined): string {
   return allowed === undefined ? type : type.replace(/string$/, `=${allowed.join("|")}`);
 }
 
-/** `[` a list of, `{` a map of; see src/doctor/schema/schema.ts. */
+/** `[` a list of, `{` a map of; see src/manifests/read/schema/schema.ts. */
 function typeOf(value: unknown): string {
   const { type, format, $ref, items, additionalProperties } = Schema.parse(value);
   const name = $ref?.split("/").at(-1);

@@ -6,34 +6,27 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const page = readFileSync(join(root, "docs", "architecture.md"), "utf8");
 
-/** The row of each folder in the table with this heading. */
-function readRows(folder) {
-  const table = page.split(`| Folder in \`${folder}\` |`)[1].split("\n\n")[0];
-  const names = [...table.matchAll(/^\| `([a-z]+)` \|/gm)].map(([, name]) => name);
-  return new Map(names.map((name, row) => [name, row]));
-}
-
-const TABLES = ["src/", "src/lifecycle/"].map((folder) => ({ folder, rows: readRows(folder) }));
-
-/** A file beside the folders of a table is shared by all of them, and so comes last. */
-function findRow({ folder, rows }, file) {
-  const [name, ...rest] = file.slice(folder.length).split("/");
-  return { name, row: rest.length === 0 ? Infinity : rows.get(name) };
-}
+/** Each row of the layout table: a folder of `src`, and its subfolders if their order is fixed too. */
+const LAYOUT = [...page.matchAll(/^\| `([a-z]+)` \|[^|]*\|([^|]*)\|$/gm)].map(([, name, inner]) => ({
+  name,
+  subfolders: [...inner.matchAll(/`([a-z]+)`/g)].map(([, subfolder]) => subfolder),
+}));
+/** For example `src/cli/`, …, `src/features/dashboard/`, `src/features/diff/`, …, `src/support/`. */
+const ORDER = LAYOUT.flatMap(({ name, subfolders }) =>
+  subfolders.length === 0 ? `src/${name}/` : subfolders.map((subfolder) => `src/${name}/${subfolder}/`),
+);
 
 /** Why `file` must not import `target`; undefined: it may. Both are relative to the repository. */
 export function checkImport(file, target) {
-  const provider = /^src\/machines\/[^/]+\//.exec(target)?.[0];
-  if (provider !== undefined && !file.startsWith(provider) && file !== "src/machines/providers.ts")
-    return `Only src/machines/providers.ts imports ${provider}; use MachineProvider`;
-  for (const table of TABLES) {
-    if (!file.startsWith(table.folder) || !target.startsWith(table.folder)) continue;
-    const [from, to] = [findRow(table, file), findRow(table, target)];
-    const unlisted = [from, to].find(({ row }) => row === undefined);
-    if (unlisted !== undefined) return `Add ${table.folder}${unlisted.name} to docs/architecture.md`;
-    if (to.row < from.row)
-      return `${from.name} must not import ${to.name}, which is above it in docs/architecture.md`;
-  }
+  const provider = /^src\/clients\/machines\/[^/]+\//.exec(target)?.[0];
+  if (provider !== undefined && !file.startsWith(provider) && file !== "src/clients/machines/providers.ts")
+    return `Only src/clients/machines/providers.ts imports ${provider}; use MachineProvider`;
+  if (!target.startsWith("src/")) return undefined;
+  const [from, to] = [file, target].map((path) => ORDER.findIndex((folder) => path.startsWith(folder)));
+  if (from === -1 || to === -1)
+    return `${from === -1 ? file : target} is in no folder of the layout in docs/architecture.md`;
+  if (to < from)
+    return `${ORDER[from]} must not import ${ORDER[to]}, which comes before it in docs/architecture.md`;
   return undefined;
 }
 

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { findModuleZip } from "../src/parts/module-zip.ts";
-import { fluxExtras } from "../src/platform/flux-extras.ts";
+import { fluxExtras } from "../src/manifests/platform/flux-extras.ts";
 
 export const CRD_FOLDER = "config/crd/bases";
 

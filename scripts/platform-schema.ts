@@ -2,12 +2,12 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { z } from "zod";
-import { DefinitionSpec, compileDefinitions } from "../src/doctor/schema/compile.ts";
+import { DefinitionSpec, compileDefinitions } from "../src/manifests/read/schema/compile.ts";
 import { OPTIONAL_CONTROLLERS } from "../src/spec/castle.ts";
 import { downloadModule } from "./go-module.ts";
 import { CRD_FOLDER, FLUX_RELEASE, listPinnedModules } from "./platform-modules.ts";
 
-// Generates src/doctor/schema/platform.json from the CRDs of the pinned modules. Run it after updating a component:
+// Generates src/manifests/read/schema/platform.json from the CRDs of the pinned modules. Run it after updating a component:
 //   npx tsx scripts/platform-schema.ts
 
 const fluxPins = readFileSync(join(downloadModule(FLUX_RELEASE), "go.mod"), "utf8");
@@ -31,7 +31,10 @@ const tables = Object.entries(document).map(([name, table]) => {
   const lines = Object.entries(table).map((entry) => entry.map((part) => JSON.stringify(part)).join(":"));
   return `"${name}":{\n${lines.join(",\n")}\n}`;
 });
-writeFileSync(new URL("../src/doctor/schema/platform.json", import.meta.url), `{${tables.join(",\n")}}\n`);
+writeFileSync(
+  new URL("../src/manifests/read/schema/platform.json", import.meta.url),
+  `{${tables.join(",\n")}}\n`,
+);
 
 function readDefinitions(folder: string): DefinitionSpec[] {
   return readdirSync(folder, { recursive: true, encoding: "utf8" })

@@ -1,6 +1,6 @@
 // Prints the keys and types of every Talos configuration document. Run it for a new Talos release:
 //
-//	go -C parts/talos run ../../scripts/talos-shapes.go > src/talos/shapes.json
+//	go -C parts/talos run ../../scripts/talos-shapes.go > src/clients/talos/shapes.json
 //
 // It reads the Go types, because the JSON Schema of Talos omits deprecated keys and some kinds.
 package main
@@ -33,7 +33,7 @@ func main() {
 	fmt.Printf("{\n%s\n}\n", strings.Join(lines, ",\n"))
 }
 
-// describe returns a Shape of src/talos/patch-shapes.ts.
+// describe returns a Shape of src/clients/talos/patch-shapes.ts.
 func describe(t reflect.Type) any {
 	_, parsesYAML := reflect.PointerTo(t).MethodByName("UnmarshalYAML")
 	_, parsesText := reflect.PointerTo(t).MethodByName("UnmarshalText")

@@ -1,7 +1,7 @@
 // `npm test`, `test:cluster`, `test:suite`, `test:changed` and `test:all`: selects suites of test/suites.ts and runs them.
 import { parseArgs } from "node:util";
 import { execa } from "execa";
-import { isFailure } from "../src/errors/failure.ts";
+import { isFailure } from "../src/support/errors/failure.ts";
 import { canRunLab } from "../test/fixtures/parts.ts";
 import { isFullRun } from "../test/fixtures/sampling.ts";
 import { TEST_SEED } from "../test/fixtures/test-seed.ts";

@@ -8,9 +8,9 @@ export const configSuites: readonly Suite[] = [
     covers: [
       "src/spec/{patch-*,user-patches.ts,references.ts,locked-files.ts}",
       "src/spec/mistakes/{flags.ts,kubernetes-settings.*}",
-      "src/talos/{apply-patches,config*,conflicts,move-sections,patch*,pod-security,rejections,validate}.ts",
-      "src/context/{referenced-files,spec-file,validate-*}.ts",
-      "src/operations/restore/open-backup.ts",
+      "src/clients/talos/{apply-patches,config*,conflicts,move-sections,patch*,pod-security,rejections,validate}.ts",
+      "src/cluster/context/{referenced-files,spec-file,validate-*}.ts",
+      "src/features/restore/open-backup.ts",
     ],
     parts: [
       "talosctl",

@@ -5,15 +5,19 @@ export const monitoringSuites: readonly Suite[] = [
   {
     name: "monitoring",
     tests: ["test/contract/{grafana-dashboards,monitoring-rules}"],
-    covers: ["{src/platform,parts}/monitoring/**"],
+    covers: ["src/manifests/platform/monitoring/**", "parts/monitoring/**"],
     parts: ["promtool"],
   },
   {
     name: "alerts",
     tests: ["test/contract/alerts*", "test/e2e/alerts"],
     covers: [
-      "src/{platform/monitoring,operations/alerts,volumes/schedule,agent}/**",
-      "src/{backup/ping,lifecycle/backup/own-prometheus,spec/alerts,cli/commands/alerts}*",
+      "src/manifests/platform/monitoring/**",
+      "src/features/{alerts,backup/agent}/**",
+      "src/cluster/backup/volumes/schedule/**",
+      "src/cluster/backup/{files/ping*,own-prometheus*}",
+      "src/spec/alerts*",
+      "src/cli/commands/alerts*",
     ],
     sets: [...STORAGE, "monitoring"],
     parts: [...API_SERVER, "prometheus", "alertmanager"],

@@ -1,5 +1,5 @@
 import type { CommandContext } from "@stricli/core";
-import type { HostContext } from "../context/context.ts";
+import type { HostContext } from "../cluster/context/context.ts";
 
 /** The command line and its terminal, as src/cli/main.ts reads them from the process. */
 export interface CommandLine extends CommandContext, Omit<HostContext, "report"> {

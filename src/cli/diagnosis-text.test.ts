@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Diagnosis } from "../doctor/finding.ts";
+import type { Diagnosis } from "../manifests/read/finding.ts";
 import { formatFindings } from "./diagnosis-text.ts";
 
 const tag = (name: string): Diagnosis => ({

@@ -1,5 +1,5 @@
-import { type Undiagnosed, diseases } from "../doctor/diagnose.ts";
-import type { Diagnosis } from "../doctor/finding.ts";
+import { type Undiagnosed, diseases } from "../features/doctor/diagnose.ts";
+import type { Diagnosis } from "../manifests/read/finding.ts";
 import { formatCount } from "../support/format.ts";
 
 export interface Findings {

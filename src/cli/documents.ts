@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { ADD_ONS } from "../platform/component.ts";
+import { ADD_ONS } from "../manifests/platform/component.ts";
 import { adoptDocuments } from "./documents/adopt.ts";
 import { appDocuments } from "./documents/apps.ts";
 import { backupDocuments } from "./documents/backup.ts";

@@ -1,4 +1,4 @@
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import {
   type CommandFlag,
   findCommand,

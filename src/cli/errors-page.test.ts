@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { catalogue } from "../errors/catalogue.ts";
+import { catalogue } from "../support/errors/catalogue.ts";
 
 const page = readFileSync(new URL("../../docs/errors.md", import.meta.url), "utf8");
 const order = (left: string, right: string) => (left < right ? -1 : 1);

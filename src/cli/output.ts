@@ -1,7 +1,7 @@
-import { CastleError } from "../errors/castle-error.ts";
-import type { ExitCode } from "../errors/exit-code.ts";
-import type { Report, StepEvent } from "../journal/step.ts";
-import { type ShownPlan, formatShownPlan } from "../lifecycle/effects.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import type { ExitCode } from "../support/errors/exit-code.ts";
+import type { Report, StepEvent } from "../support/journal/step.ts";
+import { type ShownPlan, formatShownPlan } from "../cluster/infrastructure/effects.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
 import { askYesNo } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";

@@ -1,7 +1,7 @@
 import { basename, dirname } from "node:path";
-import type { CastleContext } from "../context/context.ts";
-import { ignoreFailure } from "../errors/failure.ts";
-import { homeOf } from "../lifecycle/home.ts";
+import type { CastleContext } from "../cluster/context/context.ts";
+import { ignoreFailure } from "../support/errors/failure.ts";
+import { homeOf } from "../cluster/infrastructure/home.ts";
 import { run } from "../support/run.ts";
 
 /** A .gitignore does not affect files that are already tracked. */

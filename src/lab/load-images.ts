@@ -1,10 +1,10 @@
 import { statfs } from "node:fs/promises";
-import { CastleError } from "../errors/castle-error.ts";
-import { splitReference } from "../gitops/edit/reference-parts.ts";
-import { type ArchivedImage, readImageArchive } from "../image/image-archive.ts";
-import { parseImageName } from "../image/image-name.ts";
-import { type ImageReference, parseImageReference } from "../image/image-reference.ts";
-import { ImageStore } from "../image/image-store.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import { splitReference } from "../clients/git/edit/reference-parts.ts";
+import { type ArchivedImage, readImageArchive } from "../clients/registry/image-archive.ts";
+import { parseImageName } from "../clients/registry/image-name.ts";
+import { type ImageReference, parseImageReference } from "../clients/registry/image-reference.ts";
+import { ImageStore } from "../clients/registry/image-store.ts";
 import { machineArchitecture } from "../support/architecture.ts";
 import { openScratch } from "../support/scratch-folder.ts";
 import type { LabFolders } from "./folders.ts";

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { CGROUP_ROOT } from "./machine/cgroup.ts";
 
 /** The capabilities without which no machine starts, with their bits in /proc/PID/status. */

@@ -1,4 +1,4 @@
-import { talosComponents, type TalosRelease } from "../versions.ts";
+import { talosComponents, type TalosRelease } from "../support/versions.ts";
 
 const capabilities = [
   "CAP_CHOWN",

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { StepEvent } from "../journal/step.ts";
+import type { StepEvent } from "../support/journal/step.ts";
 import { BuildProgress } from "./build-progress.ts";
 import { partsCatalogue } from "./catalogue.ts";
 

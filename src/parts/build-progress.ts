@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import type { Report } from "../journal/step.ts";
+import type { Report } from "../support/journal/step.ts";
 import type { Part } from "./part.ts";
 
 const REPORT_INTERVAL_MS = 2_000;

@@ -1,6 +1,6 @@
 import { statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { readFreeBytes } from "../support/disk-full.ts";
 import { exists } from "../support/exists.ts";
 import { formatBytes } from "../support/format.ts";

@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
-import { CastleError } from "../errors/castle-error.ts";
-import { isFailure } from "../errors/failure.ts";
-import { asSubsteps, type Report, runStep } from "../journal/step.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import { isFailure } from "../support/errors/failure.ts";
+import { asSubsteps, type Report, runStep } from "../support/journal/step.ts";
 import { isDiskFull } from "../support/disk-full.ts";
 import type { Environment } from "../support/http.ts";
 import { mapLimit } from "../support/map-limit.ts";

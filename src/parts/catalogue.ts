@@ -9,7 +9,7 @@ import { platformCatalogue } from "./platform-catalogue.ts";
 import { storageCatalogue } from "./storage-catalogue.ts";
 import { hack, NODE_PIECES, talosModule, talosTags } from "./talos-sources.ts";
 import { vmCatalogue } from "./vm-catalogue.ts";
-import { type KubernetesRelease, type TalosRelease, talosComponents, versions } from "../versions.ts";
+import { type KubernetesRelease, type TalosRelease, talosComponents, versions } from "../support/versions.ts";
 
 /** What the machines of a lab run. */
 export interface LabReleases {

@@ -1,4 +1,4 @@
-import { versions } from "../versions.ts";
+import { versions } from "../support/versions.ts";
 import { ciliumBase } from "./debian-base.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";

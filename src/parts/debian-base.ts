@@ -1,4 +1,4 @@
-import type { DebianBase } from "../image/recipe.ts";
+import type { DebianBase } from "../clients/registry/recipe.ts";
 
 const runtimeLibraries = [
   "libacl1",

@@ -1,6 +1,6 @@
 import { basename, join } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
-import { isFailure } from "../errors/failure.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import { isFailure } from "../support/errors/failure.ts";
 import { machineArchitecture } from "../support/architecture.ts";
 import { downloadFile } from "../support/download.ts";
 import type { Environment } from "../support/http.ts";

@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { ignoreFailure } from "../errors/failure.ts";
+import { ignoreFailure } from "../support/errors/failure.ts";
 import type { Environment } from "../support/http.ts";
 import { run } from "../support/run.ts";
 

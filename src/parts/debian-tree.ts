@@ -12,8 +12,8 @@ import {
 } from "node:fs/promises";
 import { join } from "node:path";
 import { platform } from "node:process";
-import type { DebianBase } from "../image/recipe.ts";
-import { treeEntries } from "../image/tree-entries.ts";
+import type { DebianBase } from "../clients/registry/recipe.ts";
+import { treeEntries } from "../clients/registry/tree-entries.ts";
 import { machineArchitecture } from "../support/architecture.ts";
 import { run } from "../support/run.ts";
 import { type DebianDownloadOptions, downloadDebianPackages } from "./debian-download.ts";

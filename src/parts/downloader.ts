@@ -1,12 +1,12 @@
 import { setMaxListeners } from "node:events";
 import { mkdir, readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
-import { isFailure } from "../errors/failure.ts";
-import { pullImage } from "../image/image-pull.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import { isFailure } from "../support/errors/failure.ts";
+import { pullImage } from "../clients/registry/image-pull.ts";
 import { LONG_CONNECT_TIMEOUT_MS } from "../support/http.ts";
-import { registerSchematic, waitForImage } from "../talos/image-factory.ts";
-import { TALOS_FACTORY } from "../talos/schematic.ts";
+import { registerSchematic, waitForImage } from "../clients/talos/image-factory.ts";
+import { TALOS_FACTORY } from "../clients/talos/schematic.ts";
 import { downloadFile, downloadText } from "../support/download.ts";
 import { formatBytes } from "../support/format.ts";
 import { writeFileAtomic } from "../support/write-file.ts";

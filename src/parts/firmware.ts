@@ -1,7 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 
 /** Where distributions describe their firmware files, in the order of preference (QEMU's docs/interop/firmware.json). */
 const FIRMWARE_FOLDER = "/usr/share/qemu/firmware";

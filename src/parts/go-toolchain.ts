@@ -1,7 +1,7 @@
 import { chmod, copyFile, mkdir } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { dirname, join } from "node:path";
-import { treeEntries } from "../image/tree-entries.ts";
+import { treeEntries } from "../clients/registry/tree-entries.ts";
 import type { HostPlatform } from "../support/architecture.ts";
 import { run } from "../support/run.ts";
 import type { GoCaches } from "./go-caches.ts";

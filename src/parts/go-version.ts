@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ignoreFailure } from "../errors/failure.ts";
+import { ignoreFailure } from "../support/errors/failure.ts";
 import { run } from "../support/run.ts";
 import { isOlder } from "../support/version.ts";
 import type { ToolRequirement } from "./tool-requirements.ts";

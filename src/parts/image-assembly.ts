@@ -1,10 +1,10 @@
 import { stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { type ImageRuntime, writeImageLayout } from "../image/image-layout.ts";
-import type { Layer } from "../image/layer.ts";
-import { writeLayer } from "../image/layer-writer.ts";
-import type { ImageRecipe } from "../image/recipe.ts";
-import type { TarEntry } from "../image/tar-entry.ts";
+import { type ImageRuntime, writeImageLayout } from "../clients/registry/image-layout.ts";
+import type { Layer } from "../clients/registry/layer.ts";
+import { writeLayer } from "../clients/registry/layer-writer.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
+import type { TarEntry } from "../clients/registry/tar-entry.ts";
 
 export interface ImageAssembly {
   readonly recipe: ImageRecipe;

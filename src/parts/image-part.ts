@@ -1,6 +1,6 @@
-import type { ImageRecipe } from "../image/recipe.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
 import type { PartRecipe, PartSet } from "./part.ts";
-import { talosComponents, type TalosRelease } from "../versions.ts";
+import { talosComponents, type TalosRelease } from "../support/versions.ts";
 
 /** The part for one image in the lab's registry. */
 export function imagePart(recipe: ImageRecipe, set: PartSet): PartRecipe {

@@ -1,5 +1,5 @@
-import type { ImageRecipe } from "../image/recipe.ts";
-import { talosComponents, versions } from "../versions.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
+import { talosComponents, versions } from "../support/versions.ts";
 import type { LabReleases } from "./catalogue.ts";
 
 function program(repository: string, name: string, options: { tag: string; base: boolean }): ImageRecipe {

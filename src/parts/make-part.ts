@@ -1,10 +1,10 @@
 import { chmod, cp, link, mkdir, readdir, rename, rm, stat, symlink } from "node:fs/promises";
 import { basename, join } from "node:path";
-import type { Layer } from "../image/layer.ts";
-import { writeLayer } from "../image/layer-writer.ts";
-import type { ImageRecipe } from "../image/recipe.ts";
-import { treeEntries } from "../image/tree-entries.ts";
-import { mediaTypes } from "../image/descriptor.ts";
+import type { Layer } from "../clients/registry/layer.ts";
+import { writeLayer } from "../clients/registry/layer-writer.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
+import { treeEntries } from "../clients/registry/tree-entries.ts";
+import { mediaTypes } from "../clients/registry/descriptor.ts";
 import { run } from "../support/run.ts";
 import { imageBase } from "./debian-base.ts";
 import type { DebianDownloadOptions } from "./debian-download.ts";

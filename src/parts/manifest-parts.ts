@@ -1,6 +1,6 @@
-import { cilium, CILIUM_CHART_PART } from "../platform/cilium.ts";
-import type { ModuleFiles, PlatformSpec } from "../platform/component.ts";
-import { allComponents } from "../platform/components.ts";
+import { cilium, CILIUM_CHART_PART } from "../manifests/platform/cilium.ts";
+import type { ModuleFiles, PlatformSpec } from "../manifests/platform/component.ts";
+import { allComponents } from "../manifests/platform/components.ts";
 import type { PartRecipe } from "./part.ts";
 
 /** Definitions and roles that the components' authors publish in their modules (Apache-2.0, Traefik's MIT). */

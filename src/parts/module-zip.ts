@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { unzipSync } from "fflate";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { sha256 } from "../support/sha256.ts";
 import { type PinnedModule, pinsFile } from "./part.ts";
 

@@ -1,8 +1,8 @@
 import { chmod, copyFile, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { type ImageRuntime, writeImageLayout } from "../image/image-layout.ts";
-import { writeLayer } from "../image/layer-writer.ts";
-import { treeEntries } from "../image/tree-entries.ts";
+import { type ImageRuntime, writeImageLayout } from "../clients/registry/image-layout.ts";
+import { writeLayer } from "../clients/registry/layer-writer.ts";
+import { treeEntries } from "../clients/registry/tree-entries.ts";
 import { nginxBase } from "./debian-base.ts";
 import { type DebianTreeOptions, makeFolders, unpackDebian } from "./debian-tree.ts";
 

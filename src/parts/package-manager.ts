@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { getuid, platform } from "node:process";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 
 export interface PackageManager {
   readonly program: string;

@@ -1,5 +1,5 @@
-import { ADD_ONS, type PlatformSpec } from "../platform/component.ts";
-import { descriptors } from "../platform/components.ts";
+import { ADD_ONS, type PlatformSpec } from "../manifests/platform/component.ts";
+import { descriptors } from "../manifests/platform/components.ts";
 import type { Castle } from "../spec/castle.ts";
 import { listLabVms } from "../spec/driver.ts";
 import type { Part, PartSet } from "./part.ts";

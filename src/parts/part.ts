@@ -1,6 +1,6 @@
-import type { ImageRecipe } from "../image/recipe.ts";
-import type { ADD_ONS } from "../platform/component.ts";
-import type { Customization } from "../talos/schematic.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
+import type { ADD_ONS } from "../manifests/platform/component.ts";
+import type { Customization } from "../clients/talos/schematic.ts";
 import type { Wheel } from "./wheel.ts";
 
 /**

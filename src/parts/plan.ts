@@ -1,4 +1,4 @@
-import type { CastleError } from "../errors/castle-error.ts";
+import type { CastleError } from "../support/errors/castle-error.ts";
 import type { Downloader } from "./downloader.ts";
 import { isBuildable, type Part } from "./part.ts";
 import type { PartsStore } from "./store.ts";

@@ -1,10 +1,16 @@
-import { ADD_ONS, type Descriptor, type Image, OWN_REGISTRY, type Program } from "../platform/component.ts";
-import { allComponents } from "../platform/components.ts";
+import {
+  ADD_ONS,
+  type Descriptor,
+  type Image,
+  OWN_REGISTRY,
+  type Program,
+} from "../manifests/platform/component.ts";
+import { allComponents } from "../manifests/platform/components.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";
 import { listReleaseParts, manifestParts, toFilesPart } from "./manifest-parts.ts";
 import type { PartRecipe, PartSet } from "./part.ts";
-import { versions } from "../versions.ts";
+import { versions } from "../support/versions.ts";
 
 /** The additional parts for a cluster with a GitOps repository, in dependency order. */
 export const platformCatalogue: readonly PartRecipe[] = [

@@ -1,7 +1,7 @@
 import { basename } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
-import { parseImageName } from "../image/image-name.ts";
-import { openUpstream } from "../image/open-registry.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import { parseImageName } from "../clients/registry/image-name.ts";
+import { openUpstream } from "../clients/registry/open-registry.ts";
 import { downloadText } from "../support/download.ts";
 import type { OfficialImage, ReleaseFile } from "./upstream.ts";
 

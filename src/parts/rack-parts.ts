@@ -1,5 +1,5 @@
-import { CILIUM_CHART_PART } from "../platform/cilium.ts";
-import type { PlatformSpec } from "../platform/component.ts";
+import { CILIUM_CHART_PART } from "../manifests/platform/cilium.ts";
+import type { PlatformSpec } from "../manifests/platform/component.ts";
 import type { Castle } from "../spec/castle.ts";
 import { manifestParts } from "./manifest-parts.ts";
 import type { Part } from "./part.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join, parse, relative } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { imageBase, nginxBase, nodeBase, vmInstallerBase, vmKernelBase, vmNodeBase } from "./debian-base.ts";
 import { type Part, runsOnHost } from "./part.ts";
 import { LAB_KERNEL_ARGS } from "./vm-catalogue.ts";

@@ -4,7 +4,7 @@ import {
   type KubernetesRelease,
   talosComponents,
   type TalosRelease,
-} from "../versions.ts";
+} from "../support/versions.ts";
 import type { LabReleases } from "./catalogue.ts";
 
 export const talosReleases = Object.keys(talosComponents).filter(isTalosRelease);

@@ -1,6 +1,6 @@
-import type { ImageRecipe } from "../image/recipe.ts";
-import { versions } from "../versions.ts";
-import { NODE_IMAGE, PROVISIONER_IMAGE, RESTIC_IMAGE } from "../volumes/images.ts";
+import type { ImageRecipe } from "../clients/registry/recipe.ts";
+import { versions } from "../support/versions.ts";
+import { NODE_IMAGE, PROVISIONER_IMAGE, RESTIC_IMAGE } from "../manifests/platform/storage/images.ts";
 import { busyboxBase, resticBase } from "./debian-base.ts";
 import { goProgram } from "./go-program.ts";
 import { HOST_NODE_LIBRARIES } from "./host-node.ts";

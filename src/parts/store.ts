@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { ObjectStore, type ObjectState, type PartRecord } from "./object-store.ts";
 import type { HostPlatform } from "../support/architecture.ts";
 import { isOptional, type Part, type PartSet, singleProgram } from "./part.ts";

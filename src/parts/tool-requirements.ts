@@ -1,7 +1,7 @@
 import { access, constants, readdir, stat } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { env, platform } from "node:process";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import type { CastleNode } from "../spec/castle.ts";
 import { exists } from "../support/exists.ts";
 import { listDebianPackages } from "./debian-download.ts";

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { lstatSync } from "node:fs";
 import { join } from "node:path";
-import { tarStream } from "../image/tar-stream.ts";
-import { treeEntries } from "../image/tree-entries.ts";
+import { tarStream } from "../clients/registry/tar-stream.ts";
+import { treeEntries } from "../clients/registry/tree-entries.ts";
 
 /** The hash of a tree's paths, modes, links and contents: that of its deterministic tar. */
 export async function treeDigest(folder: string): Promise<string> {

@@ -4,9 +4,9 @@ import { join, normalize } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { unzipSync } from "fflate";
-import { CastleError } from "../errors/castle-error.ts";
-import { blobFile, readLayoutImage } from "../image/layout-image.ts";
-import { listTarFiles } from "../image/tar-files.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
+import { blobFile, readLayoutImage } from "../clients/registry/layout-image.ts";
+import { listTarFiles } from "../clients/registry/tar-files.ts";
 import { run } from "../support/run.ts";
 
 const MAX_UNPACKED_BYTES = 1024 ** 3;

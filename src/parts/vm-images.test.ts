@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { partsStore } from "../../test/fixtures/parts.ts";
 import { parseCastle } from "../../test/fixtures/rack-spec.ts";
 import { UpstreamMirror } from "../../test/fixtures/upstream-mirror.ts";
-import { schematicId } from "../talos/schematic.ts";
+import { schematicId } from "../clients/talos/schematic.ts";
 import { applyPlan } from "./builder.ts";
 import { partsCatalogue } from "./catalogue.ts";
 import { Downloader } from "./downloader.ts";

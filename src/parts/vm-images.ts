@@ -11,7 +11,7 @@ import {
   formatCustomization,
   installerRepository,
   locateDiskImage,
-} from "../talos/schematic.ts";
+} from "../clients/talos/schematic.ts";
 import type { Part, VmImage, VmSystem } from "./part.ts";
 import { talosReleases } from "./releases.ts";
 import type { PartsStore, StoreImage } from "./store.ts";

@@ -1,6 +1,6 @@
 import { chmod, mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { isFailure } from "../errors/failure.ts";
+import { isFailure } from "../support/errors/failure.ts";
 import { run } from "../support/run.ts";
 import { sha256 } from "../support/sha256.ts";
 

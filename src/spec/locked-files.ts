@@ -1,4 +1,4 @@
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { Secret } from "../support/secret.ts";
 import type { Castle } from "./castle.ts";
 import { parsePlaceholder, replacePlaceholders } from "./values.ts";

@@ -4,7 +4,7 @@ import { getAt, isDeletion, isMapping, mergeTrees, nestAt, omitAt } from "./conf
 import { omitIdentity } from "./node-identity.ts";
 
 // castle generates the v1alpha1 document, and Talos refuses a newer document next to the section that it replaces. So a
-// patch of such a document is translated. For fields that v1alpha1 lacks, see src/talos/move-sections.ts.
+// patch of such a document is translated. For fields that v1alpha1 lacks, see src/clients/talos/move-sections.ts.
 
 /** The field's path in v1alpha1, or a function that returns its patch; undefined: v1alpha1 cannot express the value. */
 type Target = string | ((value: unknown, name: unknown) => MachinePatch | undefined);

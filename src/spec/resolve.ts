@@ -10,7 +10,7 @@ import { resolvePlatform } from "./resolve-platform.ts";
 import type { Spec } from "./schema.ts";
 import { resolveNodes } from "./resolve-nodes.ts";
 import { DEFAULT_TALOS, defaultKubernetes } from "./versions.ts";
-import { versions } from "../versions.ts";
+import { versions } from "../support/versions.ts";
 import type { Draft } from "./draft.ts";
 import { resolvePatches } from "./user-patches.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { RACK_ENVIRONMENT } from "../talos/node-environment.ts";
-import { buildPatches } from "../talos/patches.ts";
+import { RACK_ENVIRONMENT } from "../clients/talos/node-environment.ts";
+import { buildPatches } from "../clients/talos/patches.ts";
 import { withReplaced } from "./adoption.ts";
 import type { Castle } from "./castle.ts";
 import { recordInheritance } from "./edit/inheritance.ts";

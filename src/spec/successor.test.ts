@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeImage } from "../talos/schematic.ts";
+import { describeImage } from "../clients/talos/schematic.ts";
 import { withNewMachines } from "./adoption.ts";
 import { parseOrThrow } from "./edit/spec-edit.ts";
 import { isPrivateArg } from "./kernel-args.ts";

@@ -1,6 +1,6 @@
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { isOlder, parseVersion } from "../support/version.ts";
-import { versions } from "../versions.ts";
+import { versions } from "../support/versions.ts";
 import type { Castle } from "./castle.ts";
 import { minorOf, runsKubernetes, type Versions } from "./versions.ts";
 

@@ -1,4 +1,4 @@
-import { kubernetesReleases, versions } from "../versions.ts";
+import { kubernetesReleases, versions } from "../support/versions.ts";
 import { parseVersion } from "../support/version.ts";
 import type { Castle } from "./castle.ts";
 

@@ -1,6 +1,6 @@
 import { statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "./errors/castle-error.ts";
 import { exists } from "./exists.ts";
 
 /** The hint for a full disk. */

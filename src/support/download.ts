@@ -1,7 +1,7 @@
 import { unescape } from "node:querystring";
 import { text } from "node:stream/consumers";
 import type { Dispatcher } from "undici";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "./errors/castle-error.ts";
 import { describeNetworkError, type Environment, sendRequest } from "./http.ts";
 import { receiveFile, type Transfer } from "./partial-file.ts";
 

@@ -1,4 +1,4 @@
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "./errors/castle-error.ts";
 
 /** Stops waiting for work that ignores the signal. The work itself continues. @throws CastleError command/interrupted */
 export function interruptible<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "./errors/castle-error.ts";
 
 export interface PollOptions {
   /** Milliseconds between the end of one check and the start of the next. */

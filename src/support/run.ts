@@ -1,5 +1,5 @@
 import { env as ownEnvironment } from "node:process";
-import { CastleError } from "../errors/castle-error.ts";
+import { CastleError } from "./errors/castle-error.ts";
 import { FREE_DISK } from "./disk-full.ts";
 import { type ProgramResult, runProgram } from "./program.ts";
 import { Secret } from "./secret.ts";

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { getAt } from "../../src/spec/config-tree.ts";
-import { readAuthority } from "../../src/talos/authorities.ts";
-import { issueCredentials } from "../../src/talos/client-certificate.ts";
-import { splitDocuments } from "../../src/talos/config-text.ts";
-import { generateSecrets } from "../../src/talos/secrets.ts";
+import { readAuthority } from "../../src/clients/talos/authorities.ts";
+import { issueCredentials } from "../../src/clients/talos/client-certificate.ts";
+import { splitDocuments } from "../../src/clients/talos/config-text.ts";
+import { generateSecrets } from "../../src/clients/talos/secrets.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 

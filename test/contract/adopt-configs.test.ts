@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { Nodes } from "../../src/kubernetes/model/core.ts";
-import { listNodeDifferences } from "../../src/lifecycle/nodes/node-differences.ts";
+import { Nodes } from "../../src/clients/kubernetes/model/core.ts";
+import { listNodeDifferences } from "../../src/cluster/node/node-differences.ts";
 import { withNewMachines } from "../../src/spec/adoption.ts";
 import type { Castle, MachinePatch } from "../../src/spec/castle.ts";
 import { omitAt } from "../../src/spec/config-tree.ts";
@@ -12,9 +12,9 @@ import { listLinkAddresses, listLinks } from "../../src/spec/patch-links.ts";
 import { minorOf } from "../../src/spec/versions.ts";
 import { warnings } from "../../src/spec/warnings.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { splitDocuments } from "../../src/talos/config-text.ts";
-import { RACK_ENVIRONMENT } from "../../src/talos/node-environment.ts";
-import { findConfigFaults } from "../../src/talos/validate.ts";
+import { splitDocuments } from "../../src/clients/talos/config-text.ts";
+import { RACK_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
+import { findConfigFaults } from "../../src/clients/talos/validate.ts";
 import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
 
 type Adopted = Awaited<ReturnType<typeof adopt>>;

@@ -1,7 +1,7 @@
 // oxlint-disable no-template-curly-in-string -- variables of a script
 import { expect, it } from "vitest";
 import { withNewMachines } from "../../src/spec/adoption.ts";
-import { splitDocuments } from "../../src/talos/config-text.ts";
+import { splitDocuments } from "../../src/clients/talos/config-text.ts";
 import { adopt } from "../fixtures/adopted-home.ts";
 
 const LONG = `# ${"word ".repeat(30)}`;

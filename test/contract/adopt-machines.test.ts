@@ -1,19 +1,19 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { describeChange } from "../../src/machines/plan.ts";
-import { surveyMachines } from "../../src/machines/proxmox/adopt-survey.ts";
-import { findExtraDisks } from "../../src/machines/proxmox/foreign-devices.ts";
+import { describeChange } from "../../src/clients/machines/plan.ts";
+import { surveyMachines } from "../../src/clients/machines/proxmox/adopt-survey.ts";
+import { findExtraDisks } from "../../src/clients/machines/proxmox/foreign-devices.ts";
 import {
   listReplaced,
   listTagged,
   releaseMachines,
   tagAdopted,
-} from "../../src/machines/proxmox/handover.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { type ProxmoxQuery, withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
-import { parseDraft } from "../../src/operations/adopt/draft.ts";
-import { draftSections, formatSpec } from "../../src/operations/adopt/draft-spec.ts";
-import type { LiveNode } from "../../src/operations/adopt/read-nodes.ts";
+} from "../../src/clients/machines/proxmox/handover.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
+import { type ProxmoxQuery, withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";
+import { parseDraft } from "../../src/features/adopt/draft.ts";
+import { draftSections, formatSpec } from "../../src/features/adopt/draft-spec.ts";
+import type { LiveNode } from "../../src/features/adopt/read-nodes.ts";
 import { withNewMachines, withReplaced } from "../../src/spec/adoption.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";

@@ -2,10 +2,10 @@ import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { withNewMachines } from "../../src/spec/adoption.ts";
 import { minorOf } from "../../src/spec/versions.ts";
-import { splitDocuments } from "../../src/talos/config-text.ts";
-import { installerImage } from "../../src/talos/install-config.ts";
-import { RACK_ENVIRONMENT } from "../../src/talos/node-environment.ts";
-import { findConfigFaults } from "../../src/talos/validate.ts";
+import { splitDocuments } from "../../src/clients/talos/config-text.ts";
+import { installerImage } from "../../src/clients/talos/install-config.ts";
+import { RACK_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
+import { findConfigFaults } from "../../src/clients/talos/validate.ts";
 import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
 
 const SCHEMATIC = "ab".repeat(32);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { checkPrometheus } from "../../src/operations/alerts/test-prometheus.ts";
-import { buildBackupRules } from "../../src/platform/monitoring/rules.ts";
+import { checkPrometheus } from "../../src/features/alerts/test-prometheus.ts";
+import { buildBackupRules } from "../../src/manifests/platform/monitoring/rules.ts";
 import { runTest, startOwnAlertmanager, startPrometheus } from "../fixtures/alert-servers.ts";
 import { alertCastle, SCHEDULE } from "../fixtures/alert-spec.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";

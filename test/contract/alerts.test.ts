@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { addWebhookService } from "../../src/lifecycle/platform/gitops/manifests.ts";
-import { checkPrometheus } from "../../src/operations/alerts/test-prometheus.ts";
-import { rules } from "../../src/platform/monitoring/rules.ts";
+import { addWebhookService } from "../../src/cluster/platform/gitops/manifests.ts";
+import { checkPrometheus } from "../../src/features/alerts/test-prometheus.ts";
+import { rules } from "../../src/manifests/platform/monitoring/rules.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { formatMetrics } from "../../src/volumes/schedule/status.ts";
-import { describeIncomplete } from "../../src/volumes/write-backup.ts";
+import { formatMetrics } from "../../src/cluster/backup/volumes/schedule/status.ts";
+import { describeIncomplete } from "../../src/cluster/backup/volumes/write-backup.ts";
 import {
   serveMail,
   serveServices,

@@ -1,10 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { savedClaimShape } from "../../src/backup/contents.ts";
-import { applyObjects } from "../../src/kubernetes/apply.ts";
-import { list } from "../../src/kubernetes/model/read.ts";
-import { PersistentVolumeClaims } from "../../src/kubernetes/model/storage.ts";
-import { allowPruning, protectFromPruning, warnOfFailedSyncs } from "../../src/volumes/claims/argo.ts";
-import { createClaim } from "../../src/volumes/claims/definitions.ts";
+import { savedClaimShape } from "../../src/cluster/backup/files/contents.ts";
+import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
+import { list } from "../../src/clients/kubernetes/model/read.ts";
+import { PersistentVolumeClaims } from "../../src/clients/kubernetes/model/storage.ts";
+import {
+  allowPruning,
+  protectFromPruning,
+  warnOfFailedSyncs,
+} from "../../src/cluster/backup/volumes/claims/argo.ts";
+import { createClaim } from "../../src/cluster/backup/volumes/claims/definitions.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { claim } from "../fixtures/pruning/items.ts";

@@ -8,7 +8,7 @@ import { duplexPair } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { sha256 } from "../../src/support/sha256.ts";
-import { serveFolder } from "../../src/volumes/restic-folder.ts";
+import { serveFolder } from "../../src/cluster/backup/volumes/restic-folder.ts";
 
 vi.mock("node:fs/promises", { spy: true });
 

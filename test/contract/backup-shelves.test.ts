@@ -2,11 +2,11 @@ import { mkdir, mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { backupFileName } from "../../src/backup/file-name.ts";
-import { readBackups, removeBackup, writeProof } from "../../src/backup/stored-backups.ts";
-import { createFolderStorage } from "../../src/backup/storage/folder.ts";
-import { parseS3Address, createS3Storage } from "../../src/backup/storage/s3/s3.ts";
-import type { BackupStorage } from "../../src/backup/storage/storage.ts";
+import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { readBackups, removeBackup, writeProof } from "../../src/cluster/backup/files/stored-backups.ts";
+import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { parseS3Address, createS3Storage } from "../../src/cluster/backup/files/storage/s3/s3.ts";
+import type { BackupStorage } from "../../src/cluster/backup/files/storage/storage.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 

@@ -4,27 +4,27 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createFolderStorage } from "../../src/backup/storage/folder.ts";
-import { readBackups } from "../../src/backup/stored-backups.ts";
-import type { KubernetesApi } from "../../src/kubernetes/api.ts";
-import * as podExec from "../../src/kubernetes/pod-exec.ts";
+import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { readBackups } from "../../src/cluster/backup/files/stored-backups.ts";
+import type { KubernetesApi } from "../../src/clients/kubernetes/api.ts";
+import * as podExec from "../../src/clients/kubernetes/pod-exec.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { groupByHooks, type Hook, withHooks } from "../../src/volumes/backup-hooks.ts";
-import { markRestored } from "../../src/volumes/backup-lock.ts";
-import { DISK_PATH, volumePath } from "../../src/volumes/layout.ts";
-import * as mover from "../../src/volumes/mover.ts";
+import { groupByHooks, type Hook, withHooks } from "../../src/cluster/backup/volumes/backup-hooks.ts";
+import { markRestored } from "../../src/cluster/backup/volumes/backup-lock.ts";
+import { DISK_PATH, volumePath } from "../../src/manifests/platform/storage/layout.ts";
+import * as mover from "../../src/cluster/volumes/mover.ts";
 import {
   assertRepositoryOpens,
   ensureVolumesKey,
   listIds,
   resticEnvironment,
   type VolumeRepository,
-} from "../../src/volumes/repository.ts";
-import { prepareRepository } from "../../src/volumes/repository-upkeep.ts";
-import { runRestic } from "../../src/volumes/restic.ts";
-import { takeSnapshot } from "../../src/volumes/snapshot-volumes.ts";
-import { writeBackup } from "../../src/volumes/write-backup.ts";
+} from "../../src/cluster/backup/volumes/repository.ts";
+import { prepareRepository } from "../../src/cluster/backup/volumes/repository-upkeep.ts";
+import { runRestic } from "../../src/cluster/backup/volumes/restic.ts";
+import { takeSnapshot } from "../../src/cluster/backup/volumes/snapshot-volumes.ts";
+import { writeBackup } from "../../src/cluster/backup/volumes/write-backup.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
 import { openFolderMover } from "./backup/folder-mover.ts";

@@ -1,13 +1,13 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { CastleError } from "../../src/errors/castle-error.ts";
-import { readLayoutImage } from "../../src/image/layout-image.ts";
-import { versions } from "../../src/versions.ts";
-import { buildRelease, type ReleaseOptions } from "../../src/publish/build-release.ts";
-import { planSiteLock } from "../../src/publish/lock/pin-site.ts";
-import { readSiteLock } from "../../src/publish/lock/site-lock.ts";
-import type { PackedRelease } from "../../src/publish/release.ts";
-import { checkSource } from "../../src/publish/source/check-source.ts";
+import type { CastleError } from "../../src/support/errors/castle-error.ts";
+import { readLayoutImage } from "../../src/clients/registry/layout-image.ts";
+import { versions } from "../../src/support/versions.ts";
+import { buildRelease, type ReleaseOptions } from "../../src/features/publish/build-release.ts";
+import { planSiteLock } from "../../src/features/publish/lock/pin-site.ts";
+import { readSiteLock } from "../../src/features/publish/lock/site-lock.ts";
+import type { PackedRelease } from "../../src/features/publish/release.ts";
+import { checkSource } from "../../src/features/publish/source/check-source.ts";
 import { exampleBlog } from "../fixtures/example-blog.ts";
 import type { SiteSource } from "../fixtures/site-source.ts";
 

@@ -5,21 +5,21 @@ import { parse, stringify } from "yaml";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { serverCertificate } from "../../src/lab/hypervisor/certificate.ts";
-import type { KubernetesApi } from "../../src/kubernetes/api.ts";
-import { applyObjects } from "../../src/kubernetes/apply.ts";
-import { ownSecret } from "../../src/kubernetes/castle-secrets.ts";
-import { adoptClusterCertificates } from "../../src/lifecycle/platform/certificates/certificate.ts";
-import { readCertificates } from "../../src/lifecycle/platform/certificates/certificate-state.ts";
+import type { KubernetesApi } from "../../src/clients/kubernetes/api.ts";
+import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
+import { ownSecret } from "../../src/clients/kubernetes/castle-secrets.ts";
+import { adoptClusterCertificates } from "../../src/cluster/platform/certificates/certificate.ts";
+import { readCertificates } from "../../src/cluster/platform/certificates/certificate-state.ts";
 import {
   restoreCertificates,
   saveNewCertificates,
-} from "../../src/lifecycle/platform/certificates/saved-certificates.ts";
-import { waitForCertificates } from "../../src/lifecycle/platform/certificates/wait-for-certificates.ts";
-import { platformComponents } from "../../src/platform/components.ts";
-import { siteIssuer } from "../../src/platform/issuers.ts";
-import { SourceObjects } from "../../src/platform/sources.ts";
-import { encryptedFileStore } from "../../src/secrets/encrypted-file.ts";
-import { ageIdentity } from "../../src/secrets/identity.ts";
+} from "../../src/cluster/platform/certificates/saved-certificates.ts";
+import { waitForCertificates } from "../../src/cluster/platform/certificates/wait-for-certificates.ts";
+import { platformComponents } from "../../src/manifests/platform/components.ts";
+import { siteIssuer } from "../../src/manifests/platform/issuers.ts";
+import { SourceObjects } from "../../src/manifests/platform/sources.ts";
+import { encryptedFileStore } from "../../src/clients/secrets/encrypted-file.ts";
+import { ageIdentity } from "../../src/clients/secrets/identity.ts";
 import { poll } from "../../src/support/poll.ts";
 import { run } from "../../src/support/run.ts";
 import { type ApiServer, openApiServer, start } from "../fixtures/api-server.ts";

@@ -2,25 +2,25 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { type BackupVolumes, savedClaimShape } from "../../src/backup/contents.ts";
-import { backupFileName, volumesFileName } from "../../src/backup/file-name.ts";
-import { nameHypervisor } from "../../src/backup/origin.ts";
-import { formatSidecars, type Proof, writeProof } from "../../src/backup/stored-backups.ts";
+import { type BackupVolumes, savedClaimShape } from "../../src/cluster/backup/files/contents.ts";
+import { backupFileName, volumesFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { nameHypervisor } from "../../src/cluster/backup/files/origin.ts";
+import { formatSidecars, type Proof, writeProof } from "../../src/cluster/backup/files/stored-backups.ts";
 import { formatClaims } from "../../src/cli/commands/adopt.run.ts";
 import { documents } from "../../src/cli/documents.ts";
-import { withKubernetesApi } from "../../src/context/access.ts";
-import { openBackupStorage } from "../../src/context/backups.ts";
-import { examineCastle, examineData, openStatusSources } from "../../src/context/examination.ts";
-import { loadCastle } from "../../src/context/spec-file.ts";
-import { describeHold } from "../../src/doctor/checks/volumes.ts";
+import { withKubernetesApi } from "../../src/cluster/context/access.ts";
+import { openBackupStorage } from "../../src/cluster/context/backups.ts";
+import { examineCastle, examineData, openStatusSources } from "../../src/features/status/examination.ts";
+import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { describeHold } from "../../src/features/doctor/checks/volumes.ts";
 import { ON_NODE, ON_SHARE, type StubClaim, serveClaims } from "../fixtures/claims.ts";
 import { fakeTerminal, castle as runCastle } from "../fixtures/cli-context.ts";
 import { AT, healthyExamination } from "../fixtures/examination/healthy.ts";
 
-vi.mock(import("../../src/context/access.ts"));
-vi.mock(import("../../src/operations/change/volume-record.ts"));
-vi.mock(import("../../src/context/current-secrets.ts"));
-vi.mock(import("../../src/context/examination.ts"), async (load) => ({
+vi.mock(import("../../src/cluster/context/access.ts"));
+vi.mock(import("../../src/cluster/change/volume-record.ts"));
+vi.mock(import("../../src/cluster/context/current-secrets.ts"));
+vi.mock(import("../../src/features/status/examination.ts"), async (load) => ({
   ...(await load()),
   examineCastle: vi.fn(),
   openStatusSources: vi.fn(),

@@ -4,7 +4,7 @@ import { PROGRAMS } from "../../src/spec/mistakes/flags.ts";
 import { listFlags } from "../../src/spec/mistakes/kubernetes-settings.ts";
 import { mapLimit } from "../../src/support/map-limit.ts";
 import { parseVersion } from "../../src/support/version.ts";
-import { talosComponents } from "../../src/versions.ts";
+import { talosComponents } from "../../src/support/versions.ts";
 import { openPartsStore, partOrSkip, partsStore } from "../fixtures/parts.ts";
 
 /** With the older releases that the store has, which the suites for upgrades compile. */

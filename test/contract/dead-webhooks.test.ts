@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { applyObjects } from "../../src/kubernetes/apply.ts";
-import { listServedObjects } from "../../src/operations/verify/served-objects.ts";
-import { readContent } from "../../src/operations/rehearsal/cluster-objects.ts";
-import { findRefused, listDeadWebhooks } from "../../src/operations/rehearsal/refused-objects.ts";
+import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
+import { listServedObjects } from "../../src/features/backup/verify/served-objects.ts";
+import { readContent } from "../../src/features/rehearsal/cluster-objects.ts";
+import { findRefused, listDeadWebhooks } from "../../src/features/rehearsal/refused-objects.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 

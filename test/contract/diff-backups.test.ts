@@ -1,17 +1,17 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { backupFileName } from "../../src/backup/file-name.ts";
-import type { BackupStorage } from "../../src/backup/storage/storage.ts";
-import { formatSidecars } from "../../src/backup/stored-backups.ts";
-import { openBackupStorage, openStorageAt } from "../../src/context/backups.ts";
-import { resolvePaths } from "../../src/context/context.ts";
-import { openSecretStore } from "../../src/context/secret-store.ts";
-import { loadCastle } from "../../src/context/spec-file.ts";
-import { buildKubeconfig, currentEntries, withServer } from "../../src/kubernetes/kubeconfig.ts";
-import { SCHEDULE_SECRET } from "../../src/lifecycle/backup/protection.ts";
-import { addLiveData, addVolumes } from "../../src/operations/diff/live-claims.ts";
-import { FILES } from "../../src/volumes/schedule/settings.ts";
+import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import type { BackupStorage } from "../../src/cluster/backup/files/storage/storage.ts";
+import { formatSidecars } from "../../src/cluster/backup/files/stored-backups.ts";
+import { openBackupStorage, openStorageAt } from "../../src/cluster/context/backups.ts";
+import { resolvePaths } from "../../src/cluster/context/context.ts";
+import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { buildKubeconfig, currentEntries, withServer } from "../../src/clients/kubernetes/kubeconfig.ts";
+import { SCHEDULE_SECRET } from "../../src/cluster/backup/protection.ts";
+import { addLiveData, addVolumes } from "../../src/features/diff/live-claims.ts";
+import { FILES } from "../../src/cluster/backup/volumes/schedule/settings.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { createChange } from "../fixtures/diff-repository.ts";
@@ -22,7 +22,7 @@ let server: ApiServer;
 /** The virtual IP of each castle.yaml whose cluster was contacted. */
 const contacted: unknown[] = [];
 
-vi.mock(import("../../src/lifecycle/infrastructure/rack.ts"), async (load) => {
+vi.mock(import("../../src/cluster/infrastructure/rack.ts"), async (load) => {
   const real = await load();
   const createRackInfrastructure: typeof real.createRackInfrastructure = (...args) => ({
     ...real.createRackInfrastructure(...args),

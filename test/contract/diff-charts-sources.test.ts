@@ -3,7 +3,7 @@ import { createServer, type RequestListener } from "node:http";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { fieldsOf, textOf } from "../../src/doctor/repository/objects.ts";
+import { fieldsOf, textOf } from "../../src/manifests/read/repository/objects.ts";
 import { run } from "../../src/support/run.ts";
 import {
   CONFIG_MAP,

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { ChartBuilder } from "../../src/doctor/charts/archive.ts";
-import { readChartFile } from "../../src/doctor/charts/local-chart.ts";
-import { SourceFiles } from "../../src/doctor/repository/source-files.ts";
+import { ChartBuilder } from "../../src/manifests/read/charts/archive.ts";
+import { readChartFile } from "../../src/manifests/read/charts/local-chart.ts";
+import { SourceFiles } from "../../src/manifests/read/repository/source-files.ts";
 import {
   CONFIG_MAP,
   createChart,

@@ -3,7 +3,7 @@ import { delimiter, join } from "node:path";
 import { execa } from "execa";
 import { expect, it } from "vitest";
 import { documentShape, documents } from "../../src/cli/documents.ts";
-import { resolvePaths } from "../../src/context/context.ts";
+import { resolvePaths } from "../../src/cluster/context/context.ts";
 import { CHANGES, createChange, createRepository } from "../fixtures/diff-repository.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 

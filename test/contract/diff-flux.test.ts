@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
-import type { DataChange } from "../../src/diff/report.ts";
+import type { DataChange } from "../../src/features/diff/report.ts";
 import { compareFiles, readFolder } from "../fixtures/diff-trees.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { followSteps, isPreventable, listCases } from "../fixtures/pruning/cases.ts";

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { findNodeRestarts } from "../../src/operations/diff/node-restarts.ts";
+import { findNodeRestarts } from "../../src/features/diff/node-restarts.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { part } from "../fixtures/parts.ts";
 

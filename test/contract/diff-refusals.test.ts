@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { z } from "zod";
-import { findRefusals } from "../../src/diff/rules/refused.ts";
-import { listRestarts } from "../../src/diff/rules/restarts.ts";
-import { selectMap } from "../../src/doctor/manifests/fields.ts";
-import { applyObjects } from "../../src/kubernetes/apply.ts";
-import { Resources } from "../../src/kubernetes/resources.ts";
+import { findRefusals } from "../../src/features/diff/rules/refused.ts";
+import { listRestarts } from "../../src/features/diff/rules/restarts.ts";
+import { selectMap } from "../../src/manifests/read/objects/fields.ts";
+import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
+import { Resources } from "../../src/clients/kubernetes/resources.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { buildChange, readSide, writeClaim, writeJob, writeWorkload } from "../fixtures/diff-updates.ts";
 

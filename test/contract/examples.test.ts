@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { z } from "zod";
-import { schematicId } from "../../src/talos/schematic.ts";
+import { schematicId } from "../../src/clients/talos/schematic.ts";
 import { getAt } from "../../src/spec/config-tree.ts";
 import { run } from "../../src/support/run.ts";
 import { castle } from "../fixtures/cli-context.ts";

@@ -1,6 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { restoreExternalVolumes, saveExternalVolumes } from "../../src/lifecycle/volumes/external-volumes.ts";
-import { listForeignVolumes, PROXMOX_DRIVER } from "../../src/volumes/foreign.ts";
+import {
+  restoreExternalVolumes,
+  saveExternalVolumes,
+} from "../../src/cluster/backup/recovery/external-volumes.ts";
+import { listForeignVolumes, PROXMOX_DRIVER } from "../../src/cluster/volumes/foreign.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab } from "../fixtures/parts.ts";

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { HelmReleases, Kustomizations } from "../../src/flux/model.ts";
-import { pauseRemediation, resumeRemediation } from "../../src/flux/remediation.ts";
-import { POLICY_NAME } from "../../src/flux/remediation-policy.ts";
-import { Bindings, Policies } from "../../src/kubernetes/model/admission.ts";
-import { objectPath } from "../../src/kubernetes/model/kind.ts";
-import { isReady } from "../../src/kubernetes/model/meta.ts";
-import { find, list, remove } from "../../src/kubernetes/model/read.ts";
-import { Deployments } from "../../src/kubernetes/model/workload.ts";
-import { patchObject } from "../../src/kubernetes/model/write.ts";
+import { HelmReleases, Kustomizations } from "../../src/clients/flux/model.ts";
+import { pauseRemediation, resumeRemediation } from "../../src/clients/flux/remediation.ts";
+import { POLICY_NAME } from "../../src/clients/flux/remediation-policy.ts";
+import { Bindings, Policies } from "../../src/clients/kubernetes/model/admission.ts";
+import { objectPath } from "../../src/clients/kubernetes/model/kind.ts";
+import { isReady } from "../../src/clients/kubernetes/model/meta.ts";
+import { find, list, remove } from "../../src/clients/kubernetes/model/read.ts";
+import { Deployments } from "../../src/clients/kubernetes/model/workload.ts";
+import { patchObject } from "../../src/clients/kubernetes/model/write.ts";
 import { deployment, HelmCluster } from "../fixtures/helm-cluster.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
+import { ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
 import { type Body, record, TestLab } from "./hypervisor/lab.ts";
 import { readRecording } from "./hypervisor/recording.ts";
 

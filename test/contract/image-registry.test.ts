@@ -2,11 +2,11 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { writeImageLayout } from "../../src/image/image-layout.ts";
-import { pullImage } from "../../src/image/image-pull.ts";
-import { pushImage } from "../../src/image/image-push.ts";
-import { writeLayer } from "../../src/image/layer-writer.ts";
-import type { RegistryClient } from "../../src/image/registry-client.ts";
+import { writeImageLayout } from "../../src/clients/registry/image-layout.ts";
+import { pullImage } from "../../src/clients/registry/image-pull.ts";
+import { pushImage } from "../../src/clients/registry/image-push.ts";
+import { writeLayer } from "../../src/clients/registry/layer-writer.ts";
+import type { RegistryClient } from "../../src/clients/registry/registry-client.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../fixtures/registry.ts";
 

@@ -1,11 +1,11 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
-import { loadCastle } from "../../src/context/spec-file.ts";
-import { keepDisks, returnDisks } from "../../src/machines/proxmox/adopted-disks/transfer.ts";
-import { listReplaced } from "../../src/machines/proxmox/handover.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { ProxmoxClient, type ProxmoxQuery } from "../../src/machines/proxmox/proxmox-client.ts";
+import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { keepDisks, returnDisks } from "../../src/clients/machines/proxmox/adopted-disks/transfer.ts";
+import { listReplaced } from "../../src/clients/machines/proxmox/handover.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
+import { ProxmoxClient, type ProxmoxQuery } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import { withReplaced } from "../../src/spec/adoption.ts";
 import { known } from "../../src/spec/known.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";

@@ -1,4 +1,4 @@
-import { imageVolumes, talosImage } from "../../src/machines/proxmox/image.ts";
+import { imageVolumes, talosImage } from "../../src/clients/machines/proxmox/image.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { fortress, fortressNode } from "../fixtures/talos/castle.ts";
 

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { join } from "node:path";
 import { writeFile } from "node:fs/promises";
-import { requireInfrastructure } from "../../src/context/infrastructure.ts";
-import { loadCastle } from "../../src/context/spec-file.ts";
-import { assertNoExtraDisks } from "../../src/lifecycle/infrastructure/data-disks.ts";
-import { getNode } from "../../src/lifecycle/nodes/replace.ts";
+import { requireInfrastructure } from "../../src/cluster/context/infrastructure.ts";
+import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { assertNoExtraDisks } from "../../src/cluster/infrastructure/data-disks.ts";
+import { getNode } from "../../src/features/nodes/replace.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
 import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";

@@ -1,13 +1,13 @@
 import { rm } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { describeChange } from "../../src/machines/plan.ts";
-import { listExtraDisks } from "../../src/machines/proxmox/foreign-devices.ts";
-import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
+import { describeChange } from "../../src/clients/machines/plan.ts";
+import { listExtraDisks } from "../../src/clients/machines/proxmox/foreign-devices.ts";
+import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { part } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
-import { talosImage } from "../../src/machines/proxmox/image.ts";
+import { talosImage } from "../../src/clients/machines/proxmox/image.ts";
 
 const [plain] = testCastle().nodes;
 if (plain === undefined) throw new Error("the castle has nodes");

@@ -1,7 +1,7 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { testCastle, listCommonVolumes } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";

@@ -1,9 +1,9 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
-import type { ProxmoxConnection } from "../../src/machines/proxmox/connection.ts";
-import { createProxmoxProvider } from "../../src/machines/proxmox/provider.ts";
-import { locateTerraform } from "../../src/machines/terraform-program.ts";
+import type { ProxmoxConnection } from "../../src/clients/machines/proxmox/connection.ts";
+import { createProxmoxProvider } from "../../src/clients/machines/proxmox/provider.ts";
+import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
 import { known } from "../../src/spec/known.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { serveHostApi } from "./hypervisor/host-apis.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
-import { findMachines } from "../../src/machines/providers.ts";
-import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
-import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
+import { findMachines } from "../../src/clients/machines/providers.ts";
+import { ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
+import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { NODE, POOL_GRANTS, startOneMachine, TAGS } from "./hypervisor/one-machine.ts";
 

@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import type { ProxmoxConnection } from "../../src/machines/proxmox/connection.ts";
-import { Terraform } from "../../src/machines/proxmox/terraform.ts";
-import { locateTerraform } from "../../src/machines/terraform-program.ts";
-import type { StepEvent } from "../../src/journal/step.ts";
+import type { ProxmoxConnection } from "../../src/clients/machines/proxmox/connection.ts";
+import { Terraform } from "../../src/clients/machines/proxmox/terraform.ts";
+import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
+import type { StepEvent } from "../../src/support/journal/step.ts";
 import type { HypervisorSettings } from "../../src/lab/hypervisor/settings.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { type Body, record, TestLab } from "./hypervisor/lab.ts";

@@ -1,12 +1,12 @@
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CastleError } from "../../src/errors/castle-error.ts";
-import { guestsAtRest } from "../../src/machines/proxmox/guests-at-rest.ts";
-import { machinePower, powerOn, shutDown } from "../../src/machines/proxmox/machine-power.ts";
-import { assertHostsOnline } from "../../src/machines/proxmox/offline-hosts.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
+import { guestsAtRest } from "../../src/clients/machines/proxmox/guests-at-rest.ts";
+import { machinePower, powerOn, shutDown } from "../../src/clients/machines/proxmox/machine-power.ts";
+import { assertHostsOnline } from "../../src/clients/machines/proxmox/offline-hosts.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
+import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { machineBody, record } from "./hypervisor/lab.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";

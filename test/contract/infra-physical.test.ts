@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
-import { assertMachinesListed } from "../../src/lifecycle/infrastructure/ledger/unlisted-machines.ts";
-import { selectProviders } from "../../src/machines/providers.ts";
-import { locateTerraform } from "../../src/machines/terraform-program.ts";
+import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
+import { assertMachinesListed } from "../../src/cluster/infrastructure/ledger/unlisted-machines.ts";
+import { selectProviders } from "../../src/clients/machines/providers.ts";
+import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
-import { down } from "../../src/lifecycle/reset/down.ts";
-import { ensureMachines, listMachines, planMachines } from "../../src/lifecycle/infrastructure/machines.ts";
+import { down } from "../../src/features/reset/down.ts";
+import { ensureMachines, listMachines, planMachines } from "../../src/cluster/infrastructure/machines.ts";
 import { part } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { testCastle } from "./infra-castle.ts";

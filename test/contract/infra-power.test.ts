@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { CastleError } from "../../src/errors/castle-error.ts";
-import { assertRestartable, restartMachine } from "../../src/machines/proxmox/machine-restart.ts";
-import { sortTaggedMachines } from "../../src/machines/proxmox/ownership.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
+import { assertRestartable, restartMachine } from "../../src/clients/machines/proxmox/machine-restart.ts";
+import { sortTaggedMachines } from "../../src/clients/machines/proxmox/ownership.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
+import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { deriveMac } from "../../src/spec/identity.ts";
 import { known } from "../../src/spec/known.ts";

@@ -1,11 +1,11 @@
 import { MockAgent } from "undici";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { assertHypervisorReady } from "../../src/lifecycle/infrastructure/machines.ts";
-import { selectProviders } from "../../src/machines/providers.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { ROLE_PRIVILEGES } from "../../src/machines/proxmox/privileges.ts";
-import { withProxmox } from "../../src/machines/proxmox/proxmox-client.ts";
-import { schematicId, TALOS_FACTORY } from "../../src/talos/schematic.ts";
+import { assertHypervisorReady } from "../../src/cluster/infrastructure/machines.ts";
+import { selectProviders } from "../../src/clients/machines/providers.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
+import { ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
+import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";
+import { schematicId, TALOS_FACTORY } from "../../src/clients/talos/schematic.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import * as http from "../../src/support/http.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";

@@ -1,9 +1,9 @@
 import { mkdir, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { locateTerraform } from "../../src/machines/terraform-program.ts";
-import type { Terraform } from "../../src/machines/proxmox/terraform.ts";
-import { getNode } from "../../src/lifecycle/nodes/replace.ts";
+import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
+import type { Terraform } from "../../src/clients/machines/proxmox/terraform.ts";
+import { getNode } from "../../src/features/nodes/replace.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";

@@ -1,10 +1,10 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
-import { prefetchProvider } from "../../src/machines/proxmox/provider-install.ts";
-import { PROVIDER } from "../../src/machines/proxmox/render.ts";
-import { Terraform } from "../../src/machines/proxmox/terraform.ts";
-import { locateTerraform } from "../../src/machines/terraform-program.ts";
+import { prefetchProvider } from "../../src/clients/machines/proxmox/provider-install.ts";
+import { PROVIDER } from "../../src/clients/machines/proxmox/render.ts";
+import { Terraform } from "../../src/clients/machines/proxmox/terraform.ts";
+import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
 import { part } from "../fixtures/parts.ts";
 import { testCastle } from "./infra-castle.ts";
 import { startRack } from "./infra-hypervisor.ts";

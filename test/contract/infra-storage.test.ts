@@ -1,10 +1,10 @@
 import { rm } from "node:fs/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
-import { describeChange } from "../../src/machines/plan.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
-import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
-import { createDisks, deleteDisks } from "../../src/machines/proxmox/storage/changes.ts";
-import { readDiskInventory } from "../../src/machines/proxmox/storage/inventory.ts";
+import { describeChange } from "../../src/clients/machines/plan.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
+import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
+import { createDisks, deleteDisks } from "../../src/clients/machines/proxmox/storage/changes.ts";
+import { readDiskInventory } from "../../src/clients/machines/proxmox/storage/inventory.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";
 import { part } from "../fixtures/parts.ts";

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { createPoolLock } from "../../src/machines/proxmox/pool-lock.ts";
-import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
-import { preflight } from "../../src/machines/proxmox/preflight.ts";
+import { createPoolLock } from "../../src/clients/machines/proxmox/pool-lock.ts";
+import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
+import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";

@@ -1,17 +1,17 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
-import { resumeCommand } from "../../src/lifecycle/infrastructure/ledger/unfinished.ts";
+import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
+import { resumeCommand } from "../../src/cluster/infrastructure/ledger/unfinished.ts";
 import {
   assertMachinesListed,
   findUnlistedMachines,
   readUnlistedNodes,
-} from "../../src/lifecycle/infrastructure/ledger/unlisted-machines.ts";
-import { resolveZones } from "../../src/lifecycle/infrastructure/zones.ts";
-import { getNode } from "../../src/lifecycle/nodes/replace.ts";
-import { describeScale } from "../../src/lifecycle/nodes/scale.ts";
-import { affectNodes, type Effect, listWipes } from "../../src/lifecycle/effects.ts";
-import { findRefusals } from "../../src/operations/change/guards.ts";
-import { selectProviders } from "../../src/machines/providers.ts";
+} from "../../src/cluster/infrastructure/ledger/unlisted-machines.ts";
+import { resolveZones } from "../../src/cluster/infrastructure/zones.ts";
+import { getNode } from "../../src/features/nodes/replace.ts";
+import { describeScale } from "../../src/features/nodes/scale.ts";
+import { affectNodes, type Effect, listWipes } from "../../src/cluster/infrastructure/effects.ts";
+import { findRefusals } from "../../src/cluster/change/guards.ts";
+import { selectProviders } from "../../src/clients/machines/providers.ts";
 import { parseOrThrow } from "../../src/spec/edit/spec-edit.ts";
 import { ZONE_LABEL } from "../../src/spec/node-labels.ts";
 import { part } from "../fixtures/parts.ts";

@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
 import { serverCertificate } from "../../src/lab/hypervisor/certificate.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { KubernetesApi } from "../../src/kubernetes/api.ts";
-import { applyObjects } from "../../src/kubernetes/apply.ts";
+import { KubernetesApi } from "../../src/clients/kubernetes/api.ts";
+import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
 import { startHangingServer } from "../fixtures/hanging-server.ts";
-import { withApiRetry } from "../../src/lifecycle/infrastructure/cluster-access.ts";
+import { withApiRetry } from "../../src/cluster/infrastructure/cluster-access.ts";
 import { kubeconfigFor } from "../fixtures/stub-api.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "castle-api-"));

@@ -1,22 +1,22 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
-import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
-import { renderInstallers } from "../../src/operations/upgrade/rendered-images.ts";
+import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
+import { renderInstallers } from "../../src/features/upgrade/rendered-images.ts";
 import type { Versions } from "../../src/spec/versions.ts";
-import { undoUpgrade } from "../../src/operations/upgrade/undo-upgrade.ts";
-import { upgradeCastle } from "../../src/operations/upgrade/upgrade.ts";
+import { undoUpgrade } from "../../src/features/upgrade/undo-upgrade.ts";
+import { upgradeCastle } from "../../src/features/upgrade/upgrade.ts";
 import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { API_PORT } from "../../src/spec/control-planes.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
-import { readComponentImages } from "../../src/talos/component-images.ts";
+import { readComponentImages } from "../../src/clients/talos/component-images.ts";
 import { killBeforeRestart } from "../fixtures/kill-before-restart.ts";
 import type { Handlers } from "../fixtures/talos/connected.ts";
 import { fakeCastles, respondWith, streamMessages } from "../fixtures/talos/fake-castle.ts";
 import { talosconfig } from "../fixtures/talos/node.ts";
 import { configOf, UpgradableNodes } from "../fixtures/talos/upgradable-nodes.ts";
 import { SystemsDaemon } from "./hypervisor/systems-daemon.ts";
-import type { UpgradeTools } from "../../src/operations/upgrade/options.ts";
+import type { UpgradeTools } from "../../src/features/upgrade/options.ts";
 
 const SPEC = `castle: fortress
 hypervisor: lab

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { findMaintenance } from "../../src/lifecycle/infrastructure/maintenance.ts";
-import { findHost, planMaintenance } from "../../src/lifecycle/maintenance/host-maintenance.ts";
-import { stopCluster } from "../../src/lifecycle/maintenance/stop.ts";
-import { selectProviders } from "../../src/machines/providers.ts";
+import { findMaintenance } from "../../src/cluster/infrastructure/maintenance.ts";
+import { findHost, planMaintenance } from "../../src/features/maintenance/host-maintenance.ts";
+import { stopCluster } from "../../src/features/maintenance/stop.ts";
+import { selectProviders } from "../../src/clients/machines/providers.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";
 import { Secret } from "../../src/support/secret.ts";

@@ -3,25 +3,25 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { compareConfigs, needsReboot } from "../../src/lifecycle/up/config-diff.ts";
+import { compareConfigs, needsReboot } from "../../src/cluster/node/config-diff.ts";
 import type { Castle, CastleNode, UserPatch } from "../../src/spec/castle.ts";
 import { getAt } from "../../src/spec/config-tree.ts";
 import { identifyDocument } from "../../src/spec/patch-translation.ts";
 import { run } from "../../src/support/run.ts";
-import { patchRole } from "../../src/talos/apply-patches.ts";
+import { patchRole } from "../../src/clients/talos/apply-patches.ts";
 import {
   readComponentImages,
   readInstallerImage,
   withComponentImages,
   withInstallerImage,
-} from "../../src/talos/component-images.ts";
-import { splitDocuments, withoutVip } from "../../src/talos/config-text.ts";
-import { generateRoles } from "../../src/talos/config.ts";
-import { findConflicts } from "../../src/talos/conflicts.ts";
-import { RACK_ENVIRONMENT as rack } from "../../src/talos/node-environment.ts";
-import { buildPatches } from "../../src/talos/patches.ts";
-import { generateSecrets } from "../../src/talos/secrets.ts";
-import { versions } from "../../src/versions.ts";
+} from "../../src/clients/talos/component-images.ts";
+import { splitDocuments, withoutVip } from "../../src/clients/talos/config-text.ts";
+import { generateRoles } from "../../src/clients/talos/config.ts";
+import { findConflicts } from "../../src/clients/talos/conflicts.ts";
+import { RACK_ENVIRONMENT as rack } from "../../src/clients/talos/node-environment.ts";
+import { buildPatches } from "../../src/clients/talos/patches.ts";
+import { generateSecrets } from "../../src/clients/talos/secrets.ts";
+import { versions } from "../../src/support/versions.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { fortressNode, fortressOnRack as fortress } from "../fixtures/talos/castle.ts";
 

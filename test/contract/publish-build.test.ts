@@ -2,7 +2,7 @@ import { env, umask } from "node:process";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { checkSource } from "../../src/publish/source/check-source.ts";
+import { checkSource } from "../../src/features/publish/source/check-source.ts";
 import { run } from "../../src/support/run.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { BlogReleases } from "./blog-releases.ts";

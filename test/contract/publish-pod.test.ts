@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { PackedRelease } from "../../src/publish/release.ts";
+import type { PackedRelease } from "../../src/features/publish/release.ts";
 import { canRunLab, partOrSkip } from "../fixtures/parts.ts";
 import { BlogReleases } from "./blog-releases.ts";
 import { SitePod } from "./site-pod.ts";

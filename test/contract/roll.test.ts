@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { selectProviders } from "../../src/machines/providers.ts";
-import { locateTerraform } from "../../src/machines/terraform-program.ts";
-import { ensureMachines } from "../../src/lifecycle/infrastructure/machines.ts";
-import { planNodeChange } from "../../src/lifecycle/up/node-change.ts";
-import { rollChanges, syncGuestAgent } from "../../src/lifecycle/up/rolling-update.ts";
+import { selectProviders } from "../../src/clients/machines/providers.ts";
+import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
+import { ensureMachines } from "../../src/cluster/infrastructure/machines.ts";
+import { planNodeChange } from "../../src/cluster/node/node-change.ts";
+import { rollChanges, syncGuestAgent } from "../../src/features/up/rolling-update.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { partOrSkip } from "../fixtures/parts.ts";

@@ -3,20 +3,20 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CastleError } from "../../src/errors/castle-error.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
 import {
   PHASES,
   type CaRotation,
   applyPhase,
   issueAdmin,
   readCaRotation,
-} from "../../src/lifecycle/infrastructure/ca-rotation.ts";
-import { parseClientCertificate } from "../../src/lifecycle/infrastructure/saved-credentials.ts";
-import { restoreSecrets } from "../../src/operations/restore/restore-secrets.ts";
-import { CREDENTIAL_NAMES, type CaCluster, runPhases } from "../../src/operations/rotate/ca/phases.ts";
-import { compareConfigs } from "../../src/lifecycle/up/config-diff.ts";
-import { withClientCertificate } from "../../src/kubernetes/kubeconfig.ts";
-import { type SecretStore, assertSameCastle } from "../../src/secrets/store.ts";
+} from "../../src/cluster/infrastructure/ca-rotation.ts";
+import { parseClientCertificate } from "../../src/cluster/infrastructure/saved-credentials.ts";
+import { restoreSecrets } from "../../src/features/restore/restore-secrets.ts";
+import { CREDENTIAL_NAMES, type CaCluster, runPhases } from "../../src/features/rotate/ca/phases.ts";
+import { compareConfigs } from "../../src/cluster/node/config-diff.ts";
+import { withClientCertificate } from "../../src/clients/kubernetes/kubeconfig.ts";
+import { type SecretStore, assertSameCastle } from "../../src/clients/secrets/store.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
@@ -26,14 +26,14 @@ import {
   listTrusted,
   readAuthority,
   replaceAuthority,
-} from "../../src/talos/authorities.ts";
-import { clusterIdentity } from "../../src/talos/cluster-identity.ts";
-import { renderConfigs } from "../../src/talos/config.ts";
-import { RACK_ENVIRONMENT } from "../../src/talos/node-environment.ts";
-import { generateSecrets } from "../../src/talos/secrets.ts";
-import type { Talosctl } from "../../src/talos/talosctl.ts";
+} from "../../src/clients/talos/authorities.ts";
+import { clusterIdentity } from "../../src/clients/talos/cluster-identity.ts";
+import { renderConfigs } from "../../src/clients/talos/config.ts";
+import { RACK_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
+import { generateSecrets } from "../../src/clients/talos/secrets.ts";
+import type { Talosctl } from "../../src/clients/talos/talosctl.ts";
 import { DEFAULT_TALOS } from "../../src/spec/versions.ts";
-import { talosComponents } from "../../src/versions.ts";
+import { talosComponents } from "../../src/support/versions.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 import { kubeconfigFor } from "../fixtures/stub-api.ts";

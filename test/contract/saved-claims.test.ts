@@ -1,26 +1,30 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { SavedClaim } from "../../src/backup/contents.ts";
-import { createFolderStorage } from "../../src/backup/storage/folder.ts";
-import { CastleError } from "../../src/errors/castle-error.ts";
-import { Namespaces, ServiceAccounts } from "../../src/kubernetes/model/core.ts";
-import { Pods } from "../../src/kubernetes/model/pod.ts";
-import { get, list } from "../../src/kubernetes/model/read.ts";
-import { PersistentVolumeClaims, PersistentVolumes } from "../../src/kubernetes/model/storage.ts";
-import { createObject, patchObject } from "../../src/kubernetes/model/write.ts";
-import type { CastleRun } from "../../src/lifecycle/castle-run.ts";
-import { recoverClaims } from "../../src/lifecycle/volumes/recover-claims.ts";
-import { recreateClaims, saveClaims } from "../../src/lifecycle/volumes/saved-claims.ts";
-import { decideRestores, listRestoreEffects } from "../../src/operations/change/decide-restores.ts";
-import { holdClaims, listHeldClaims } from "../../src/operations/change/hold-claims.ts";
+import type { SavedClaim } from "../../src/cluster/backup/files/contents.ts";
+import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
+import { Namespaces, ServiceAccounts } from "../../src/clients/kubernetes/model/core.ts";
+import { Pods } from "../../src/clients/kubernetes/model/pod.ts";
+import { get, list } from "../../src/clients/kubernetes/model/read.ts";
+import { PersistentVolumeClaims, PersistentVolumes } from "../../src/clients/kubernetes/model/storage.ts";
+import { createObject, patchObject } from "../../src/clients/kubernetes/model/write.ts";
+import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
+import { recoverClaims } from "../../src/cluster/backup/recovery/recover-claims.ts";
+import { recreateClaims, saveClaims } from "../../src/cluster/backup/recovery/saved-claims.ts";
+import { decideRestores, listRestoreEffects } from "../../src/cluster/change/decide-restores.ts";
+import { holdClaims, listHeldClaims } from "../../src/cluster/change/hold-claims.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { sha256 } from "../../src/support/sha256.ts";
-import type { OpenCopies } from "../../src/volumes/claims/copies.ts";
-import { detachDefinition, nameSaved, readDefinitions } from "../../src/volumes/claims/definitions.ts";
-import { withBackupLease } from "../../src/volumes/claims/lease.ts";
-import { surveyBackup } from "../../src/volumes/claims/survey-backup.ts";
-import { listRecoveries, placeRecoveries, releaseHolds } from "../../src/volumes/holds.ts";
-import { TEMPORARY_LABEL } from "../../src/volumes/layout.ts";
-import { deleteClaim } from "../../src/volumes/persistent-volumes.ts";
+import type { OpenCopies } from "../../src/cluster/backup/volumes/claims/copies.ts";
+import {
+  detachDefinition,
+  nameSaved,
+  readDefinitions,
+} from "../../src/cluster/backup/volumes/claims/definitions.ts";
+import { withBackupLease } from "../../src/cluster/backup/volumes/claims/lease.ts";
+import { surveyBackup } from "../../src/cluster/backup/volumes/claims/survey-backup.ts";
+import { listRecoveries, placeRecoveries, releaseHolds } from "../../src/cluster/backup/volumes/holds.ts";
+import { TEMPORARY_LABEL } from "../../src/manifests/platform/storage/layout.ts";
+import { deleteClaim } from "../../src/cluster/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab } from "../fixtures/parts.ts";

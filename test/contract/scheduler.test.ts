@@ -1,9 +1,13 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
-import { Deployments } from "../../src/kubernetes/model/workload.ts";
-import { findFinalRefusals, findRefusal, SCHEDULER_RETRY_MS } from "../../src/kubernetes/unschedulable.ts";
-import { StalledWorkloads } from "../../src/lifecycle/platform/flux/stalled-workloads.ts";
-import { rolloutError, SchedulingWatcher } from "../../src/publish/delivery/rollout-fault.ts";
-import { listPods } from "../../src/publish/delivery/workload.ts";
+import { Deployments } from "../../src/clients/kubernetes/model/workload.ts";
+import {
+  findFinalRefusals,
+  findRefusal,
+  SCHEDULER_RETRY_MS,
+} from "../../src/clients/kubernetes/unschedulable.ts";
+import { StalledWorkloads } from "../../src/cluster/platform/flux/stalled-workloads.ts";
+import { rolloutError, SchedulingWatcher } from "../../src/features/publish/delivery/rollout-fault.ts";
+import { listPods } from "../../src/features/publish/delivery/workload.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { useManualClock } from "../fixtures/manual-clock.ts";
 import { canRunLab } from "../fixtures/parts.ts";

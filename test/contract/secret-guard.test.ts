@@ -3,21 +3,21 @@ import { execa } from "execa";
 import { describe, expect, it, vi } from "vitest";
 // First, because it replaces modules.
 import { prepare } from "../fixtures/loopback-cluster.ts";
-import { requireInfrastructure } from "../../src/context/infrastructure.ts";
-import { openSecretStore } from "../../src/context/secret-store.ts";
-import { CastleError } from "../../src/errors/castle-error.ts";
-import { publishGeneration } from "../../src/lifecycle/infrastructure/generation.ts";
-import { startNodes } from "../../src/lifecycle/maintenance/start-nodes.ts";
+import { requireInfrastructure } from "../../src/cluster/context/infrastructure.ts";
+import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
+import { publishGeneration } from "../../src/cluster/infrastructure/generation.ts";
+import { startNodes } from "../../src/features/maintenance/start-nodes.ts";
 import { exists } from "../../src/support/exists.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part } from "../fixtures/parts.ts";
-import { down } from "../../src/lifecycle/reset/down.ts";
-import { castleHome } from "../../src/lifecycle/home.ts";
+import { down } from "../../src/features/reset/down.ts";
+import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 
-vi.mock(import("../../src/lifecycle/maintenance/start-nodes.ts"), { spy: true });
-vi.mock(import("../../src/lifecycle/reset/down.ts"), { spy: true });
-vi.mock(import("../../src/context/validate-configs.ts"));
+vi.mock(import("../../src/features/maintenance/start-nodes.ts"), { spy: true });
+vi.mock(import("../../src/features/reset/down.ts"), { spy: true });
+vi.mock(import("../../src/cluster/context/validate-configs.ts"));
 
 async function generateBundle() {
   const { stdout } = await execa(await part("talosctl"), ["gen", "secrets", "-o", "-"]);

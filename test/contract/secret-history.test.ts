@@ -1,18 +1,18 @@
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { fetchSecrets } from "../../src/context/current-secrets.ts";
-import { openSecretStore } from "../../src/context/secret-store.ts";
-import { replaceRecipients } from "../../src/lifecycle/backup/protection.ts";
-import { assertDurable } from "../../src/operations/rotate/durable.ts";
-import { deriveRecipient, generateKey } from "../../src/secrets/age.ts";
-import { readVersions } from "../../src/secrets/encrypted-file.ts";
-import { formerName } from "../../src/secrets/store.ts";
+import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
+import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { replaceRecipients } from "../../src/cluster/backup/protection.ts";
+import { assertDurable } from "../../src/features/rotate/durable.ts";
+import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
+import { readVersions } from "../../src/clients/secrets/encrypted-file.ts";
+import { formerName } from "../../src/clients/secrets/store.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { checkOutCommit, releases } from "../fixtures/released-castle.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
-import { sealBackup } from "../../src/backup/archive.ts";
-import { openRestore } from "../../src/operations/restore/open-backup.ts";
+import { sealBackup } from "../../src/cluster/backup/files/archive.ts";
+import { openRestore } from "../../src/features/restore/open-backup.ts";
 import {
   createCheckouts,
   createComputer,

@@ -1,13 +1,13 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { openBackupStorage } from "../../src/context/backups.ts";
-import { fetchSecrets } from "../../src/context/current-secrets.ts";
-import { CLIENT_ID, CLIENT_SECRET, openSecretStore } from "../../src/context/secret-store.ts";
+import { openBackupStorage } from "../../src/cluster/context/backups.ts";
+import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
+import { CLIENT_ID, CLIENT_SECRET, openSecretStore } from "../../src/cluster/context/secret-store.ts";
 import { serveInfisical } from "../../src/lab/infisical/server.ts";
-import { recordRecipient, resolveRecipients } from "../../src/operations/backup/recipients.ts";
-import { deriveRecipient } from "../../src/secrets/age.ts";
-import { readAllSecrets } from "../../src/secrets/store.ts";
+import { recordRecipient, resolveRecipients } from "../../src/cluster/context/recipients.ts";
+import { deriveRecipient } from "../../src/clients/secrets/age.ts";
+import { readAllSecrets } from "../../src/clients/secrets/store.ts";
 import {
   createComputer,
   createRoot,

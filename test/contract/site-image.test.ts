@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { writeSiteImage } from "../../src/image/site-image.ts";
+import { writeSiteImage } from "../../src/clients/registry/site-image.ts";
 import { writeNginxBase } from "../../src/parts/nginx-base.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { SitePod } from "./site-pod.ts";

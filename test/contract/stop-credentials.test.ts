@@ -5,8 +5,8 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
 // First, because it replaces modules.
 import { prepare } from "../fixtures/loopback-cluster.ts";
-import { CLIENT_ID, CLIENT_SECRET } from "../../src/context/secret-store.ts";
-import { castleHome } from "../../src/lifecycle/home.ts";
+import { CLIENT_ID, CLIENT_SECRET } from "../../src/cluster/context/secret-store.ts";
+import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 import { talosconfig } from "../fixtures/talos/node.ts";
 
 const DEADLINE = ["--deadline", "1h"];

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { applyObjects } from "../../src/kubernetes/apply.ts";
-import { reconcileStorage } from "../../src/lifecycle/up/storage.ts";
-import { buildAgent } from "../../src/volumes/agent-bundle.ts";
-import { buildStorageObjects, NAMESPACE_OBJECT } from "../../src/volumes/storage-class.ts";
+import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
+import { reconcileStorage } from "../../src/features/up/storage.ts";
+import { buildAgent } from "../../src/cluster/volumes/agent-bundle.ts";
+import { buildStorageObjects, NAMESPACE_OBJECT } from "../../src/cluster/volumes/storage-class.ts";
 import {
   bindVolume,
   bindWaitingClaims,
@@ -10,7 +10,7 @@ import {
   listPersistentVolumes,
   selectByClaim,
   unbindVolume,
-} from "../../src/volumes/persistent-volumes.ts";
+} from "../../src/cluster/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { parseCastle } from "../fixtures/rack-spec.ts";

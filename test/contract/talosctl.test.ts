@@ -8,15 +8,18 @@ import type { DiskEncryption } from "../../src/spec/castle.ts";
 import { DEFAULT_TALOS } from "../../src/spec/versions.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { run } from "../../src/support/run.ts";
-import { renderConfigs, writeConfigs } from "../../src/talos/config.ts";
-import { createEtcdCredentials, createSnapshotCredentials } from "../../src/talos/etcd-credentials.ts";
-import type { NodeEnvironment } from "../../src/talos/node-environment.ts";
-import { labEnvironment, RACK_ENVIRONMENT as rack } from "../../src/talos/node-environment.ts";
-import { generateSecrets } from "../../src/talos/secrets.ts";
-import type { Talosctl } from "../../src/talos/talosctl.ts";
-import { withTargets, readCredentials } from "../../src/talos/talosconfig.ts";
+import { renderConfigs, writeConfigs } from "../../src/clients/talos/config.ts";
+import {
+  createEtcdCredentials,
+  createSnapshotCredentials,
+} from "../../src/clients/talos/etcd-credentials.ts";
+import type { NodeEnvironment } from "../../src/clients/talos/node-environment.ts";
+import { labEnvironment, RACK_ENVIRONMENT as rack } from "../../src/clients/talos/node-environment.ts";
+import { generateSecrets } from "../../src/clients/talos/secrets.ts";
+import type { Talosctl } from "../../src/clients/talos/talosctl.ts";
+import { withTargets, readCredentials } from "../../src/clients/talos/talosconfig.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
-import { versions } from "../../src/versions.ts";
+import { versions } from "../../src/support/versions.ts";
 import { fortress, fortressNode, fortressOnRack } from "../fixtures/talos/castle.ts";
 
 const found = await partOrSkip("talosctl", rackPartsStore);

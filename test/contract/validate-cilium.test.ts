@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { versions } from "../../src/versions.ts";
+import { versions } from "../../src/support/versions.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { buildRack } from "../fixtures/mistakes.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";

@@ -2,9 +2,9 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { loadCastle } from "../../src/context/spec-file.ts";
-import { assertConfigsValid } from "../../src/context/validate-configs.ts";
-import { changeCastle } from "../../src/operations/change/change-castle.ts";
+import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { assertConfigsValid } from "../../src/cluster/context/validate-configs.ts";
+import { changeCastle } from "../../src/cluster/change/change-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
 import { execa } from "execa";

@@ -2,18 +2,18 @@ import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
-import { createFolderStorage } from "../../src/backup/storage/folder.ts";
-import { verifyVolumes } from "../../src/lifecycle/backup/verify-volumes.ts";
-import { planOneRestore, restoreAllVolumes } from "../../src/lifecycle/volumes/restore-volumes.ts";
+import { createFolderStorage } from "../../src/cluster/backup/files/storage/folder.ts";
+import { verifyVolumes } from "../../src/cluster/backup/verify-volumes.ts";
+import { planOneRestore, restoreAllVolumes } from "../../src/cluster/backup/recovery/restore-volumes.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { readDisks } from "../../src/volumes/inventory.ts";
-import { DISK_PATH } from "../../src/volumes/layout.ts";
-import { planRestore } from "../../src/volumes/restore-plan.ts";
+import { readDisks } from "../../src/cluster/volumes/inventory.ts";
+import { DISK_PATH } from "../../src/manifests/platform/storage/layout.ts";
+import { planRestore } from "../../src/cluster/backup/volumes/restore-plan.ts";
 import { openLocalMover } from "../fixtures/local-mover.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 
 // There are no pods here.
-vi.mock("../../src/volumes/stop-workloads.ts", () => ({
+vi.mock("../../src/cluster/backup/volumes/stop-workloads.ts", () => ({
   withWorkloadsStopped: (_access: unknown, _request: unknown, work: () => Promise<void>) => work(),
 }));
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse, parseDocument } from "yaml";
 import { documents } from "../../src/cli/documents.ts";
-import { compareConfigs } from "../../src/lifecycle/up/config-diff.ts";
+import { compareConfigs } from "../../src/cluster/node/config-diff.ts";
 import { exists } from "../../src/support/exists.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { HandMadeCluster, MACHINES, REGISTRY_PASSWORD } from "./adopt/hand-made-cluster.ts";

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
-import { RESTIC_IMAGE } from "../../src/volumes/images.ts";
+import { RESTIC_IMAGE } from "../../src/manifests/platform/storage/images.ts";
 import { type Ntfy, startNtfy } from "../fixtures/ntfy.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { type S3Server, startS3Server } from "../fixtures/s3-server.ts";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { appShape } from "../../src/apps/app.ts";
-import { platformImages } from "../../src/platform/components.ts";
+import { appShape } from "../../src/cluster/platform/apps/app.ts";
+import { platformImages } from "../../src/manifests/platform/components.ts";
 import { run } from "../../src/support/run.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { Upstreams } from "../fixtures/upstreams.ts";

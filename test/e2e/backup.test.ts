@@ -4,7 +4,7 @@ import { generateIdentity } from "age-encryption";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
-import { withLocalLock } from "../../src/lifecycle/lock/local-lock.ts";
+import { withLocalLock } from "../../src/cluster/change/lock/local-lock.ts";
 import { run } from "../../src/support/run.ts";
 import { killCommand } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";

@@ -1,11 +1,11 @@
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ProxmoxClient } from "../../src/machines/proxmox/proxmox-client.ts";
+import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import { enterNamespace } from "../../src/lab/lan/namespace.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { tryPoll } from "../../src/support/poll.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { talosComponents, versions } from "../../src/versions.ts";
+import { talosComponents, versions } from "../../src/support/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { bootsOf, type Node, nodesOf } from "./cluster.ts";

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { buildPolicy } from "../../src/kubernetes/model/admission.ts";
-import { TEMPORARY_LABEL } from "../../src/volumes/layout.ts";
+import { buildPolicy } from "../../src/clients/kubernetes/model/admission.ts";
+import { TEMPORARY_LABEL } from "../../src/manifests/platform/storage/layout.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import {
   CHART_FILES,

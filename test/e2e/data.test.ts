@@ -1,7 +1,7 @@
 import { rm } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
-import { STORAGE_NAMESPACE, volumePath } from "../../src/volumes/layout.ts";
+import { STORAGE_NAMESPACE, volumePath } from "../../src/manifests/platform/storage/layout.ts";
 import { buildReader } from "../fixtures/data/workloads.ts";
 import { killCommand } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";

@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
-import { NODE_IMAGE } from "../../src/volumes/images.ts";
+import { NODE_IMAGE } from "../../src/manifests/platform/storage/images.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { ensurePostgresImage, POSTGRES_IMAGE } from "../fixtures/postgres-image.ts";
 import { createRehearsalCluster } from "../fixtures/rehearsal-cluster.ts";

@@ -1,9 +1,9 @@
 import { poll } from "../../src/support/poll.ts";
 import { Secret } from "../../src/support/secret.ts";
-import { TalosClient } from "../../src/talos/client.ts";
-import { hasEnded } from "../../src/talos/service-state.ts";
-import { getService, restartService } from "../../src/talos/services.ts";
-import { readCredentials, readTargets } from "../../src/talos/talosconfig.ts";
+import { TalosClient } from "../../src/clients/talos/client.ts";
+import { hasEnded } from "../../src/clients/talos/service-state.ts";
+import { getService, restartService } from "../../src/clients/talos/services.ts";
+import { readCredentials, readTargets } from "../../src/clients/talos/talosconfig.ts";
 import type { CastleCommand } from "./castle-command.ts";
 import { type Node, nodesOf } from "./cluster.ts";
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openSecretStore } from "../../src/context/secret-store.ts";
-import { readCaRotation } from "../../src/lifecycle/infrastructure/ca-rotation.ts";
+import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { readCaRotation } from "../../src/cluster/infrastructure/ca-rotation.ts";
 import { known } from "../../src/spec/known.ts";
-import { readCredentials } from "../../src/talos/talosconfig.ts";
+import { readCredentials } from "../../src/clients/talos/talosconfig.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
 import { loadContext } from "./next-patch.ts";

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { inspectCastle } from "../../src/operations/change/change-castle.ts";
-import { versions } from "../../src/versions.ts";
+import { inspectCastle } from "../../src/cluster/change/change-castle.ts";
+import { versions } from "../../src/support/versions.ts";
 import { killBeforeRestart } from "../fixtures/kill-before-restart.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";

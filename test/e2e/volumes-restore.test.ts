@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
-import { STORAGE_NAMESPACE } from "../../src/volumes/layout.ts";
+import { STORAGE_NAMESPACE } from "../../src/manifests/platform/storage/layout.ts";
 import { killCommand } from "../fixtures/kill-command.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { type S3Server, startS3Server } from "../fixtures/s3-server.ts";

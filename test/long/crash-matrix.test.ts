@@ -2,7 +2,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { talosReleases } from "../../src/parts/releases.ts";
-import { kubernetesReleases } from "../../src/versions.ts";
+import { kubernetesReleases } from "../../src/support/versions.ts";
 import { CastleCommand, statusShape } from "../e2e/castle-command.ts";
 import { waitForStatus } from "../e2e/cluster.ts";
 import { killAtSteps } from "../fixtures/kill-command.ts";

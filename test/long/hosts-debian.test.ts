@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { blobFile, readLayoutImage } from "../../src/image/layout-image.ts";
+import { blobFile, readLayoutImage } from "../../src/clients/registry/layout-image.ts";
 import { runcWrapper } from "../../src/lab/machine/init-change.ts";
 import { nodeBase } from "../../src/parts/debian-base.ts";
 import { findDebianMirrors } from "../../src/parts/debian-mirrors.ts";

@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { versions } from "../../src/versions.ts";
+import { versions } from "../../src/support/versions.ts";
 import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { SYSTEM_PATH } from "../fixtures/fault-folder.ts";

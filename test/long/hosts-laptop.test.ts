@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { manifestParts } from "../../src/parts/manifest-parts.ts";
-import { versions } from "../../src/versions.ts";
+import { versions } from "../../src/support/versions.ts";
 import { TestLab } from "../contract/hypervisor/lab.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { installPackage } from "../fixtures/installed-package.ts";

@@ -2,7 +2,7 @@ import { basename } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { findUpstream } from "../../src/parts/upstream.ts";
-import { versions } from "../../src/versions.ts";
+import { versions } from "../../src/support/versions.ts";
 import { fetchModule } from "../fixtures/mirrored-parts.ts";
 import { partsStore } from "../fixtures/parts.ts";
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { dashboards } from "../../src/platform/monitoring/dashboards.ts";
+import { dashboards } from "../../src/manifests/platform/monitoring/dashboards.ts";
 import { readMemoryUsage } from "../../src/lab/machine/usage.ts";
 import { poll } from "../../src/support/poll.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";

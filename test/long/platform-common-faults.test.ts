@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CHALLENGE_PRIORITY } from "../../src/platform/entry-points.ts";
+import { CHALLENGE_PRIORITY } from "../../src/manifests/platform/entry-points.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
 import { runFailing, smallCastle } from "../e2e/platform-faults.ts";

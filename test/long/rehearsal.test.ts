@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { talosReleases } from "../../src/parts/releases.ts";
-import { kubernetesReleases, versions } from "../../src/versions.ts";
+import { kubernetesReleases, versions } from "../../src/support/versions.ts";
 import { BlogCastle } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
 import { systemsOf } from "../e2e/cluster.ts";

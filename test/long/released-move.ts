@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { documents } from "../../src/cli/documents.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
-import { platformImages } from "../../src/platform/components.ts";
+import { platformImages } from "../../src/manifests/platform/components.ts";
 import { testChartFromGit } from "../e2e/apps/web-chart.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand, EVENTUALLY } from "../e2e/castle-command.ts";

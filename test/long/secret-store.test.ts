@@ -9,8 +9,8 @@ import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand, raisedShape } from "../e2e/castle-command.ts";
 import { findExposedFiles, containsSecret, secretsOf } from "../e2e/secrets.ts";
 import { HostMonitor } from "../e2e/witness.ts";
-import { openBackup } from "../../src/backup/archive.ts";
-import { ageIdentity } from "../../src/secrets/identity.ts";
+import { openBackup } from "../../src/cluster/backup/files/archive.ts";
+import { ageIdentity } from "../../src/clients/secrets/identity.ts";
 
 const listShape = z.object({
   secrets: z.array(z.object({ name: z.string(), pending: z.boolean() })),

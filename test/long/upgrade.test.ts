@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { talosReleases } from "../../src/parts/releases.ts";
-import { kubernetesReleases, versions } from "../../src/versions.ts";
+import { kubernetesReleases, versions } from "../../src/support/versions.ts";
 import { BlogCastle, type Released } from "../e2e/blog-castle.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
 import { systemsOf, waitForStatus } from "../e2e/cluster.ts";

@@ -1,10 +1,10 @@
 import { delimiter, dirname, isAbsolute } from "node:path";
-import type { HostContext } from "../../src/context/context.ts";
-import { assertRoot } from "../../src/context/lab.ts";
-import { goCacheOptions, planRequiredParts } from "../../src/context/parts.ts";
-import { assertNoProblems, checkKernel, collectProblems } from "../../src/context/preflight.ts";
-import { ensureTerraform } from "../../src/context/prerequisites.ts";
-import { findTerraform } from "../../src/context/programs.ts";
+import type { HostContext } from "../../src/cluster/context/context.ts";
+import { assertRoot } from "../../src/cluster/context/lab.ts";
+import { goCacheOptions, planRequiredParts } from "../../src/cluster/context/parts.ts";
+import { assertNoProblems, checkKernel, collectProblems } from "../../src/cluster/context/preflight.ts";
+import { ensureTerraform } from "../../src/cluster/context/prerequisites.ts";
+import { findTerraform } from "../../src/cluster/context/programs.ts";
 import { applyPlan } from "../../src/parts/builder.ts";
 import {
   buildTools,

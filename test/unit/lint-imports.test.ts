@@ -6,20 +6,24 @@ const root = join(import.meta.dirname, "../..");
 const { checkImport } = await import(join(root, "scripts/lint-imports.js"));
 
 it.each([
-  ["platform/component.ts", "parts/part.ts", "above it"],
-  ["lifecycle/up/up.ts", "lifecycle/backup/restore.ts", "above it"],
-  ["lifecycle/home.ts", "lifecycle/infrastructure/lab.ts", "above it"],
-  ["lifecycle/up/up.ts", "machines/proxmox/terraform.ts", "use MachineProvider"],
-  ["machines/plan.ts", "machines/proxmox/terraform.ts", "use MachineProvider"],
-  ["cli/app.ts", "new/file.ts", "Add src/new"],
+  ["manifests/platform/component.ts", "parts/part.ts", "comes before it"],
+  ["features/up/up.ts", "features/restore/restore.ts", "comes before it"],
+  ["cluster/change/guards.ts", "features/doctor/health.ts", "comes before it"],
+  ["cluster/infrastructure/home.ts", "cluster/context/lab.ts", "comes before it"],
+  ["features/up/up.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
+  ["clients/machines/plan.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
+  ["cli/app.ts", "new/file.ts", "src/new/file.ts is in no folder"],
+  ["features/new/file.ts", "spec/castle.ts", "src/features/new/file.ts is in no folder"],
+  ["cli/app.ts", "features/file.ts", "src/features/file.ts is in no folder"],
 ])("the linter rejects that %s imports %s", (file, target, message) => {
   expect(checkImport(`src/${file}`, `src/${target}`)).toContain(message);
 });
 
 it.each([
-  ["lifecycle/up/up.ts", "backup/archive.ts"],
-  ["machines/providers.ts", "machines/proxmox/provider.ts"],
-  ["spec/resolve.ts", "versions.ts"],
+  ["features/restore/restore.ts", "features/up/up.ts"],
+  ["features/up/up.ts", "cluster/backup/files/archive.ts"],
+  ["clients/machines/providers.ts", "clients/machines/proxmox/provider.ts"],
+  ["spec/resolve.ts", "support/versions.ts"],
 ])("the linter allows %s to import %s", (file, target) => {
   expect(checkImport(`src/${file}`, `src/${target}`)).toBeUndefined();
 });
@@ -28,7 +32,12 @@ it("docs/architecture.md names only files and folders that exist", () => {
   const page = readFileSync(join(root, "docs/architecture.md"), "utf8");
   const paths = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" });
   const named = [...page.matchAll(/`src\/([\w./-]*\w)\/?`/g)].map(([, path = ""]) => path);
-  const rows = [...page.matchAll(/^\| `([a-z]+)` \|/gm)].map(([, name = ""]) => name);
-  expect(named.filter((path) => !paths.includes(path))).toEqual([]);
-  expect(rows.filter((name) => !paths.includes(name) && !paths.includes(`lifecycle/${name}`))).toEqual([]);
+  const folders = [...page.matchAll(/^\| `([a-z]+)` \|[^|]*\|([^|]*)\|$/gm)].flatMap(
+    ([, name = "", inner = ""]) => [
+      name,
+      ...Array.from(inner.matchAll(/`([a-z]+)`/g), ([, subfolder]) => `${name}/${subfolder}`),
+    ],
+  );
+  expect(folders).toContain("features/up");
+  expect([...named, ...folders].filter((path) => !paths.includes(path))).toEqual([]);
 });

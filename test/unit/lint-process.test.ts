@@ -27,13 +27,13 @@ const REJECTED = [
     'export { env as own } from "node:process";',
     'export * from "node:process";',
   ].map((text, index) => [`src/support/deep/rejected-${index}.ts`, text] as const),
-  ["src/versions.ts", READ],
-  ["src/talos/image-factory.ts", 'export { stdout } from "node:process";'],
+  ["src/support/versions.ts", READ],
+  ["src/clients/talos/image-factory.ts", 'export { stdout } from "node:process";'],
 ] as const;
 
 const ALLOWED = [
   ["src/cli/commands/one.ts", READ],
-  ["src/agent/one.ts", READ],
+  ["src/features/backup/agent/one.ts", READ],
   ["src/support/one.test.ts", READ],
   ["src/support/run.ts", IMPORT],
   ["src/support/pid.ts", 'export { pid } from "node:process";'],

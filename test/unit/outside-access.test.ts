@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { diagnose } from "../../src/doctor/diagnose.ts";
-import { readPath } from "../../src/doctor/repository/read.ts";
+import { diagnose } from "../../src/features/doctor/diagnose.ts";
+import { readPath } from "../../src/manifests/read/repository/read.ts";
 
 test("the doctor finds nothing in the manifests of docs/outside-access.md", async () => {
   const page = await readFile(new URL("../../docs/outside-access.md", import.meta.url), "utf8");

@@ -1,7 +1,7 @@
 import type { sendUnaryData } from "@grpc/grpc-js";
 import { expect, it } from "vitest";
 import { poll } from "../../src/support/poll.ts";
-import { TalosClient } from "../../src/talos/client.ts";
+import { TalosClient } from "../../src/clients/talos/client.ts";
 import { useManualClock } from "../fixtures/manual-clock.ts";
 import { QuorumWatch } from "../fixtures/quorum-watch.ts";
 import { credentials, fakeNode } from "../fixtures/talos/node.ts";

@@ -5,7 +5,7 @@ import picomatch from "picomatch";
 import { describe, expect, it } from "vitest";
 import { partsCatalogue } from "../../src/parts/catalogue.ts";
 import { talosReleases } from "../../src/parts/releases.ts";
-import { kubernetesReleases } from "../../src/versions.ts";
+import { kubernetesReleases } from "../../src/support/versions.ts";
 import { releases } from "../fixtures/released-castle.ts";
 import { longSuites } from "../long-suites.ts";
 import { runSuites, type StageResult } from "../run-suites.ts";
@@ -47,9 +47,9 @@ it.each(suites)(
 it.each([
   [[], ""],
   [["README.md", ".ci/run"], "unit core"],
-  [["src/backup/retention.ts"], "unit core backup volumes"],
-  [["src/backup/retention.test.ts"], "unit"],
-  [["src/machines/deleted.ts", "dashboard/app.tsx"], "unit core infra doctor"],
+  [["src/cluster/backup/files/retention.ts"], "unit core backup volumes data"],
+  [["src/cluster/backup/files/retention.test.ts"], "unit"],
+  [["src/clients/machines/deleted.ts", "dashboard/app.tsx"], "unit core infra doctor"],
   [["src/cli/commands/ghosts.run.ts"], "unit core nodes"],
   [["parts/exporter/flux.go"], "unit core lab parts install"],
   [["test/e2e/upgrade.test.ts"], "unit core upgrade"],

@@ -1,9 +1,9 @@
-import { prepareAccessFile } from "../../context/access.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { type AccessRequest, issueAccess, planAccess } from "../../operations/access/issue-access.ts";
-import { runChange } from "../../operations/change/run-change.ts";
+import { prepareAccessFile } from "../../cluster/context/access.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { type AccessRequest, issueAccess, planAccess } from "../../features/access/issue-access.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type Warning } from "../output.ts";

@@ -3,22 +3,17 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { parseDocument } from "yaml";
-import type { CastleContext } from "../../context/context.ts";
-import { ensureTerraform } from "../../context/prerequisites.ts";
-import { needsTerraform } from "../../context/programs.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { affectNodes } from "../../lifecycle/effects.ts";
-import {
-  type AdoptionPlan,
-  isAdoptionOf,
-  planAdoption,
-  writeAdoption,
-} from "../../operations/adopt/adopt.ts";
-import { planTakeOver, takeOver } from "../../operations/adopt/take-over.ts";
-import { formatRecoveryList, takeRecoveryList } from "../../operations/backup/recovery-list.ts";
-import { runChange } from "../../operations/change/run-change.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { ensureTerraform } from "../../cluster/context/prerequisites.ts";
+import { needsTerraform } from "../../cluster/context/programs.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { affectNodes } from "../../cluster/infrastructure/effects.ts";
+import { type AdoptionPlan, isAdoptionOf, planAdoption, writeAdoption } from "../../features/adopt/adopt.ts";
+import { planTakeOver, takeOver } from "../../features/adopt/take-over.ts";
+import { formatRecoveryList, takeRecoveryList } from "../../features/backup/recovery-list.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { listAdopted } from "../../spec/adoption.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getAt, getMapping } from "../../spec/config-tree.ts";
@@ -26,8 +21,8 @@ import { listVirtual } from "../../spec/metal.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
-import { readCredentials, readTargets } from "../../talos/talosconfig.ts";
-import type { ClaimState } from "../../volumes/claim-text.ts";
+import { readCredentials, readTargets } from "../../clients/talos/talosconfig.ts";
+import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import type { Context } from "../context.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { type InitFlags, parseEndpoint, readTrust } from "./init-flags.ts";

@@ -1,8 +1,8 @@
 import { stringify } from "yaml";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { hasPassed, planTests, testAlerts } from "../../operations/alerts/test-alerts.ts";
-import { buildBackupRules } from "../../platform/monitoring/rules.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { hasPassed, planTests, testAlerts } from "../../features/alerts/test-alerts.ts";
+import { buildBackupRules } from "../../manifests/platform/monitoring/rules.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";

@@ -1,6 +1,6 @@
-import type { App } from "../../apps/app.ts";
-import { readApps } from "../../context/apps.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+import type { App } from "../../cluster/platform/apps/app.ts";
+import { readApps } from "../../features/apps/apps.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";

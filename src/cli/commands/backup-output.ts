@@ -1,9 +1,14 @@
-import { isVerified, type Verification } from "../../operations/verify/verify-backup.ts";
-import { type BackupClaim, describeLack, listClaims, STATE_NAMES } from "../../backup/claims.ts";
-import type { BackupVolumes } from "../../backup/contents.ts";
-import { describeSize, type StoredCopy } from "../../backup/copies.ts";
-import type { StoredBackup } from "../../backup/stored-backups.ts";
-import { describeMissing, summarizeVolumes } from "../../volumes/write-backup.ts";
+import { isVerified, type Verification } from "../../features/backup/verify/verify-backup.ts";
+import {
+  type BackupClaim,
+  describeLack,
+  listClaims,
+  STATE_NAMES,
+} from "../../cluster/backup/files/claims.ts";
+import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
+import { describeSize, type StoredCopy } from "../../cluster/backup/files/copies.ts";
+import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
+import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import { formatTable } from "../table.ts";
 
 export function toVerificationData(verification: Verification) {

@@ -1,21 +1,21 @@
-import { listClaims } from "../../backup/claims.ts";
-import { listCopies, listLosses } from "../../backup/copies.ts";
-import { parseBackupName } from "../../backup/file-name.ts";
-import { isSameOrigin } from "../../backup/origin.ts";
-import { planRetention } from "../../backup/retention.ts";
-import { readBackups } from "../../backup/stored-backups.ts";
+import { listClaims } from "../../cluster/backup/files/claims.ts";
+import { listCopies, listLosses } from "../../cluster/backup/files/copies.ts";
+import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
+import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
+import { planRetention } from "../../cluster/backup/files/retention.ts";
+import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import {
   type BackupLocation,
   findBackup,
   findBackupFile,
   openBackupStorage,
   openStorageAt,
-} from "../../context/backups.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+} from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatBytes } from "../../support/format.ts";
-import { summarizeVolumes } from "../../volumes/write-backup.ts";
+import { summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import {
@@ -28,13 +28,13 @@ import {
   toVerificationData,
 } from "./backup-output.ts";
 import { formatTable } from "../table.ts";
-import { isVerified, verifyBackup } from "../../operations/verify/verify-backup.ts";
+import { isVerified, verifyBackup } from "../../features/backup/verify/verify-backup.ts";
 import { resolve } from "node:path";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 import type { Context } from "../context.ts";
-import { type BackupOptions, planBackup, takeBackup } from "../../operations/backup/take-backup.ts";
-import { previewClaims } from "../../operations/backup/preview-claims.ts";
+import { type BackupOptions, planBackup, takeBackup } from "../../features/backup/take-backup.ts";
+import { previewClaims } from "../../features/backup/preview-claims.ts";
 
 interface BackupFlags extends BackupOptions, FileFlags, OutputFlags {
   readonly noLab: boolean;

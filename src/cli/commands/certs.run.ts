@@ -1,10 +1,10 @@
-import { withKubernetesApi } from "../../context/access.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+import { withKubernetesApi } from "../../cluster/context/access.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
 import {
   type CertificateState,
   readCertificates,
-} from "../../lifecycle/platform/certificates/certificate-state.ts";
+} from "../../cluster/platform/certificates/certificate-state.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";

@@ -1,6 +1,6 @@
-import { TRAILER } from "../../diff/acknowledge.ts";
+import { TRAILER } from "../../features/diff/acknowledge.ts";
 import { formatCount } from "../../support/format.ts";
-import { describeProtection } from "../../volumes/claim-text.ts";
+import { describeProtection } from "../../cluster/volumes/claim-text.ts";
 import type { DocumentData } from "../documents.ts";
 
 export type Diff = DocumentData<"RepositoryDiff">;

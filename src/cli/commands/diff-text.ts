@@ -1,4 +1,4 @@
-import { TRAILER } from "../../diff/acknowledge.ts";
+import { TRAILER } from "../../features/diff/acknowledge.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import { type Entry, type Outline, STEPS_LABEL, TRAILER_LABEL } from "./diff-outline.ts";
 

@@ -1,6 +1,6 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import type { Report } from "../../journal/step.ts";
-import { type DiffOptions, diffRepository } from "../../operations/diff/diff.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { Report } from "../../support/journal/step.ts";
+import { type DiffOptions, diffRepository } from "../../features/diff/diff.ts";
 import type { OutputFormat } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatMarkdown } from "./diff-markdown.ts";

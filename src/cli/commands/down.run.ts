@@ -1,6 +1,6 @@
-import { type CastleContext, labFoldersFor } from "../../context/context.ts";
-import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../context/lab.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
+import { closeEmptyLab, hasOnlyKeptData, labExists } from "../../cluster/context/lab.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { hasContent, readKeptDisks } from "../../lab/kept-data.ts";
 import {
   affectNodes,
@@ -8,11 +8,11 @@ import {
   listDeletedDisks,
   listDiskDeletions,
   listKeptDisks,
-} from "../../lifecycle/effects.ts";
-import { listAdoptedDisks, listDataDisks } from "../../lifecycle/infrastructure/data-disks.ts";
-import { deleteVolumes, down, listOwnMachines } from "../../lifecycle/reset/down.ts";
-import { findMachineDifferences } from "../../operations/change/differences.ts";
-import { runChange } from "../../operations/change/run-change.ts";
+} from "../../cluster/infrastructure/effects.ts";
+import { listAdoptedDisks, listDataDisks } from "../../cluster/infrastructure/data-disks.ts";
+import { deleteVolumes, down, listOwnMachines } from "../../features/reset/down.ts";
+import { findMachineDifferences } from "../../cluster/change/differences.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical, listVirtual } from "../../spec/metal.ts";

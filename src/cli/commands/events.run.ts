@@ -1,18 +1,18 @@
-import type { CastleContext } from "../../context/context.ts";
-import { findInfrastructure } from "../../context/infrastructure.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { readJournal } from "../../journal/journal.ts";
-import { homeOf } from "../../lifecycle/home.ts";
-import { NodeClients } from "../../lifecycle/infrastructure/node-clients.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { readJournal } from "../../support/journal/journal.ts";
+import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import {
   type CastleEvent,
   followNodeEvents,
   journalEvents,
   nodeEvents,
   sortEvents,
-} from "../../lifecycle/nodes/events.ts";
-import { readCredentials } from "../../talos/talosconfig.ts";
+} from "../../features/status/events.ts";
+import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../output.ts";
 

@@ -5,9 +5,9 @@ import {
   memberId,
   preparingEtcd,
 } from "../../../test/fixtures/membership-report/healthy.ts";
-import { classify } from "../../ghosts/classify.ts";
-import type { MembershipReport } from "../../ghosts/membership-report.ts";
-import { assessQuorum } from "../../ghosts/quorum.ts";
+import { classify } from "../../features/ghosts/classify/classify.ts";
+import type { MembershipReport } from "../../features/ghosts/classify/membership-report.ts";
+import { assessQuorum } from "../../features/ghosts/classify/quorum.ts";
 import { formatGhosts } from "./ghosts.run.ts";
 
 const text = (report: MembershipReport) =>

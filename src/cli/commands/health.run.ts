@@ -1,19 +1,24 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { CastleContext } from "../../context/context.ts";
-import { examineCastle, openStatusSources } from "../../context/examination.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { findOldVerification } from "../../doctor/checks/backup-age.ts";
-import { findLowBackupMemory } from "../../doctor/checks/backup-schedule.ts";
-import { runningVersions } from "../../doctor/examination.ts";
-import type { Finding } from "../../doctor/finding.ts";
-import { type CheckResult, type Health, judgeHealth, MAINTENANCE_CHECK } from "../../doctor/health.ts";
-import { updateVolumeRecord } from "../../operations/change/volume-record.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { examineCastle, openStatusSources } from "../../features/status/examination.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { findOldVerification } from "../../features/doctor/checks/backup-age.ts";
+import { findLowBackupMemory } from "../../features/doctor/checks/backup-schedule.ts";
+import { runningVersions } from "../../features/doctor/examination.ts";
+import type { Finding } from "../../manifests/read/finding.ts";
+import {
+  type CheckResult,
+  type Health,
+  judgeHealth,
+  MAINTENANCE_CHECK,
+} from "../../features/doctor/health.ts";
+import { updateVolumeRecord } from "../../cluster/change/volume-record.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
-import type { ClaimState } from "../../volumes/claim-text.ts";
+import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
-import { warnIfOutdated } from "../../context/current-secrets.ts";
+import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
 
 /** Milliseconds between two examinations of `--watch`. */
 const WATCH_INTERVAL_MS = 3_000;

@@ -1,8 +1,8 @@
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
 import { text as readText } from "node:stream/consumers";
-import { CastleError } from "../../errors/castle-error.ts";
-import type { EndpointTrust } from "../../machines/providers.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { EndpointTrust } from "../../clients/machines/providers.ts";
 import { type Cidr, isUsable, parseCidr } from "../../spec/address.ts";
 import { certificatesIn } from "../../spec/certificate.ts";
 import { endpointPattern } from "../../spec/schema-hypervisor.ts";

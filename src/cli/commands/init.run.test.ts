@@ -12,7 +12,7 @@ import {
   type StubHost,
   type StubRack,
 } from "../../../test/fixtures/stub-rack.ts";
-import { ROLE_PRIVILEGES } from "../../machines/proxmox/privileges.ts";
+import { ROLE_PRIVILEGES } from "../../clients/machines/proxmox/privileges.ts";
 import { vmId } from "../../spec/identity.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { parseEndpoint } from "./init-flags.ts";

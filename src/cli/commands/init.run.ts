@@ -1,9 +1,9 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { resolvePaths } from "../../context/context.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { draftSpec, readProxmoxToken } from "../../machines/providers.ts";
+import { resolvePaths } from "../../cluster/context/context.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { draftSpec, readProxmoxToken } from "../../clients/machines/providers.ts";
 import { formatFaults } from "../../spec/fault-text.ts";
 import { SCHEMA_FILE } from "../../spec/json-schema.ts";
 import { parseSpec } from "../../spec/parse.ts";

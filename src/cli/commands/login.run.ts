@@ -1,17 +1,17 @@
-import { prepareAccessFile } from "../../context/access.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { KubernetesApi } from "../../kubernetes/api.ts";
-import type { SecretStore } from "../../secrets/store.ts";
+import { prepareAccessFile } from "../../cluster/context/access.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-import { checkSecrets } from "../../context/current-secrets.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
-import { localKubeconfig } from "../../lifecycle/infrastructure/client-config.ts";
-import { UPDATE_HINT } from "../../talos/authorities.ts";
+import { checkSecrets } from "../../cluster/context/current-secrets.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
+import { UPDATE_HINT } from "../../clients/talos/authorities.ts";
 
 /** Writes both credential files from the store, unless the cluster refuses them. */
 export const login = createCommand(async (context, { file }: FileFlags & OutputFlags) => {

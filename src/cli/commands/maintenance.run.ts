@@ -1,19 +1,19 @@
-import { prepareAccessFile } from "../../context/access.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { affectNodes } from "../../lifecycle/effects.ts";
-import { findMaintenance } from "../../lifecycle/infrastructure/maintenance.ts";
+import { prepareAccessFile } from "../../cluster/context/access.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { affectNodes } from "../../cluster/infrastructure/effects.ts";
+import { findMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import {
   endMaintenance,
   findHost,
   planMaintenance,
   selectMarkChanges,
   startMaintenance,
-} from "../../lifecycle/maintenance/host-maintenance.ts";
-import { planReboot, rebootNodes } from "../../lifecycle/maintenance/reboot.ts";
-import { startNodes, checkStartable } from "../../lifecycle/maintenance/start-nodes.ts";
-import { type ChangeFlags, runChange } from "../../operations/change/run-change.ts";
-import { formatQuorum } from "../../quorum/quorum-status.ts";
+} from "../../features/maintenance/host-maintenance.ts";
+import { planReboot, rebootNodes } from "../../features/maintenance/reboot.ts";
+import { startNodes, checkStartable } from "../../features/maintenance/start-nodes.ts";
+import { type ChangeFlags, runChange } from "../../cluster/change/run-change.ts";
+import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode, Castle } from "../../spec/castle.ts";
 import {
   adviseEndingMaintenance,
@@ -23,7 +23,7 @@ import {
 } from "../../spec/maintenance.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
-import { isFailure } from "../../errors/failure.ts";
+import { isFailure } from "../../support/errors/failure.ts";
 
 export interface OperateFlags extends FileFlags, OutputFlags, YesFlags {
   readonly dryRun: boolean;

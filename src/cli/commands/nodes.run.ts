@@ -1,13 +1,13 @@
-import type { CastleContext } from "../../context/context.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { assertConfigsValid } from "../../context/validate-configs.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { nameVolume, selectAffected, listDeletedDisks } from "../../lifecycle/effects.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { nameVolume, selectAffected, listDeletedDisks } from "../../cluster/infrastructure/effects.ts";
 import {
   assertMachinesListed,
   readUnlistedNodes,
-} from "../../lifecycle/infrastructure/ledger/unlisted-machines.ts";
+} from "../../cluster/infrastructure/ledger/unlisted-machines.ts";
 import {
   type NodeChangePlan,
   planRebuild,
@@ -17,23 +17,23 @@ import {
   planShift,
   planFullWipe,
   planWipeIfCreated,
-} from "../../lifecycle/nodes/change-plan.ts";
-import { getNode, replaceNode } from "../../lifecycle/nodes/replace.ts";
-import { scaleCastle } from "../../lifecycle/nodes/scale.ts";
-import { shiftCastle } from "../../lifecycle/nodes/shift.ts";
+} from "../../features/nodes/change-plan.ts";
+import { getNode, replaceNode } from "../../features/nodes/replace.ts";
+import { scaleCastle } from "../../features/nodes/scale.ts";
+import { shiftCastle } from "../../features/nodes/shift.ts";
 import {
   planScaleEdit,
   planShiftEdit,
   type SpecEdit,
   type SpecSource,
-} from "../../lifecycle/nodes/spec-edit.ts";
-import { rebuild } from "../../lifecycle/reset/rebuild.ts";
-import { reset } from "../../lifecycle/reset/reset.ts";
-import { planMachineRestarts } from "../../lifecycle/up/effects.ts";
-import type { UpResult } from "../../lifecycle/up/up.ts";
-import { type Reviewed, runChange } from "../../operations/change/run-change.ts";
-import { forgetRemovedSpare } from "../../operations/upgrade/spare-worker.ts";
-import { formatQuorum } from "../../quorum/quorum-status.ts";
+} from "../../cluster/node/spec-edit.ts";
+import { rebuild } from "../../features/reset/rebuild.ts";
+import { reset } from "../../features/reset/reset.ts";
+import { planMachineRestarts } from "../../features/up/effects.ts";
+import type { UpResult } from "../../features/up/up.ts";
+import { type Reviewed, runChange } from "../../cluster/change/run-change.ts";
+import { forgetRemovedSpare } from "../../features/upgrade/spare-worker.ts";
+import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import { listWithEntries, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
@@ -42,7 +42,7 @@ import type { YesFlags, BudgetFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
 import { formatUpResult, type RaiseFlags, runUp } from "./up.run.ts";
-import { assertDurable, createRotationStore, type KeyLossFlags } from "../../operations/rotate/durable.ts";
+import { assertDurable, createRotationStore, type KeyLossFlags } from "../../features/rotate/durable.ts";
 
 interface NodeChangeFlags extends RaiseFlags, YesFlags {
   readonly dryRun: boolean;

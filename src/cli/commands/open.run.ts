@@ -1,10 +1,10 @@
-import { readLinkedApps } from "../../context/apps.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import { ingressAddress } from "../../platform/pool.ts";
+import { readLinkedApps } from "../../features/apps/apps.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import { ingressAddress } from "../../manifests/platform/pool.ts";
 import type { Site } from "../../spec/castle.ts";
 import { openBrowser } from "../open-browser.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";

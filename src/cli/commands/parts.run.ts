@@ -1,6 +1,6 @@
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { resolvePaths } from "../../context/context.ts";
+import { resolvePaths } from "../../cluster/context/context.ts";
 import {
   goCacheOptions,
   openParts,
@@ -9,10 +9,10 @@ import {
   readPartsSource,
   type SelectedParts,
   selectParts,
-} from "../../context/parts.ts";
-import { findTerraform } from "../../context/programs.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
-import { runStep } from "../../journal/step.ts";
+} from "../../cluster/context/parts.ts";
+import { findTerraform } from "../../cluster/context/programs.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { runStep } from "../../support/journal/step.ts";
 import { exportParts, importParts } from "../../parts/archive.ts";
 import { applyPlan } from "../../parts/builder.ts";
 import type { PartSet } from "../../parts/part.ts";
@@ -25,7 +25,7 @@ import { formatBytes } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { offerTools } from "../../context/prerequisites.ts";
+import { offerTools } from "../../cluster/context/prerequisites.ts";
 import { formatTable } from "../table.ts";
 
 type ListFlags = PartsFlags & OutputFlags;

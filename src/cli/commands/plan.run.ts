@@ -1,36 +1,36 @@
-import { type CastleContext, labFoldersFor } from "../../context/context.ts";
-import { checkSecrets } from "../../context/current-secrets.ts";
-import { ensureTerraform } from "../../context/prerequisites.ts";
-import { needsTerraform } from "../../context/programs.ts";
-import { loadCastle } from "../../context/spec-file.ts";
+import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
+import { checkSecrets } from "../../cluster/context/current-secrets.ts";
+import { ensureTerraform } from "../../cluster/context/prerequisites.ts";
+import { needsTerraform } from "../../cluster/context/programs.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
 import {
   assertConfigsValid,
   assertNoMistakes,
   validateConfigsIfPossible,
-} from "../../context/validate-configs.ts";
-import type { CastleError } from "../../errors/castle-error.ts";
-import { isFailure } from "../../errors/failure.ts";
-import { runStep } from "../../journal/step.ts";
+} from "../../cluster/context/validate-configs.ts";
+import type { CastleError } from "../../support/errors/castle-error.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import { runStep } from "../../support/journal/step.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { formatShownPlan } from "../../lifecycle/effects.ts";
-import { assertNoCaRotation } from "../../lifecycle/infrastructure/ca-rotation.ts";
-import { listLabDifferences } from "../../lifecycle/infrastructure/lab.ts";
-import type { PlatformPlan } from "../../lifecycle/platform/gitops/plan.ts";
-import { omitMissingImages } from "../../lifecycle/platform/missing-images.ts";
-import { listCreations, planUp } from "../../lifecycle/up/effects.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { formatShownPlan } from "../../cluster/infrastructure/effects.ts";
+import { assertNoCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
+import { listLabDifferences } from "../../cluster/infrastructure/lab.ts";
+import type { PlatformPlan } from "../../cluster/platform/gitops/plan.ts";
+import { omitMissingImages } from "../../cluster/platform/missing-images.ts";
+import { listCreations, planUp } from "../../features/up/effects.ts";
 import {
   type CastlePlan,
   hasChanges,
   type NodePlan,
   planCastle,
   planNewCastle,
-} from "../../lifecycle/up/plan.ts";
-import { describeChange, type PlanSummary, type ResourceChange } from "../../machines/plan.ts";
-import { inspectCastle } from "../../operations/change/change-castle.ts";
-import { type ChangeReview, reviewPlan } from "../../operations/change/review.ts";
-import { reviewValues } from "../../operations/change/values.ts";
-import { assertVersionsAllowed, openVersionGuard } from "../../operations/change/version-guard.ts";
+} from "../../features/up/plan.ts";
+import { describeChange, type PlanSummary, type ResourceChange } from "../../clients/machines/plan.ts";
+import { inspectCastle } from "../../cluster/change/change-castle.ts";
+import { type ChangeReview, reviewPlan } from "../../cluster/change/review.ts";
+import { reviewValues } from "../../cluster/change/values.ts";
+import { assertVersionsAllowed, openVersionGuard } from "../../cluster/change/version-guard.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";

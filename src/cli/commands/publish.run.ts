@@ -1,19 +1,24 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import {
   createPublishHost,
   findSite,
   type FoundSite,
   openTarget,
   type TargetOptions,
-} from "../../context/publish-target.ts";
-import { recordRun } from "../../operations/change/record-run.ts";
-import type { Receipt } from "../../publish/delivery/receipt.ts";
-import { listReleases } from "../../publish/history.ts";
-import { pinSite } from "../../publish/lock/pin-site.ts";
-import type { PublishPlan } from "../../publish/publish-plan.ts";
-import { planSite, type PublishHost, publishSite, type PublishTarget } from "../../publish/publish-site.ts";
-import { proveCurrentRelease } from "../../publish/resume.ts";
-import { rollback } from "../../publish/rollback.ts";
+} from "../../features/publish/publish-target.ts";
+import { recordRun } from "../../cluster/change/record-run.ts";
+import type { Receipt } from "../../features/publish/delivery/receipt.ts";
+import { listReleases } from "../../features/publish/history.ts";
+import { pinSite } from "../../features/publish/lock/pin-site.ts";
+import type { PublishPlan } from "../../features/publish/publish-plan.ts";
+import {
+  planSite,
+  type PublishHost,
+  publishSite,
+  type PublishTarget,
+} from "../../features/publish/publish-site.ts";
+import { proveCurrentRelease } from "../../features/publish/resume.ts";
+import { rollback } from "../../features/publish/rollback.ts";
 import { formatBytes, formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
@@ -157,7 +162,7 @@ async function writeDockerFiles(
   target: PublishTarget,
   { site, folder }: FoundSite,
 ): Promise<ResultOf<"DockerfileWritten">> {
-  const { writeDockerfile } = await import("../../publish/dockerfile.ts");
+  const { writeDockerfile } = await import("../../features/publish/dockerfile.ts");
   const files = await writeDockerfile(host, target, folder);
   return {
     kind: "DockerfileWritten",

@@ -1,16 +1,16 @@
-import { withKubernetesApi } from "../../context/access.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
-import { closeManifests, openCastleManifests } from "../../context/manifests.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { reconcile, type Reconciled } from "../../lifecycle/platform/flux/reconcile.ts";
+import { withKubernetesApi } from "../../cluster/context/access.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { closeManifests, openCastleManifests } from "../../cluster/context/manifests.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { reconcile, type Reconciled } from "../../cluster/platform/flux/reconcile.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
-import { checkSecrets } from "../../context/current-secrets.ts";
+import { checkSecrets } from "../../cluster/context/current-secrets.ts";
 
 interface ReconcileFlags extends FileFlags, OutputFlags {
   /** Milliseconds. */

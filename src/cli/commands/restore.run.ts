@@ -1,9 +1,9 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import { formatEmptyClaims } from "../../operations/restore/empty-claims.ts";
-import { restore, type RestoreOptions } from "../../operations/restore/restore.ts";
-import type { VolumesToRestore } from "../../operations/restore/restore-disks.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
+import { restore, type RestoreOptions } from "../../features/restore/restore.ts";
+import type { VolumesToRestore } from "../../features/restore/restore-disks.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { VolumeRestore } from "../../volumes/restore-plan.ts";
+import type { VolumeRestore } from "../../cluster/backup/volumes/restore-plan.ts";
 import { createConfirmation } from "../confirm.ts";
 import type { OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";

@@ -1,5 +1,5 @@
-import { loadCastle } from "../../context/spec-file.ts";
-import { findRotation, runRotation } from "../../operations/rotate/rotations.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { findRotation, runRotation } from "../../features/rotate/rotations.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 

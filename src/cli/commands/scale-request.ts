@@ -1,5 +1,5 @@
-import { CastleError } from "../../errors/castle-error.ts";
-import type { ScaleRequest } from "../../lifecycle/nodes/spec-edit.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { ScaleRequest } from "../../cluster/node/spec-edit.ts";
 import { parseRange } from "../../spec/address.ts";
 
 export interface ScaleRequestFlags {

@@ -1,20 +1,20 @@
 import { basename } from "node:path";
-import type { CastleContext } from "../../context/context.ts";
-import { fetchSecrets, warnIfOutdated } from "../../context/current-secrets.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { readBareSpec } from "../../context/spec-file.ts";
-import { ignoreFailure } from "../../errors/failure.ts";
-import { castleHome } from "../../lifecycle/home.ts";
-import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { fetchSecrets, warnIfOutdated } from "../../cluster/context/current-secrets.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { readBareSpec } from "../../cluster/context/spec-file.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { castleHome } from "../../cluster/infrastructure/home.ts";
+import { withLocalLock } from "../../cluster/change/lock/local-lock.ts";
 import {
   assertRecovered,
   planRollback,
   readCurrentVersion,
   type RecoverOptions,
   recoverSecrets,
-} from "../../operations/secrets/recover.ts";
-import { readSavedVersions, type SavedVersion } from "../../operations/secrets/versions.ts";
-import { EMPTY, isSameCluster, listChanged, type Version } from "../../secrets/version.ts";
+} from "../../features/secrets/recover.ts";
+import { readSavedVersions, type SavedVersion } from "../../features/secrets/versions.ts";
+import { EMPTY, isSameCluster, listChanged, type Version } from "../../clients/secrets/version.ts";
 import { confirm } from "../confirm.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";

@@ -1,11 +1,11 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { readBareSpec } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { castleHome } from "../../lifecycle/home.ts";
-import { withLocalLock } from "../../lifecycle/lock/local-lock.ts";
-import { putWithCopy } from "../../secrets/values.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { readBareSpec } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { castleHome } from "../../cluster/infrastructure/home.ts";
+import { withLocalLock } from "../../cluster/change/lock/local-lock.ts";
+import { putWithCopy } from "../../clients/secrets/values.ts";
 import { explainHiddenCharacters } from "../../spec/mistakes/values.ts";
 import { isValueName } from "../../spec/values.ts";
 import { detectEncoding } from "../../support/decode-text.ts";
@@ -13,7 +13,7 @@ import { Secret } from "../../support/secret.ts";
 import type { CastleProcess } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-import { fetchSecrets } from "../../context/current-secrets.ts";
+import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
 
 const MAX_VALUE_MIB = 8;
 

@@ -1,13 +1,13 @@
-import { openStatusSources } from "../../context/examination.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { type CastleStatus, readCastleStatus } from "../../lifecycle/nodes/status.ts";
-import type { PlatformStatus } from "../../lifecycle/platform/status.ts";
+import { openStatusSources } from "../../features/status/examination.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { type CastleStatus, readCastleStatus } from "../../features/status/status.ts";
+import type { PlatformStatus } from "../../cluster/platform/status.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
-import { warnIfOutdated } from "../../context/current-secrets.ts";
-import { warnOfUntested } from "../../context/untested-warning.ts";
+import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
+import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
 
 export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);

@@ -2,10 +2,10 @@ import { expect, it } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
-import { composeDashboard } from "../../dashboard/compose.ts";
-import { NO_READINGS } from "../../dashboard/readings.ts";
-import { readCastleStatus } from "../../lifecycle/nodes/status.ts";
-import type { MachinePower } from "../../machines/provider.ts";
+import { composeDashboard } from "../../features/dashboard/compose.ts";
+import { NO_READINGS } from "../../features/dashboard/readings.ts";
+import { readCastleStatus } from "../../features/status/status.ts";
+import type { MachinePower } from "../../clients/machines/provider.ts";
 import { statusText } from "./status.run.ts";
 
 const createCluster = fakeCastles();

@@ -1,20 +1,20 @@
 import type { Context } from "../context.ts";
-import { readBareSpec } from "../../context/spec-file.ts";
-import { openUrgentStore } from "../../context/urgent-store.ts";
-import type { CastleRun } from "../../lifecycle/castle-run.ts";
-import { affectNodes } from "../../lifecycle/effects.ts";
-import { listShares } from "../../lifecycle/infrastructure/providers.ts";
-import { assertAllOff, type NodeShutdown } from "../../lifecycle/maintenance/shut-down-node.ts";
-import { checkStopCredentials, type CredentialCheck } from "../../lifecycle/maintenance/stop-credentials.ts";
-import { STOP_SHARES, type StopClock, stopCluster } from "../../lifecycle/maintenance/stop.ts";
-import { runChange } from "../../operations/change/run-change.ts";
-import { requireSecret } from "../../secrets/require-secret.ts";
+import { readBareSpec } from "../../cluster/context/spec-file.ts";
+import { openUrgentStore } from "../../cluster/context/urgent-store.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { affectNodes } from "../../cluster/infrastructure/effects.ts";
+import { listShares } from "../../cluster/infrastructure/providers.ts";
+import { assertAllOff, type NodeShutdown } from "../../features/maintenance/shut-down-node.ts";
+import { checkStopCredentials, type CredentialCheck } from "../../features/maintenance/stop-credentials.ts";
+import { STOP_SHARES, type StopClock, stopCluster } from "../../features/maintenance/stop.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
+import { requireSecret } from "../../clients/secrets/require-secret.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
 import { formatList, listNames, type OperateFlags } from "./maintenance.run.ts";
-import { listMachines } from "../../lifecycle/infrastructure/machines.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import { listMachines } from "../../cluster/infrastructure/machines.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 
 /** For the shutdown, the guards, and the lock. */
 const SECRETS = ["talosconfig", "kubeconfig", "handed-over", "gitops-credentials"] as const;

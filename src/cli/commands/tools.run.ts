@@ -1,8 +1,8 @@
 import { execa } from "execa";
-import { prepareAccessFile } from "../../context/access.ts";
-import { findKubectl, findTalosctl } from "../../context/programs.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import { prepareAccessFile } from "../../cluster/context/access.ts";
+import { findKubectl, findTalosctl } from "../../cluster/context/programs.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";
 import type { Context } from "../context.ts";

@@ -1,23 +1,23 @@
-import { locateUsualFolder } from "../../context/backup-folder.ts";
-import type { CastleContext } from "../../context/context.ts";
-import { ensurePrerequisites } from "../../context/prerequisites.ts";
-import { assertSecretsUsable } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { assertNoMistakes } from "../../context/validate-configs.ts";
-import { assertAbsentHaveJoined } from "../../lifecycle/infrastructure/physical/absent-nodes.ts";
-import type { ChangePlan } from "../../lifecycle/up/change-plan.ts";
-import { planUp, listCreations } from "../../lifecycle/up/effects.ts";
-import { confirmEmptyEtcd } from "../../lifecycle/up/lost-etcd.ts";
-import { up, type UpResult } from "../../lifecycle/up/up.ts";
-import { formatRecoveryList, takeRecoveryList } from "../../operations/backup/recovery-list.ts";
-import { addBackedUpVolumes } from "../../operations/change/lost-disks.ts";
+import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
+import { assertSecretsUsable } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { assertNoMistakes } from "../../cluster/context/validate-configs.ts";
+import { assertAbsentHaveJoined } from "../../cluster/infrastructure/physical/absent-nodes.ts";
+import type { ChangePlan } from "../../cluster/change/change-plan.ts";
+import { planUp, listCreations } from "../../features/up/effects.ts";
+import { confirmEmptyEtcd } from "../../cluster/node/lost-etcd.ts";
+import { up, type UpResult } from "../../features/up/up.ts";
+import { formatRecoveryList, takeRecoveryList } from "../../features/backup/recovery-list.ts";
+import { addBackedUpVolumes } from "../../cluster/change/lost-disks.ts";
 import {
   type ChangeFlags,
   type GuardedChange,
   type Reviewed,
   runChange,
-} from "../../operations/change/run-change.ts";
-import { ingressAddress } from "../../platform/pool.ts";
+} from "../../cluster/change/run-change.ts";
+import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { known } from "../../spec/known.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";

@@ -1,12 +1,12 @@
-import type { Finding } from "../../doctor/finding.ts";
-import { describeCoverage, type Rehearsal } from "../../operations/rehearsal/rehearse.ts";
-import { formatProduct } from "../../operations/upgrade/path.ts";
-import type { PlannedStep, UpgradePlan } from "../../operations/upgrade/plan.ts";
+import type { Finding } from "../../manifests/read/finding.ts";
+import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehearse.ts";
+import { formatProduct } from "../../features/upgrade/path.ts";
+import type { PlannedStep, UpgradePlan } from "../../features/upgrade/plan.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatWarnings, type ResultOf, type Warning } from "../output.ts";
-import type { UpgradeOutcome } from "../../operations/upgrade/run-upgrade.ts";
-import type { BackupSummary } from "../../operations/upgrade/backup.ts";
-import { describeLack } from "../../backup/claims.ts";
+import type { UpgradeOutcome } from "../../features/upgrade/run-upgrade.ts";
+import type { BackupSummary } from "../../features/upgrade/backup.ts";
+import { describeLack } from "../../cluster/backup/files/claims.ts";
 import { formatClaims } from "./backup-output.ts";
 
 export function formatVersions({ targets }: UpgradePlan): string {

@@ -1,10 +1,10 @@
-import type { CastleContext } from "../../context/context.ts";
-import { requireInfrastructure } from "../../context/infrastructure.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { CastleError } from "../../errors/castle-error.ts";
-import { homeOf } from "../../lifecycle/home.ts";
-import { describeCoverage, type Rehearsal } from "../../operations/rehearsal/rehearse.ts";
-import { requestPause } from "../../operations/upgrade/pause.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehearse.ts";
+import { requestPause } from "../../features/upgrade/pause.ts";
 import { withVersions } from "../../spec/versions.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Context } from "../context.ts";
@@ -18,8 +18,8 @@ import {
   formatPreview,
   formatVersions,
 } from "./upgrade-output.ts";
-import { rehearseOnTwin } from "../../operations/rehearsal/run-twin.ts";
-import { runUndo, runUpgrade, type UpgradeRequest } from "../../operations/upgrade/run-upgrade.ts";
+import { rehearseOnTwin } from "../../features/rehearsal/run-twin.ts";
+import { runUndo, runUpgrade, type UpgradeRequest } from "../../features/upgrade/run-upgrade.ts";
 import { known } from "../../spec/known.ts";
 import type { Castle } from "../../spec/castle.ts";
 

@@ -1,9 +1,9 @@
-import { loadCastle, readSiteFile } from "../../context/spec-file.ts";
+import { loadCastle, readSiteFile } from "../../cluster/context/spec-file.ts";
 import {
   validateBackupLocation,
   validateConfigsIfPossible,
   assertVersionsUsable,
-} from "../../context/validate-configs.ts";
+} from "../../cluster/context/validate-configs.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { listPhysical } from "../../spec/metal.ts";

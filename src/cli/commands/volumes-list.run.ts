@@ -1,20 +1,25 @@
-import type { StoredCopy } from "../../backup/copies.ts";
-import { MIN_BYTES } from "../../backup/data-loss.ts";
-import type { StoredBackup } from "../../backup/stored-backups.ts";
-import { addStoredAccess, listWithinTimeout } from "../../context/backups.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { inspectVolumes } from "../../context/volumes.ts";
-import { describeHold } from "../../doctor/checks/volumes.ts";
-import type { PersistentVolumeClaim } from "../../kubernetes/model/storage.ts";
+import type { StoredCopy } from "../../cluster/backup/files/copies.ts";
+import { MIN_BYTES } from "../../cluster/backup/files/data-loss.ts";
+import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
+import { addStoredAccess, listWithinTimeout } from "../../cluster/context/backups.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { inspectVolumes } from "../../cluster/context/volumes.ts";
+import { describeHold } from "../../features/doctor/checks/volumes.ts";
+import type { PersistentVolumeClaim } from "../../clients/kubernetes/model/storage.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
 import { formatBytes } from "../../support/format.ts";
-import { findClaimState } from "../../volumes/claim-states.ts";
-import { type ClaimState, describeProtection, SELECTION_HINT } from "../../volumes/claim-text.ts";
-import { formatClaim, STORAGE_CLASS } from "../../volumes/layout.ts";
-import { isSameClaim } from "../../volumes/names.ts";
-import { type Overview, type Volume, listFolders, listVolumes } from "../../volumes/overview.ts";
-import { isExcluded, type SurveyedClaim, surveyClaims } from "../../volumes/selection.ts";
+import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
+import { type ClaimState, describeProtection, SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
+import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import { isSameClaim } from "../../cluster/volumes/names.ts";
+import {
+  type Overview,
+  type Volume,
+  listFolders,
+  listVolumes,
+} from "../../cluster/backup/volumes/overview.ts";
+import { isExcluded, type SurveyedClaim, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import type { DocumentData } from "../documents.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { type Warning, createCommand, formatWarnings } from "../output.ts";

@@ -1,8 +1,8 @@
-import { openBackupStorage } from "../../context/backups.ts";
-import { findRestic } from "../../context/programs.ts";
-import { openSecretStore } from "../../context/secret-store.ts";
-import { loadCastle } from "../../context/spec-file.ts";
-import { localResticEnvironment, openWithStore } from "../../volumes/repository.ts";
+import { openBackupStorage } from "../../cluster/context/backups.ts";
+import { findRestic } from "../../cluster/context/programs.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { localResticEnvironment, openWithStore } from "../../cluster/backup/volumes/repository.ts";
 import type { FileFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { runTool } from "./tools.run.ts";

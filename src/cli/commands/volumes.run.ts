@@ -1,10 +1,10 @@
-import { loadCastle } from "../../context/spec-file.ts";
-import { deleteVolume, planDeletion } from "../../lifecycle/volumes/delete-volume.ts";
-import { moveVolume, planMove } from "../../lifecycle/volumes/move-volume.ts";
-import { checkPlacement } from "../../lifecycle/volumes/placement.ts";
-import { changeVolumes } from "../../operations/change/change-volumes.ts";
+import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { deleteVolume, planDeletion } from "../../features/volumes/delete-volume.ts";
+import { moveVolume, planMove } from "../../features/volumes/move-volume.ts";
+import { checkPlacement } from "../../cluster/backup/recovery/placement.ts";
+import { changeVolumes } from "../../features/volumes/change-volumes.ts";
 import { formatBytes } from "../../support/format.ts";
-import { formatClaim } from "../../volumes/layout.ts";
+import { formatClaim } from "../../manifests/platform/storage/layout.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";

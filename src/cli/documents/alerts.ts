@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { TEST_STATES } from "../../operations/alerts/result.ts";
+import { TEST_STATES } from "../../features/alerts/result.ts";
 
 const strings = z.record(z.string(), z.string());
 const rule = z.object({

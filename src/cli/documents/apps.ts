@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { appShape } from "../../apps/app.ts";
+import { appShape } from "../../cluster/platform/apps/app.ts";
 
 const change = z.object({
   castle: z.string(),

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { claimShape } from "../../backup/claims.ts";
-import { volumesShape } from "../../backup/contents.ts";
-import { originShape } from "../../backup/origin.ts";
+import { claimShape } from "../../cluster/backup/files/claims.ts";
+import { volumesShape } from "../../cluster/backup/files/contents.ts";
+import { originShape } from "../../cluster/backup/files/origin.ts";
 
 /** JSON documents for backups. */
 

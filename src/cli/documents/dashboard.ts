@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { appShape } from "../../apps/app.ts";
+import { appShape } from "../../cluster/platform/apps/app.ts";
 import { finding } from "./doctor.ts";
 import { siteStatus } from "./platform.ts";
 import { claimState } from "./volumes.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { appShape } from "../../apps/app.ts";
+import { appShape } from "../../cluster/platform/apps/app.ts";
 import { alertDocuments } from "./alerts.ts";
 
 /** JSON documents for the platform, and parts of others. */

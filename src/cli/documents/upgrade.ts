@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { claimShape } from "../../backup/claims.ts";
+import { claimShape } from "../../cluster/backup/files/claims.ts";
 import { verificationLevel } from "./backup.ts";
 import { finding } from "./doctor.ts";
 

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
-import type { StepEvent } from "../../journal/step.ts";
+import type { StepEvent } from "../../support/journal/step.ts";
 import { createLiveProgress } from "./live.ts";
 import { textWidth } from "./terminal.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runStep, type StepEvent } from "../../journal/step.ts";
+import { runStep, type StepEvent } from "../../support/journal/step.ts";
 import { createPlainProgress } from "./plain.ts";
 
 function printed(...events: readonly StepEvent[]): string {

@@ -1,4 +1,4 @@
-import type { Report, StepEvent } from "../../journal/step.ts";
+import type { Report, StepEvent } from "../../support/journal/step.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { Output } from "../context.ts";
 

@@ -1,5 +1,5 @@
 import { rmdir } from "node:fs/promises";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import { endProcess } from "../../support/process-identity.ts";
 import { findLockHolder } from "../../support/process-lock.ts";

@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { readFreeBytes } from "../../support/disk-full.ts";
 import type { LabFolders } from "../folders.ts";
 

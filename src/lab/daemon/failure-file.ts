@@ -1,5 +1,5 @@
 import { readFile, rm } from "node:fs/promises";
-import type { CastleError } from "../../errors/castle-error.ts";
+import type { CastleError } from "../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { LabFolders } from "../folders.ts";
 import { deserializeError, serializeError } from "./serialized-error.ts";

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import { endProcess } from "../../support/process-identity.ts";
 import { findLockHolder } from "../../support/process-lock.ts";

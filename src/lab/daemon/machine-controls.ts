@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { cards, linkUp, vmName } from "../hypervisor/config/machine-config.ts";
 import { runsInQemu } from "../hypervisor/config/virtual-hardware.ts";
 import type { Datacenter } from "../hypervisor/datacenter.ts";

@@ -1,5 +1,5 @@
 import { readFile, stat } from "node:fs/promises";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { type LabFolders, labFolders } from "../folders.ts";
 

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Relays } from "../lan/relays.ts";
 import { Dialer } from "../uplink/dialer.ts";
 import { parseUpstreamRules } from "../uplink/rules.ts";

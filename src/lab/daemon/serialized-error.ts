@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { type ErrorCode, catalogue } from "../../errors/catalogue.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import { type ErrorCode, catalogue } from "../../support/errors/catalogue.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 
 /** A CastleError on its way from the daemon to its client. */
 const serializedErrorShape = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });

@@ -1,9 +1,9 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { versions } from "../../versions.ts";
+import { versions } from "../../support/versions.ts";
 import type { LabFolders } from "../folders.ts";
 import { uplinkShape } from "../uplink/settings.ts";
 

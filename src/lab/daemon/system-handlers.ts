@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import type { SeedImage } from "../lan/registry-seed.ts";
 import type { ControlHandlers } from "./control-server.ts";
 import type { MachineControls } from "./machine-controls.ts";

@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import type { LabSettings, LabSystem } from "./settings.ts";
 
 /** Every Talos that the lab's machines can boot. */

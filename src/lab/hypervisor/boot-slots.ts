@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { minorOf } from "../../spec/versions.ts";
 import type { MachineDriver } from "../machine/machine.ts";
 import { findBootVolume, vmName } from "./config/machine-config.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import type { MachineDriver } from "../machine/machine.ts";
 import { createApiServer } from "./api/server.ts";
 import { serverCertificate } from "./certificate.ts";

@@ -1,6 +1,6 @@
 import { type Socket, connect } from "node:net";
 import type { Duplex } from "node:stream";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import {
   type AgentResponse,
   type AgentRequest,

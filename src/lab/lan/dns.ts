@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Program } from "./supervised-process.ts";
 import { editZone, formatRecord, isInZone } from "./zone.ts";

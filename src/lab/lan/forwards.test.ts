@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { StepEvent } from "../../journal/step.ts";
+import type { StepEvent } from "../../support/journal/step.ts";
 import { type Agent, runAgent } from "./agent.ts";
 import { dialLan, dialMachine, probeLan } from "./dial.ts";
 import { Forwards } from "./forwards.ts";

@@ -1,7 +1,7 @@
 import { type Server, type Socket, createServer } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import type { Report } from "../../journal/step.ts";
+import type { Report } from "../../support/journal/step.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { dialMachine } from "./dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";

@@ -1,6 +1,6 @@
 import { exists } from "../../support/exists.ts";
 import { readFile } from "node:fs/promises";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { run } from "../../support/run.ts";
 import { assertPrivileged } from "../privileges.ts";
 

@@ -1,8 +1,8 @@
 import { mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
-import { CastleError } from "../../errors/castle-error.ts";
-import type { Report } from "../../journal/step.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { Report } from "../../support/journal/step.ts";
 import { exists } from "../../support/exists.ts";
 import type { LabDescriptor } from "../descriptor.ts";
 import { lanNamespace } from "../namespaces.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { z } from "zod";
-import { CastleError } from "../../errors/castle-error.ts";
-import type { Report } from "../../journal/step.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { Report } from "../../support/journal/step.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { LabAcme, LabGit } from "../descriptor.ts";
 import { type AcmeOptions, prepareAcmeProgram, fetchAcmeRoots, addRoots } from "./acme-server.ts";

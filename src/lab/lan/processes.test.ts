@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kill } from "node:process";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { StepEvent } from "../../journal/step.ts";
+import type { StepEvent } from "../../support/journal/step.ts";
 import { poll } from "../../support/poll.ts";
 import { identify, isAlive, processIdentityShape } from "../../support/process-identity.ts";
 import { Processes, endRecordedProcesses } from "./processes.ts";

@@ -1,6 +1,6 @@
 import { readFile, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Report } from "../../journal/step.ts";
+import type { Report } from "../../support/journal/step.ts";
 import { endProcess, processIdentityShape } from "../../support/process-identity.ts";
 import { type Program, SupervisedProcess } from "./supervised-process.ts";
 import { parseJson } from "../../support/json.ts";

@@ -2,7 +2,7 @@ import { exists } from "../../support/exists.ts";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import { isAlive, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
 import { rotateConsole, consoleSinceBoot, hasBeenReady } from "./console.ts";

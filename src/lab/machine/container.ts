@@ -5,7 +5,7 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { poll } from "../../support/poll.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { identify, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
 import { run } from "../../support/run.ts";
 import { cgroupProcesses, removeCgroup, weighSharedCgroup } from "./cgroup.ts";

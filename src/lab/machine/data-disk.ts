@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { mkdir, rename, stat, truncate, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
 import { poll } from "../../support/poll.ts";
 import { run } from "../../support/run.ts";

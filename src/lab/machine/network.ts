@@ -1,6 +1,6 @@
 import { access } from "node:fs/promises";
 import { join } from "node:path";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { run } from "../../support/run.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { MachineConfig, NetworkCard } from "./machine.ts";

@@ -1,7 +1,7 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pid as ownPid } from "node:process";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import { identify, sendSignal } from "../../support/process-identity.ts";
 import { run } from "../../support/run.ts";

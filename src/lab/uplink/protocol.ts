@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { ImageReference } from "../../image/image-reference.ts";
+import type { ImageReference } from "../../clients/registry/image-reference.ts";
 
 /*
  * The agent in the LAN has no route out, so it calls the daemon on two unix sockets. The image socket serves pulls over

@@ -1,9 +1,9 @@
 import type { Dispatcher } from "undici";
-import { CastleError } from "../../errors/castle-error.ts";
-import { type ImageName, registryEndpoint } from "../../image/image-name.ts";
-import { openUpstream } from "../../image/open-registry.ts";
-import { RegistryClient } from "../../image/registry-client.ts";
-import type { FoundCredentials } from "../../image/registry-credentials.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { type ImageName, registryEndpoint } from "../../clients/registry/image-name.ts";
+import { openUpstream } from "../../clients/registry/open-registry.ts";
+import { RegistryClient } from "../../clients/registry/registry-client.ts";
+import type { FoundCredentials } from "../../clients/registry/registry-credentials.ts";
 import { describeNetworkError, type Environment, loadHttpClient } from "../../support/http.ts";
 import { Secret } from "../../support/secret.ts";
 import type { Dialer } from "./dialer.ts";

@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 
 /** One entry of CASTLE_LAB_UPSTREAMS. */
 export interface UpstreamRule {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { formatAddress, parseAddress } from "../address.ts";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../castle.ts";
 import { formatFaults } from "../fault-text.ts";
 import { parseSpec } from "../parse.ts";

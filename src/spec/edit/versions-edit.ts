@@ -1,4 +1,4 @@
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatFaults } from "../fault-text.ts";
 import { parseSpec } from "../parse.ts";
 import type { EditedSpec } from "./spec-edit.ts";

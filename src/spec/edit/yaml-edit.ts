@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Pair, YAMLMap, YAMLSeq } from "yaml";
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
-import { CastleError } from "../../errors/castle-error.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { isMapping } from "../config-tree.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { toWrittenPath } from "../node-names.ts";

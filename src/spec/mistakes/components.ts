@@ -1,5 +1,5 @@
 import { isOlder, parseVersion } from "../../support/version.ts";
-import { talosComponents } from "../../versions.ts";
+import { talosComponents } from "../../support/versions.ts";
 import { getAt, getMapping } from "../config-tree.ts";
 import { nearest } from "../nearest.ts";
 import { minorOf } from "../versions.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseVersion } from "../../support/version.ts";
-import { talosComponents } from "../../versions.ts";
+import { talosComponents } from "../../support/versions.ts";
 import { kubernetesOfTalos } from "../versions.ts";
 import { listFlags, listGates, listKubeletFields, findSourceRelease } from "./kubernetes-settings.ts";
 

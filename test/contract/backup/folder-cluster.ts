@@ -4,18 +4,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, vi } from "vitest";
-import { createFolderStorage } from "../../../src/backup/storage/folder.ts";
-import * as programs from "../../../src/context/programs.ts";
-import * as secretStore from "../../../src/context/secret-store.ts";
-import type { StepEvent } from "../../../src/journal/step.ts";
-import type { KubernetesApi } from "../../../src/kubernetes/api.ts";
-import * as podExec from "../../../src/kubernetes/pod-exec.ts";
+import { createFolderStorage } from "../../../src/cluster/backup/files/storage/folder.ts";
+import * as programs from "../../../src/cluster/context/programs.ts";
+import * as secretStore from "../../../src/cluster/context/secret-store.ts";
+import type { StepEvent } from "../../../src/support/journal/step.ts";
+import type { KubernetesApi } from "../../../src/clients/kubernetes/api.ts";
+import * as podExec from "../../../src/clients/kubernetes/pod-exec.ts";
 import { run } from "../../../src/support/run.ts";
 import { Secret } from "../../../src/support/secret.ts";
-import * as clusterIdentity from "../../../src/talos/cluster-identity.ts";
-import * as mover from "../../../src/volumes/mover.ts";
-import { listIds, resticEnvironment, type VolumeRepository } from "../../../src/volumes/repository.ts";
-import { type WrittenBackup, writeBackup } from "../../../src/volumes/write-backup.ts";
+import * as clusterIdentity from "../../../src/clients/talos/cluster-identity.ts";
+import * as mover from "../../../src/cluster/volumes/mover.ts";
+import {
+  listIds,
+  resticEnvironment,
+  type VolumeRepository,
+} from "../../../src/cluster/backup/volumes/repository.ts";
+import { type WrittenBackup, writeBackup } from "../../../src/cluster/backup/volumes/write-backup.ts";
 import { castle } from "../../fixtures/cli-context.ts";
 import { memoryStore } from "../../fixtures/memory-store.ts";
 import { part } from "../../fixtures/parts.ts";

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { CastleError } from "../../../src/errors/castle-error.ts";
+import { CastleError } from "../../../src/support/errors/castle-error.ts";
 import { Secret } from "../../../src/support/secret.ts";
-import { DISK_PATH } from "../../../src/volumes/layout.ts";
-import type { MoverCommand } from "../../../src/volumes/mover.ts";
+import { DISK_PATH } from "../../../src/manifests/platform/storage/layout.ts";
+import type { MoverCommand } from "../../../src/cluster/volumes/mover.ts";
 import { execLocally } from "./local-exec.ts";
 
 /** Runs a mover's script in ROOT/NODE, which stands for that node's data disk. A node without a folder is off. */

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
-import type { Exec, PodCommand } from "../../../src/kubernetes/pod-exec.ts";
+import type { Exec, PodCommand } from "../../../src/clients/kubernetes/pod-exec.ts";
 
 /** Runs a pod's command on this machine. As in a pod, closing it only ends its input and output. */
 export function execLocally(

@@ -1,8 +1,8 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { openGitBackend } from "../../../src/lifecycle/lock/lock-backends.ts";
-import type { LockRecord } from "../../../src/lifecycle/lock/lock-record.ts";
-import { withOperatorsLock } from "../../../src/lifecycle/lock/operators-lock.ts";
+import { openGitBackend } from "../../../src/cluster/change/lock/lock-backends.ts";
+import type { LockRecord } from "../../../src/cluster/change/lock/lock-record.ts";
+import { withOperatorsLock } from "../../../src/cluster/change/lock/operators-lock.ts";
 import type { LockBackend } from "../../../src/support/lock-backend.ts";
 import { identify } from "../../../src/support/process-identity.ts";
 import { gitEnvironment } from "../../fixtures/git-remote.ts";

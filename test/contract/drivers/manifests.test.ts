@@ -3,20 +3,20 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { stringify } from "yaml";
-import type { SavedClaim } from "../../../src/backup/contents.ts";
-import { Namespaces } from "../../../src/kubernetes/model/core.ts";
-import { get } from "../../../src/kubernetes/model/read.ts";
-import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/kubernetes/model/storage.ts";
-import { createObject, patchObject } from "../../../src/kubernetes/model/write.ts";
-import { restoreExternalVolumes } from "../../../src/lifecycle/volumes/external-volumes.ts";
+import type { SavedClaim } from "../../../src/cluster/backup/files/contents.ts";
+import { Namespaces } from "../../../src/clients/kubernetes/model/core.ts";
+import { get } from "../../../src/clients/kubernetes/model/read.ts";
+import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/clients/kubernetes/model/storage.ts";
+import { createObject, patchObject } from "../../../src/clients/kubernetes/model/write.ts";
+import { restoreExternalVolumes } from "../../../src/cluster/backup/recovery/external-volumes.ts";
 import { run } from "../../../src/support/run.ts";
 import {
   Claims,
   createClaim,
   detachDefinition,
   readDefinitions,
-} from "../../../src/volumes/claims/definitions.ts";
-import { volumeShape } from "../../../src/volumes/foreign.ts";
+} from "../../../src/cluster/backup/volumes/claims/definitions.ts";
+import { volumeShape } from "../../../src/cluster/volumes/foreign.ts";
 import { type ApiServer, openApiServer } from "../../fixtures/api-server.ts";
 import { memoryStore } from "../../fixtures/memory-store.ts";
 import { canRunLab, part } from "../../fixtures/parts.ts";

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { SavedClaim } from "../../../src/backup/contents.ts";
-import { get } from "../../../src/kubernetes/model/read.ts";
-import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/kubernetes/model/storage.ts";
-import { createObject, patchObject } from "../../../src/kubernetes/model/write.ts";
+import type { SavedClaim } from "../../../src/cluster/backup/files/contents.ts";
+import { get } from "../../../src/clients/kubernetes/model/read.ts";
+import { PersistentVolumeClaims, PersistentVolumes } from "../../../src/clients/kubernetes/model/storage.ts";
+import { createObject, patchObject } from "../../../src/clients/kubernetes/model/write.ts";
 import {
   detachDefinition,
   readDefinitions,
   renewDefinition,
-} from "../../../src/volumes/claims/definitions.ts";
-import { listHolds } from "../../../src/volumes/holds.ts";
-import { deleteClaim } from "../../../src/volumes/persistent-volumes.ts";
+} from "../../../src/cluster/backup/volumes/claims/definitions.ts";
+import { listHolds } from "../../../src/cluster/backup/volumes/holds.ts";
+import { deleteClaim } from "../../../src/cluster/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../../fixtures/api-server.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { DriverCluster, signal } from "./driver-cluster.ts";

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
 import { SiteSource } from "../../fixtures/site-source.ts";
-import type { UpgradeStep } from "../../../src/operations/upgrade/path.ts";
+import type { UpgradeStep } from "../../../src/features/upgrade/path.ts";
 import { parsePublication } from "../../../src/spec/publication.ts";
 import { app } from "../../../src/cli/app.ts";
 import { listCommands, listFlags } from "../../../src/cli/command-line.ts";

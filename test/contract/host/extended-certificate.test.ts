@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { run } from "../../../src/support/run.ts";
 import { Secret } from "../../../src/support/secret.ts";
-import { extendCertificate } from "../../../src/talos/extended-certificate.ts";
+import { extendCertificate } from "../../../src/clients/talos/extended-certificate.ts";
 
 let folder: string;
 beforeAll(async () => {

@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { memoryStore } from "../../fixtures/memory-store.ts";
-import type { SecretStore } from "../../../src/secrets/store.ts";
+import type { SecretStore } from "../../../src/clients/secrets/store.ts";
 import { parseSpec } from "../../../src/spec/parse.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import {
   parseHostKeys,
   ensureGitAccess,
   readGitAccess,
-} from "../../../src/lifecycle/platform/gitops/git-access.ts";
+} from "../../../src/cluster/platform/gitops/git-access.ts";
 
 function runOn(store: SecretStore) {
   const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");

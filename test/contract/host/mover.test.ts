@@ -6,9 +6,14 @@ import { buffer } from "node:stream/consumers";
 import { describe, expect, it } from "vitest";
 import { openLocalMover } from "../../fixtures/local-mover.ts";
 import { Secret } from "../../../src/support/secret.ts";
-import { readInventory } from "../../../src/volumes/inventory.ts";
-import { openInMover, runInMover } from "../../../src/volumes/mover.ts";
-import { deleteData, dropReplaced, reinstateReplaced, swapIncoming } from "../../../src/volumes/swap.ts";
+import { readInventory } from "../../../src/cluster/volumes/inventory.ts";
+import { openInMover, runInMover } from "../../../src/cluster/volumes/mover.ts";
+import {
+  deleteData,
+  dropReplaced,
+  reinstateReplaced,
+  swapIncoming,
+} from "../../../src/cluster/volumes/swap.ts";
 
 const { signal } = new AbortController();
 const oak = { node: "oak", signal };

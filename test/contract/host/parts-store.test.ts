@@ -5,7 +5,7 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { StepEvent } from "../../../src/journal/step.ts";
+import type { StepEvent } from "../../../src/support/journal/step.ts";
 import { exportParts, importParts } from "../../../src/parts/archive.ts";
 import { ensureParts, startPlan } from "../../../src/parts/builder.ts";
 import { planParts } from "../../../src/parts/plan.ts";

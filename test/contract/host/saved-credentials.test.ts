@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, describe, it } from "vitest";
 import { stringify } from "yaml";
 import { memoryStore } from "../../fixtures/memory-store.ts";
-import { buildKubeconfig } from "../../../src/kubernetes/kubeconfig.ts";
+import { buildKubeconfig } from "../../../src/clients/kubernetes/kubeconfig.ts";
 import { serverCertificate } from "../../../src/lab/hypervisor/certificate.ts";
-import type { SecretStore } from "../../../src/secrets/store.ts";
+import type { SecretStore } from "../../../src/clients/secrets/store.ts";
 import { run } from "../../../src/support/run.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import {
@@ -15,7 +15,7 @@ import {
   parseClientCertificate,
   type CredentialName,
   withRenewedCredentials,
-} from "../../../src/lifecycle/infrastructure/saved-credentials.ts";
+} from "../../../src/cluster/infrastructure/saved-credentials.ts";
 
 let certificateFolder = "";
 let certificate = "";

@@ -9,7 +9,7 @@ import type { VmRecord } from "../../../src/lab/hypervisor/inventory/record.ts";
 import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { MemoryMachines } from "./memory-machines.ts";
-import type { ProxmoxConnection } from "../../../src/machines/proxmox/connection.ts";
+import type { ProxmoxConnection } from "../../../src/clients/machines/proxmox/connection.ts";
 
 export interface Reply {
   readonly status: number;

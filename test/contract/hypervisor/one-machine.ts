@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
-import type { StepEvent } from "../../../src/journal/step.ts";
+import type { StepEvent } from "../../../src/support/journal/step.ts";
 import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
-import type { MachineRun } from "../../../src/machines/provider.ts";
-import { ROLE_PRIVILEGES } from "../../../src/machines/proxmox/privileges.ts";
-import { createProxmoxProvider } from "../../../src/machines/proxmox/provider.ts";
+import type { MachineRun } from "../../../src/clients/machines/provider.ts";
+import { ROLE_PRIVILEGES } from "../../../src/clients/machines/proxmox/privileges.ts";
+import { createProxmoxProvider } from "../../../src/clients/machines/proxmox/provider.ts";
 import type { CastleNode } from "../../../src/spec/castle.ts";
 import { known } from "../../../src/spec/known.ts";
 import { testCastle } from "../infra-castle.ts";

@@ -2,7 +2,7 @@ import { access, mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { locateTerraform } from "../../../src/machines/terraform-program.ts";
+import { locateTerraform } from "../../../src/clients/machines/terraform-program.ts";
 
 const VERSION = "0.111.1";
 

@@ -9,7 +9,7 @@ import { machineNames } from "../../../src/lab/machine/names.ts";
 import { lanNamespace } from "../../../src/lab/namespaces.ts";
 import { sweep } from "../../../src/lab/machine/sweep.ts";
 import { run } from "../../../src/support/run.ts";
-import { versions } from "../../../src/versions.ts";
+import { versions } from "../../../src/support/versions.ts";
 import { part } from "../../fixtures/parts.ts";
 
 /** A LAN and a driver with no hypervisor above them. */

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { KubernetesApi } from "../../../src/kubernetes/api.ts";
+import { KubernetesApi } from "../../../src/clients/kubernetes/api.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";

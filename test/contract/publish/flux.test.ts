@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { KubernetesApi } from "../../../src/kubernetes/api.ts";
-import { publish } from "../../../src/publish/publish.ts";
-import { proveCurrentRelease } from "../../../src/publish/resume.ts";
+import { KubernetesApi } from "../../../src/clients/kubernetes/api.ts";
+import { publish } from "../../../src/features/publish/publish.ts";
+import { proveCurrentRelease } from "../../../src/features/publish/resume.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { publish } from "../../../src/publish/publish.ts";
-import { listReleases } from "../../../src/publish/history.ts";
-import { rollback } from "../../../src/publish/rollback.ts";
+import { publish } from "../../../src/features/publish/publish.ts";
+import { listReleases } from "../../../src/features/publish/history.ts";
+import { rollback } from "../../../src/features/publish/rollback.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { COMMITS, MANIFEST, manifest, SITE, tagOf, World } from "./world.ts";

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { publish } from "../../../src/publish/publish.ts";
+import { publish } from "../../../src/features/publish/publish.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { faultResponse } from "../../fixtures/registry-front.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";

@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { pushImage } from "../../../src/image/image-push.ts";
-import { adoptPushedImage } from "../../../src/publish/delivery/pushed-image.ts";
-import { pushRelease } from "../../../src/publish/delivery/registry-push.ts";
-import { planRelease } from "../../../src/publish/publish-plan.ts";
-import { publish } from "../../../src/publish/publish.ts";
-import { releaseAnnotations } from "../../../src/publish/release.ts";
-import { rollback } from "../../../src/publish/rollback.ts";
+import { pushImage } from "../../../src/clients/registry/image-push.ts";
+import { adoptPushedImage } from "../../../src/features/publish/delivery/pushed-image.ts";
+import { pushRelease } from "../../../src/features/publish/delivery/registry-push.ts";
+import { planRelease } from "../../../src/features/publish/publish-plan.ts";
+import { publish } from "../../../src/features/publish/publish.ts";
+import { releaseAnnotations } from "../../../src/features/publish/release.ts";
+import { rollback } from "../../../src/features/publish/rollback.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { COMMITS, tagOf, World } from "./world.ts";

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { publish } from "../../../src/publish/publish.ts";
-import { rollback } from "../../../src/publish/rollback.ts";
+import { publish } from "../../../src/features/publish/publish.ts";
+import { rollback } from "../../../src/features/publish/rollback.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

@@ -1,4 +1,4 @@
-import type { DeliveryCluster } from "../../../src/publish/delivery/delivery.ts";
+import type { DeliveryCluster } from "../../../src/features/publish/delivery/delivery.ts";
 import { type StubResponse, StubApi } from "../../fixtures/stub-api.ts";
 import { COMMITS, defaultPages, SITE, tagOf, type World } from "./world.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { vi } from "vitest";
 import { parse, stringify } from "yaml";
-import { ProxmoxClient } from "../../../src/machines/proxmox/proxmox-client.ts";
+import { ProxmoxClient } from "../../../src/clients/machines/proxmox/proxmox-client.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { part, partsStore } from "../../fixtures/parts.ts";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { z } from "zod";
-import { appShape } from "../../../src/apps/app.ts";
-import { renderScaffold } from "../../../src/platform/overrides.ts";
+import { appShape } from "../../../src/cluster/platform/apps/app.ts";
+import { renderScaffold } from "../../../src/manifests/platform/overrides.ts";
 import { BlogCastle } from "../blog-castle.ts";
 import { type CastleCommand, EVENTUALLY } from "../castle-command.ts";
 import { ManifestsClone } from "../manifests-clone.ts";

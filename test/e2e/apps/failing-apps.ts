@@ -1,6 +1,6 @@
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { stringify } from "yaml";
-import { APPS } from "../../../src/platform/app-names.ts";
+import { APPS } from "../../../src/manifests/platform/app-names.ts";
 import { sopsFile } from "../../fixtures/sops-file.ts";
 
 export const PASSWORD = "not-for-the-terminal";

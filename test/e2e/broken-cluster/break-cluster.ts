@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { machineNames } from "../../../src/lab/machine/names.ts";
-import { platformImages } from "../../../src/platform/components.ts";
+import { platformImages } from "../../../src/manifests/platform/components.ts";
 import { run } from "../../../src/support/run.ts";
 import type { CastleCommand } from "../castle-command.ts";
 import { nodesOf, suspendKustomization } from "../cluster.ts";

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-import { readCredentials } from "../../../src/kubernetes/credentials.ts";
+import { readCredentials } from "../../../src/clients/kubernetes/credentials.ts";
 import { lanNamespace } from "../../../src/lab/namespaces.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { type ProbeAnswer, summarize } from "../../fixtures/open-loop/open-loop.ts";

@@ -1,4 +1,4 @@
-import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
+import { RESTIC_IMAGE } from "../../../src/manifests/platform/storage/images.ts";
 import type { CastleCommand } from "../castle-command.ts";
 
 export async function createClaim(castle: CastleCommand): Promise<void> {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { versions } from "../../../src/versions.ts";
+import { versions } from "../../../src/support/versions.ts";
 import { CastleCommand } from "../../e2e/castle-command.ts";
 import { waitForStatus } from "../../e2e/cluster.ts";
 import { stopAfterFailure } from "../../e2e/one-castle.ts";

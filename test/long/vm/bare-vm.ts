@@ -2,7 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Document, parseAllDocuments } from "yaml";
 import { poll } from "../../../src/support/poll.ts";
-import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
+import { RESTIC_IMAGE } from "../../../src/manifests/platform/storage/images.ts";
 import { CastleCommand, COMMAND_INTERVAL_MS } from "../../e2e/castle-command.ts";
 import { killUp } from "../../e2e/killed-up.ts";
 

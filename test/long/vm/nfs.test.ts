@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { z } from "zod";
 import { documents } from "../../../src/cli/documents.ts";
 import { lanNamespace } from "../../../src/lab/namespaces.ts";
-import { RESTIC_IMAGE } from "../../../src/volumes/images.ts";
+import { RESTIC_IMAGE } from "../../../src/manifests/platform/storage/images.ts";
 import { CastleCommand } from "../../e2e/castle-command.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { buildStaticClaim, describeNodeFolder } from "../../fixtures/static-claims.ts";

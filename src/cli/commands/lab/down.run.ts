@@ -1,6 +1,6 @@
-import { assertRoot, labExists, listMachinesOnDisk } from "../../../context/lab.ts";
-import { CastleError } from "../../../errors/castle-error.ts";
-import { runStep } from "../../../journal/step.ts";
+import { assertRoot, labExists, listMachinesOnDisk } from "../../../cluster/context/lab.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { runStep } from "../../../support/journal/step.ts";
 import { closeLab } from "../../../lab/daemon/close.ts";
 import { hasContent, hasDataDisks, pruneLab } from "../../../lab/kept-data.ts";
 import { confirm } from "../../confirm.ts";

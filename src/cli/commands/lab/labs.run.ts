@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { labFoldersFor } from "../../../context/context.ts";
+import { labFoldersFor } from "../../../cluster/context/context.ts";
 import {
   assertLabVersions,
   assertRoot,
@@ -9,12 +9,12 @@ import {
   listMachinesOnDisk,
   resolveLabParts,
   startLab,
-} from "../../../context/lab.ts";
-import { resolveUplink } from "../../../context/lab-uplink.ts";
-import { openCastleParts, openParts } from "../../../context/parts.ts";
-import { readSpecFile } from "../../../context/spec-file.ts";
-import { CastleError } from "../../../errors/castle-error.ts";
-import { ImageStore } from "../../../image/image-store.ts";
+} from "../../../cluster/context/lab.ts";
+import { resolveUplink } from "../../../cluster/context/lab-uplink.ts";
+import { openCastleParts, openParts } from "../../../cluster/context/parts.ts";
+import { readSpecFile } from "../../../cluster/context/spec-file.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ImageStore } from "../../../clients/registry/image-store.ts";
 import type { LabMachine } from "../../../lab/daemon/control-protocol.ts";
 import { findLab, type RunningLab } from "../../../lab/daemon/launch.ts";
 import { type LabSettings, readLabVersions, readSettings } from "../../../lab/daemon/settings.ts";
@@ -27,7 +27,7 @@ import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { Context } from "../../context.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand, type ResultOf } from "../../output.ts";
-import { ensureLabParts } from "../../../context/prerequisites.ts";
+import { ensureLabParts } from "../../../cluster/context/prerequisites.ts";
 import { formatTable } from "../../table.ts";
 
 interface UpFlags extends FileFlags, OutputFlags {

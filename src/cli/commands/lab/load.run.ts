@@ -1,8 +1,8 @@
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
-import { assertRoot } from "../../../context/lab.ts";
-import { CastleError } from "../../../errors/castle-error.ts";
-import { runStep } from "../../../journal/step.ts";
+import { assertRoot } from "../../../cluster/context/lab.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { runStep } from "../../../support/journal/step.ts";
 import { readSettings } from "../../../lab/daemon/settings.ts";
 import { type LoadedImage, loadImages } from "../../../lab/load-images.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";

@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
-import { requireInfrastructure } from "../../../context/infrastructure.ts";
-import { loadCastle } from "../../../context/spec-file.ts";
-import { CastleError } from "../../../errors/castle-error.ts";
-import { ensureClone } from "../../../gitops/user-clone.ts";
-import { overridesFolder } from "../../../platform/flux-sync.ts";
+import { requireInfrastructure } from "../../../cluster/context/infrastructure.ts";
+import { loadCastle } from "../../../cluster/context/spec-file.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ensureClone } from "../../../clients/git/user-clone.ts";
+import { overridesFolder } from "../../../manifests/platform/flux-sync.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand } from "../../output.ts";
 

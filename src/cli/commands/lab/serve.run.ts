@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { exit } from "node:process";
-import { identifyProgram, labFoldersFor } from "../../../context/context.ts";
+import { identifyProgram, labFoldersFor } from "../../../cluster/context/context.ts";
 import { runDaemon } from "../../../lab/daemon/daemon.ts";
 import { readSettings } from "../../../lab/daemon/settings.ts";
 import { parseAgentOptions, runAgent } from "../../../lab/lan/agent.ts";

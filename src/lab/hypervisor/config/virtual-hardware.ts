@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { basename } from "node:path";
-import { CastleError } from "../../../errors/castle-error.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { VirtualDisk, VirtualHardware } from "../../machine/machine.ts";
 import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
 import type { StateFile } from "../inventory/state-file.ts";

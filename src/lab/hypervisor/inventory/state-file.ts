@@ -1,7 +1,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { CastleError } from "../../../errors/castle-error.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { dataDisksFolder, machinesFolder } from "../../machine/names.ts";
 import { LOCKS, type HypervisorState, type TaskRecord, type VmRecord, type VolumeRecord } from "./record.ts";

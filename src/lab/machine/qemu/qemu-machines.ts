@@ -4,7 +4,7 @@ import { copyFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promi
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import { CastleError } from "../../../errors/castle-error.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
 import { poll, tryPoll } from "../../../support/poll.ts";
 import { identify, sendSignal } from "../../../support/process-identity.ts";

@@ -1,0 +1,27 @@
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { GitRemote } from "../../../test/fixtures/git-remote.ts";
+
+let remote: GitRemote;
+
+beforeEach(async () => {
+  remote = await GitRemote.create();
+});
+afterEach(() => remote.remove());
+
+const manifest = (tag: string) => `kind: Deployment
+metadata: { name: web }
+spec:
+  replicas: 2
+  image: ${tag}
+`;
+
+it("a file's history continues across a move to another folder", async () => {
+  await remote.commit({ "old/blog.yaml": manifest("one") });
+  await remote.commit({ "old/blog.yaml": manifest("two") });
+  await remote.commit({ "old/blog.yaml": undefined, "new/blog.yaml": manifest("two") });
+  await remote.commit({ "new/blog.yaml": manifest("three") });
+  const repository = await remote.open();
+  const past = await repository.fileHistory(await repository.fetchTip(), "new/blog.yaml");
+  const tags = past.map(({ added }) => added.filter((line) => line.includes("image:")).join());
+  expect(tags).toEqual(["  image: three", "", "  image: two", "  image: one"]);
+});

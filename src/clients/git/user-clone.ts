@@ -1,0 +1,62 @@
+import { mkdir, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
+import { toRemoteError } from "./failure.ts";
+import { Git } from "./git.ts";
+import { configureRemote, type UserRemote } from "./user-remote.ts";
+
+export interface CloneOptions {
+  /** Of the work tree. */
+  readonly folder: string;
+  readonly remote: UserRemote;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * A clone for a person to work in, whose own Git knows the login. One that is there is left as it is, and only learns where
+ * the server is now.
+ * @returns whether it was made
+ * @throws CastleError command/usage for a folder that holds something else; gitops/…
+ */
+export async function ensureClone({ folder, remote, environment, signal }: CloneOptions): Promise<boolean> {
+  const { url, branch, username, password } = remote;
+  const gitFolder = join(folder, ".git");
+  const git = new Git({
+    folder: gitFolder,
+    environment,
+    signal,
+    credentials: { kind: "password", username, password },
+  });
+  const isNew = !(await exists(gitFolder));
+  const env = { GIT_WORK_TREE: folder };
+  if (isNew ? (await readdir(folder).catch(() => [])).length > 0 : !(await isCloneOf(git, url))) {
+    throw new CastleError("command/usage", {
+      message: `${folder} exists and is not a clone of ${url}; nothing was written`,
+      hint: "specify a new folder",
+    });
+  }
+  if (isNew) {
+    await mkdir(folder, { recursive: true });
+    await git.bytes(["init", "--quiet", "--template=", `--initial-branch=${branch}`], { env });
+  }
+  await configureRemote(git, folder, remote);
+  if ((await git.call(["rev-parse", "--verify", "--quiet", "HEAD"])).exitCode === 0) return false;
+  const tip = `refs/remotes/origin/${branch}`;
+  const args = ["fetch", "--quiet", "--", "origin", `+refs/heads/${branch}:${tip}`];
+  const fetched = await git.call(args, { remote: true });
+  if (fetched.exitCode !== 0) throw toRemoteError(remote, fetched);
+  await git.bytes(["reset", "--quiet", "--hard", tip], { env });
+  return true;
+}
+
+/** Whether its remote is that repository: a lab's server comes back on another port. */
+async function isCloneOf(git: Git, url: string): Promise<boolean> {
+  const { stdout } = await git.call(["config", "--get", "remote.origin.url"]);
+  return pathOf(stdout.toString("utf8").trim()) === pathOf(url);
+}
+
+function pathOf(address: string): string {
+  return address.replace(/^https?:\/\/[^/]*/, "");
+}

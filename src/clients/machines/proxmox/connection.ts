@@ -1,0 +1,28 @@
+import type { Secret } from "../../../support/secret.ts";
+
+/** The connection and placement settings for a Proxmox VE API, real or in a lab. */
+export interface ProxmoxConnection {
+  /** https://host:8006, without a path. */
+  readonly endpoint: string;
+  /** user@realm!id=secret */
+  readonly token: Secret;
+  readonly trust: EndpointTrust;
+  readonly hosts: readonly string[];
+  readonly datastore: string;
+  /** Where the Talos image is downloaded to; its content types must include `import`. */
+  readonly imageDatastore: string;
+  readonly bridge: string;
+  /** The resource pool of the machines and the lock, to which the token may be limited. */
+  readonly pool?: string | undefined;
+  /** Where the other hosts' APIs are recorded. Without it, only the endpoint is used. */
+  readonly hostsFile?: string | undefined;
+}
+
+/** How the endpoint's certificate is verified. */
+export type EndpointTrust =
+  /** Against the system's CAs. */
+  | { readonly kind: "system" }
+  /** Against a PEM certificate of the endpoint or its CA. The Terraform provider supports this only on Linux. */
+  | { readonly kind: "certificate"; readonly pem: string }
+  /** Not checked at all. */
+  | { readonly kind: "insecure" };

@@ -1,0 +1,176 @@
+import { hostOf } from "../../../../spec/identity.ts";
+import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../datastore-faults.ts";
+import type { StorageResponse } from "../proxmox-responses.ts";
+import type { RackHost } from "./inventory.ts";
+
+const GIB = 1024 ** 3;
+/** Memory that stays free on each host. */
+const RESERVE_GIB = 1;
+
+// Numbers of control planes and workers to try, in order of preference.
+const COUNTS = [
+  [3, 2],
+  [3, 1],
+  [1, 1],
+] as const;
+const MEMORY_GIB = [
+  [4, 8],
+  [4, 4],
+  [2, 8],
+  [2, 4],
+  [2, 2],
+] as const;
+const DISK_GIB = [
+  [20, 50],
+  [20, 20],
+  [10, 50],
+  [10, 20],
+  [10, 10],
+] as const;
+const SMALLEST = { memory: 2, disk: 10 } as const;
+const MAX_HOSTS = 5;
+
+/** Sizes in GiB. */
+export interface NodeGroup {
+  /** The host of each node. */
+  readonly hosts: readonly RackHost[];
+  readonly memory: number;
+  readonly disk: number;
+}
+
+interface Storages {
+  readonly disks: StorageResponse;
+  readonly image: StorageResponse;
+}
+
+interface Placement extends Storages {
+  readonly hosts: readonly RackHost[];
+  readonly controlPlanes: NodeGroup;
+  readonly workers: NodeGroup;
+}
+
+/**
+ * Chooses storages, hosts and node sizes together. The image's storage lacks the content type import only if no other
+ * fits; the preflight then prints the command that adds it.
+ */
+export function choosePlacement(hosts: readonly RackHost[]): Placement | undefined {
+  const all = [
+    ...new Map(hosts.flatMap(({ storages }) => storages).map((one) => [one.storage, one])).values(),
+  ];
+  // Each host downloads the image under the same name, so several hosts cannot share its storage.
+  const forImage = all.filter(
+    ({ type = "", shared }) => FILE_STORAGES.has(type) && (shared !== true || hosts.length === 1),
+  );
+  return all
+    .filter((disks) => contentOf(disks).includes("images"))
+    .flatMap((disks) => forImage.flatMap((image) => listPlacements(hosts, { disks, image })))
+    .toSorted((one, other) => {
+      const scores = score(one);
+      return (
+        score(other)
+          .map((value, index) => value - (scores[index] ?? 0))
+          .find(Boolean) ?? 0
+      );
+    })[0];
+}
+
+/** The criteria, the most important first; more is better. */
+function score({ disks, image, hosts, controlPlanes, workers }: Placement): readonly number[] {
+  return [
+    Number(contentOf(image).includes("import")),
+    new Set(controlPlanes.hosts).size,
+    controlPlanes.hosts.length + workers.hosts.length,
+    controlPlanes.memory + workers.memory,
+    // etcd needs the latency of a local disk.
+    Number(disks.shared !== true),
+    controlPlanes.disk + workers.disk,
+    hosts.length,
+    Number(disks.type !== "dir"),
+    disks.avail ?? 0,
+    Number(image.storage === "local"),
+  ];
+}
+
+function listPlacements(all: readonly RackHost[], storages: Storages): readonly Placement[] {
+  const usable = all.filter((host) => findShortage(host, storages) === undefined);
+  // Workers go to the last hosts, so those with the most memory or disk space come last.
+  return [freeMemory, (host: RackHost) => freeSpace(host, storages.disks)].flatMap((measure) => {
+    const sorted = usable.toSorted((one, other) => measure(one) - measure(other) || 0).slice(-MAX_HOSTS);
+    return sorted.flatMap((_, dropped) => {
+      const hosts = sorted.slice(dropped);
+      return listSizes(hosts, storages).find(fits) ?? [];
+    });
+  });
+}
+
+function listSizes(hosts: readonly RackHost[], storages: Storages): readonly Placement[] {
+  return COUNTS.flatMap((count) =>
+    MEMORY_GIB.flatMap((memory) =>
+      DISK_GIB.map((disk) => {
+        const group = (role: 0 | 1) => ({
+          hosts: Array.from({ length: count[role] }, (_, index) =>
+            hostOf(hosts, role === 0 ? "controlplane" : "worker", index),
+          ),
+          memory: memory[role],
+          disk: disk[role],
+        });
+        return {
+          disks: storages.disks,
+          image: storages.image,
+          hosts,
+          controlPlanes: group(0),
+          workers: group(1),
+        };
+      }),
+    ),
+  );
+}
+
+function fits(placement: Placement): boolean {
+  const { hosts, controlPlanes, workers, disks } = placement;
+  const sum = (size: "memory" | "disk", on: readonly RackHost[]) =>
+    [controlPlanes, workers].reduce(
+      (total, group) => total + group[size] * group.hosts.filter((host) => on.includes(host)).length,
+      0,
+    );
+  return hosts.every((host) => {
+    const needed = {
+      memory: sum("memory", [host]),
+      disk: sum("disk", disks.shared === true ? hosts : [host]),
+    };
+    return findShortage(host, placement, needed) === undefined;
+  });
+}
+
+/** Says why a host cannot run nodes of this total size, by default the smallest node. */
+export function findShortage(
+  host: RackHost,
+  { disks, image }: Storages,
+  needed: Pick<NodeGroup, "memory" | "disk"> = SMALLEST,
+): string | undefined {
+  const missing = [disks, image].find(({ storage }) => !host.storages.some((own) => own.storage === storage));
+  if (missing !== undefined)
+    return `it has no active storage ${missing.storage}${missing === image ? " for the Talos image" : ""}`;
+  const imageGib = IMAGE_SPACE / GIB;
+  const hasRoom =
+    freeMemory(host) >= needed.memory + RESERVE_GIB &&
+    freeSpace(host, image) >= imageGib &&
+    freeSpace(host, disks) >= needed.disk + (disks === image ? imageGib : 0);
+  return hasRoom ? undefined : `it has too little free capacity (${describeRoom(host)})`;
+}
+
+export function describeRoom(host: RackHost): string {
+  const memory = Number.isFinite(host.freeBytes) ? [`${freeMemory(host)} GiB of memory free`] : [];
+  const storages = host.storages.map(
+    (one) => `${freeSpace(host, one)} GiB free on ${one.storage} for ${one.content}`,
+  );
+  return [...memory, ...(storages.length === 0 ? ["no storage"] : storages)].join("; ");
+}
+
+function freeMemory({ freeBytes }: RackHost): number {
+  return Math.floor(freeBytes / GIB);
+}
+
+function freeSpace({ storages }: RackHost, { storage }: StorageResponse): number {
+  return Math.floor((storages.find((own) => own.storage === storage)?.avail ?? Infinity) / GIB);
+}

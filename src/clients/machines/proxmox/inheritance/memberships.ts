@@ -1,0 +1,205 @@
+import { z } from "zod";
+import { isFailure } from "../../../../support/errors/failure.ts";
+import { isMapping } from "../../../../spec/config-tree.ts";
+import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
+import { isRefusal } from "../proxmox-failure.ts";
+
+/** In the order in which a machine gets them: a rule may refer to an alias or an IP set, and an HA rule to a resource. */
+export const KINDS = [
+  "pool",
+  "permission",
+  "alias",
+  "ipset",
+  "ipset-entry",
+  "rule",
+  "firewall",
+  "backup",
+  "exclusion",
+  "replication",
+  "ha",
+  "ha-rule",
+] as const;
+export type Kind = (typeof KINDS)[number];
+
+/** Something about a machine that Proxmox keeps outside of its options, and deletes with it. */
+export const Membership = z.object({
+  kind: z.enum(KINDS),
+  /** Unique within its kind. */
+  name: z.string(),
+  /** As the API takes them. The values of a list are on separate lines. */
+  fields: z.record(z.string(), z.string()),
+});
+export type Membership = z.infer<typeof Membership>;
+export type Fields = Membership["fields"];
+export type Api = Pick<ProxmoxQuery, "client" | "signal">;
+
+const TITLES: Readonly<Record<Kind, string>> = {
+  pool: "the resource pool NAME",
+  permission: "the permission NAME",
+  alias: "the firewall alias NAME",
+  ipset: "the IP set NAME",
+  "ipset-entry": "the IP set entry NAME",
+  rule: "the firewall rule NAME",
+  firewall: "the firewall option NAME",
+  backup: "the backup job NAME",
+  exclusion: "the exclusion from the backup job NAME",
+  replication: "the replication job to NAME",
+  ha: "high availability",
+  "ha-rule": "the HA rule NAME",
+};
+
+export function formatMembership({ kind, name }: Membership): string {
+  return TITLES[kind].replace("NAME", () => name);
+}
+
+const Row = z.record(z.string(), z.unknown());
+/** The API adds them to its answers, and does not take them. */
+const DERIVED = ["digest", "errors", "ipversion", "pos", "order", "next-run"];
+
+export async function readRows({ client, signal }: Api, path: string): Promise<readonly Fields[]> {
+  const rows = [await client.get(path, z.union([z.array(Row), Row]), signal)].flat();
+  return rows.map((row) =>
+    omitFields(
+      Object.fromEntries(
+        Object.entries(row).flatMap(([key, value]) => (value === null ? [] : [[key, formatField(value)]])),
+      ),
+      ...DERIVED,
+    ),
+  );
+}
+
+function formatField(value: unknown): string {
+  if (Array.isArray(value)) return value.join("\n");
+  if (isMapping(value))
+    return Object.entries(value)
+      .map(([part, one]) => `${part}=${formatField(one)}`)
+      .join();
+  return String(typeof value === "boolean" ? Number(value) : value);
+}
+
+export function omitFields(fields: Fields, ...names: readonly string[]): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([key]) => !names.includes(key)));
+}
+
+export function splitList(list = ""): readonly string[] {
+  return list.match(/[^,;\s]+/g) ?? [];
+}
+
+export interface Memberships {
+  readonly memberships: readonly Membership[];
+  /** What Proxmox refused to list. */
+  readonly unread: readonly {
+    readonly title: string;
+    readonly kinds: readonly Kind[];
+    readonly reason: string;
+  }[];
+}
+
+export async function readMemberships(api: Api, guest: Guest): Promise<Memberships> {
+  const answers = await Promise.all(
+    SOURCES.map(({ read, ...source }) =>
+      read(api, guest).then(
+        (memberships): Memberships => ({ memberships, unread: [] }),
+        (error: unknown): Memberships => {
+          if (!isRefusal(error)) throw error;
+          const [, path, privilege] = /\((\/\S*), ([\w.]+)\)/.exec(error.message) ?? [];
+          const reason = path === undefined ? error.message : `the API token lacks ${privilege} on ${path}`;
+          return { memberships: [], unread: [{ ...source, reason }] };
+        },
+      ),
+    ),
+  );
+  const pool = guest.pool === undefined ? [] : [{ kind: "pool", name: guest.pool, fields: {} } as const];
+  return {
+    memberships: [...pool, ...answers.flatMap(({ memberships }) => memberships)],
+    unread: answers.flatMap(({ unread }) => unread),
+  };
+}
+
+type Found = Promise<readonly Membership[]>;
+
+const SOURCES = [
+  { title: "permissions", kinds: ["permission"], read: readPermissions },
+  { title: "firewall", kinds: ["alias", "ipset", "ipset-entry", "rule", "firewall"], read: readFirewall },
+  { title: "backup jobs", kinds: ["backup", "exclusion"], read: readBackups },
+  { title: "replication jobs", kinds: ["replication"], read: readReplications },
+  { title: "high availability", kinds: ["ha", "ha-rule"], read: readHighAvailability },
+] as const;
+
+function nameBy(kind: Kind, ...keys: readonly string[]) {
+  return (fields: Fields): Membership => ({ kind, name: keys.map((key) => fields[key]).join(" "), fields });
+}
+
+async function readPermissions(api: Api, { vmid }: Guest): Found {
+  return (await readRows(api, "access/acl"))
+    .filter(({ path }) => path === `/vms/${vmid}`)
+    .map((fields) => ({ kind: "permission", name: `${fields["roleid"]} of ${fields["ugid"]}`, fields }));
+}
+
+async function readFirewall(api: Api, { host, vmid }: Guest): Found {
+  const read = (below: string) => readRows(api, `nodes/${host}/qemu/${vmid}/firewall/${below}`);
+  const [aliases, sets, rules, [options = {}]] = await Promise.all([
+    read("aliases"),
+    read("ipset"),
+    read("rules"),
+    read("options"),
+  ]);
+  const entries = await Promise.all(
+    sets.map(async ({ name = "" }) => (await read(`ipset/${name}`)).map((entry) => ({ ...entry, name }))),
+  );
+  return [
+    ...aliases.map(nameBy("alias", "name")),
+    ...sets.map(nameBy("ipset", "name")),
+    ...entries.flat().map(nameBy("ipset-entry", "name", "cidr")),
+    // Proxmox puts a new rule first.
+    ...rules.toReversed().map(nameRule),
+    ...Object.entries(options).map(
+      ([name, value]): Membership => ({ kind: "firewall", name, fields: { [name]: value } }),
+    ),
+  ];
+}
+
+export function nameRule(fields: Fields): Membership {
+  const { type, action, ...rest } = omitFields(fields, "comment");
+  const matches = Object.entries(rest)
+    .map((field) => field.join("="))
+    .filter((text) => text !== "enable=1");
+  return { kind: "rule", name: [type, action, ...matches.sort()].join(" "), fields };
+}
+
+async function readBackups(api: Api, { vmid }: Guest): Found {
+  const jobs = await readRows(api, "cluster/backup");
+  const select = (key: string) => jobs.filter((job) => splitList(job[key]).includes(String(vmid)));
+  return [...select("vmid").map(nameBy("backup", "id")), ...select("exclude").map(nameBy("exclusion", "id"))];
+}
+
+async function readReplications(api: Api, { vmid }: Guest): Found {
+  return (await readRows(api, "cluster/replication"))
+    .filter(({ guest }) => guest === String(vmid))
+    .map(nameBy("replication", "target"));
+}
+
+async function readHighAvailability(api: Api, { vmid, haState }: Guest): Found {
+  const sid = `vm:${vmid}`;
+  const resources = await readRows(api, "cluster/ha/resources").catch((error: unknown) => {
+    // The list of guests shows it to every token.
+    if (isRefusal(error) && haState === undefined) return [];
+    throw error;
+  });
+  const fields = resources.find((resource) => resource["sid"] === sid);
+  if (fields === undefined) return [];
+  const rules = await readRows(api, "cluster/ha/rules").catch((error: unknown) => {
+    // Proxmox VE 8 has groups instead.
+    if (isFailure(error) && error.details["status"] === 501) return [];
+    throw error;
+  });
+  return [
+    // A machine that castle has shut down is "stopped".
+    {
+      kind: "ha",
+      name: "",
+      fields: { ...fields, state: fields["state"] === "ignored" ? "ignored" : "started" },
+    },
+    ...rules.filter((rule) => splitList(rule["resources"]).includes(sid)).map(nameBy("ha-rule", "rule")),
+  ];
+}

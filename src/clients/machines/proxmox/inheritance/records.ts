@@ -1,0 +1,220 @@
+import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
+import { isFailure } from "../../../../support/errors/failure.ts";
+import type { Report } from "../../../../support/journal/step.ts";
+import { hasAdoptedMachine } from "../../../../spec/adoption.ts";
+import type { Castle, CastleNode } from "../../../../spec/castle.ts";
+import { getLab } from "../../../../spec/lab.ts";
+import { parseJson } from "../../../../support/json.ts";
+import { Secret } from "../../../../support/secret.ts";
+import type { MachineQuery } from "../../provider.ts";
+import { listHolders } from "../adopted-disks/inventory.ts";
+import { ONBOOT_TAG } from "../maintenance-tags.ts";
+import { ownershipTag } from "../ownership.ts";
+import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
+import { inheritShape } from "./describe.ts";
+import { JOINING_TAG, type NewNode, UNSHAPED_TAG } from "./layout.ts";
+import { type Api, Membership, type Memberships, omitFields, readMemberships } from "./memberships.ts";
+
+/*
+ * What a machine passes on is recorded when it is adopted and before it is deleted. The record is in the secret store,
+ * which every operator has, and which outlives Proxmox.
+ */
+
+const MachineRecord = z.object({
+  host: z.string(),
+  address: z.string(),
+  /** Only for a node with an entry in `adopted`. */
+  options: z.record(z.string(), z.string()).optional(),
+  memberships: z.array(Membership).readonly(),
+});
+type MachineRecord = z.infer<typeof MachineRecord>;
+/** By node name. */
+type Records = ReadonlyMap<string, MachineRecord>;
+
+export type InheritanceQuery = ProxmoxQuery & Pick<MachineQuery, "store">;
+
+/** The machine from which a new one inherits. */
+export interface Predecessor extends MachineRecord, Pick<Memberships, "unread"> {
+  /** The same node, or the sibling of an added one. */
+  readonly node: CastleNode;
+  /** Undefined: it is known only from its record. */
+  readonly guest?: Guest;
+}
+
+async function readRecords({ store }: InheritanceQuery): Promise<Records> {
+  const text = (await store?.get("machine-records"))?.reveal() ?? "{}";
+  return new Map(Object.entries(z.record(z.string(), MachineRecord).parse(parseJson(text))));
+}
+
+/** Machines can be deleted without the key of the store, so a failure is only a warning. */
+async function changeRecords(
+  query: InheritanceQuery,
+  report: Report,
+  change: (records: Records) => Records,
+): Promise<void> {
+  try {
+    const before = await readRecords(query);
+    const after = change(before);
+    if (!isDeepStrictEqual(before, after))
+      await query.store?.put({ "machine-records": new Secret(JSON.stringify(Object.fromEntries(after))) });
+  } catch (error) {
+    if (!isFailure(error) || query.signal?.aborted === true) throw error;
+    report({
+      type: "warning",
+      message: `The machines' settings in Proxmox were not recorded for new machines: ${error.message}`,
+    });
+  }
+}
+
+/** Only castle changes the other machines of a lab. */
+function mayInherit(castle: Castle, { adopted, declared, metal }: CastleNode): boolean {
+  return metal === undefined && (getLab(castle) === undefined || (adopted ?? declared) !== undefined);
+}
+
+/** @param pool that of all new machines, which none has to inherit */
+export async function readLive(api: Api, guest: Guest, pool: string | undefined) {
+  const [options, memberships] = await Promise.all([
+    api.client.options(guest, "next", api.signal),
+    readMemberships(api, guest.pool === pool ? { ...guest, pool: undefined } : guest),
+  ]);
+  const onboot = guest.tags.includes(ONBOOT_TAG) && { onboot: "1" };
+  return {
+    guest,
+    host: guest.host,
+    options: { ...omitFields(options, "digest", "cipassword"), ...onboot },
+    ...memberships,
+  };
+}
+
+/** The machines of these nodes that can be read, and are neither half created nor half deleted. */
+async function listLive(query: InheritanceQuery, nodes: readonly CastleNode[]) {
+  const { castle, connection, client, signal } = query;
+  const [hosts, machines, holders] = await Promise.all([
+    client.hosts(signal),
+    client.machines(signal),
+    listHolders(query),
+  ]);
+  const found = [];
+  for (const node of nodes) {
+    const guest = machines.find(
+      ({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)),
+    );
+    if (guest === undefined || hosts.get(guest.host) !== "online" || isUnfinished(guest)) continue;
+    const live = await readLive(query, guest, connection.pool);
+    found.push({
+      ...live,
+      node,
+      address: node.address,
+      lacksDisks: holders.some((holder) => holder.node === node.name),
+    });
+  }
+  return found;
+}
+
+function isUnfinished({ tags, lock = "" }: Guest): boolean {
+  return tags.includes(UNSHAPED_TAG) || tags.includes(JOINING_TAG) || /^(create|destroy)/.test(lock);
+}
+
+/** The record has what the machine does not show. */
+function complete(live: Awaited<ReturnType<typeof listLive>>[number], records: Records): Predecessor {
+  const { options = live.options, memberships = [] } = records.get(live.node.name) ?? {};
+  const hidden = memberships.filter(({ kind }) => live.unread.some(({ kinds }) => kinds.includes(kind)));
+  return { ...live, ...(live.lacksDisks && { options }), memberships: [...live.memberships, ...hidden] };
+}
+
+/** @returns the machines that were read */
+export async function recordMachines(
+  query: InheritanceQuery,
+  nodes: readonly CastleNode[],
+  report: Report,
+): Promise<readonly Predecessor[]> {
+  const heirs = nodes.filter((node) => mayInherit(query.castle, node));
+  const found = heirs.length === 0 ? [] : await listLive(query, heirs);
+  if (found.length === 0) return [];
+  await changeRecords(query, report, (before) => {
+    const after = new Map(before);
+    for (const live of found) {
+      const { node, host, address, options, memberships } = complete(live, before);
+      const hasEntry = (node.adopted ?? node.declared) !== undefined;
+      if (hasEntry || memberships.length > 0)
+        after.set(node.name, { host, address, memberships, ...(hasEntry && { options }) });
+      else after.delete(node.name);
+    }
+    return after;
+  });
+  return found;
+}
+
+/** For nodes that leave the cluster: a later node with the same name is another. */
+export function forgetMachines(
+  query: InheritanceQuery,
+  names: readonly string[],
+  report: Report,
+): Promise<void> {
+  return changeRecords(
+    query,
+    report,
+    (records) => new Map([...records].filter(([name]) => !names.includes(name))),
+  );
+}
+
+/** By node name. */
+export async function findPredecessors(
+  query: InheritanceQuery,
+  nodes: readonly CastleNode[],
+): Promise<ReadonlyMap<string, Predecessor>> {
+  const heirs = nodes.filter((node) => mayInherit(query.castle, node));
+  if (heirs.length === 0) return new Map();
+  const listCandidates = (node: CastleNode) => [
+    node,
+    ...query.castle.nodes.filter(({ name }) => name === node.adopted?.like),
+  ];
+  const [records, machines] = await Promise.all([
+    readRecords(query),
+    listLive(query, [...new Set(heirs.flatMap(listCandidates))]),
+  ]);
+  const find = (node: CastleNode): Predecessor[] => {
+    const [live, record] = [machines.find((one) => one.node === node), records.get(node.name)];
+    if (live !== undefined) return [complete(live, records)];
+    return record === undefined ? [] : [{ ...record, node, unread: [] }];
+  };
+  return new Map(
+    heirs.flatMap((node) =>
+      listCandidates(node)
+        .flatMap(find)
+        .slice(0, 1)
+        .map((old) => [node.name, old] as const),
+    ),
+  );
+}
+
+export function inheritFrom(castle: Castle, node: CastleNode, old: Predecessor | undefined): NewNode {
+  const shaped = inheritShape(castle, node, old?.options && { node: old.node, options: old.options });
+  return old === undefined || old.memberships.length === 0 ? shaped : { ...shaped, awaitsMemberships: true };
+}
+
+export interface Inheritance {
+  readonly hasNewMachines: boolean;
+  /** Of the new machines, by node name. */
+  readonly predecessors: ReadonlyMap<string, Predecessor>;
+}
+
+/** The query in which each node that gets a machine, or has an unfinished one, has what it inherits. */
+export async function resolveInheritance<Query extends InheritanceQuery>(
+  query: Query,
+  leaving: readonly CastleNode[] = [],
+): Promise<Query & Inheritance> {
+  const { castle, client, signal } = query;
+  const heirs = castle.nodes.filter((node) => mayInherit(castle, node) && !hasAdoptedMachine(node));
+  const staying = (heirs.length === 0 ? [] : await client.machines(signal)).filter(
+    (guest) =>
+      guest.tags.length > 0 && !isUnfinished(guest) && leaving.every(({ vmid }) => vmid !== guest.vmid),
+  );
+  const created = heirs.filter((node) => staying.every(({ vmid }) => vmid !== node.vmid));
+  const predecessors = await findPredecessors(query, created);
+  const nodes = castle.nodes.map((node) =>
+    created.includes(node) ? inheritFrom(castle, node, predecessors.get(node.name)) : node,
+  );
+  return { ...query, castle: { ...castle, nodes }, predecessors, hasNewMachines: created.length > 0 };
+}

@@ -1,0 +1,45 @@
+import { createHash } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { dirname } from "node:path";
+import { z } from "zod";
+import { ignoreInGit } from "../../../support/git-ignore.ts";
+import { parseJson } from "../../../support/json.ts";
+import { writeFileAtomic } from "../../../support/write-file.ts";
+import type { ProxmoxConnection } from "./connection.ts";
+
+const KnownHost = z.object({
+  name: z.string(),
+  address: z.union([z.ipv4(), z.ipv6()]),
+  port: z.int().min(1).max(65_535),
+  /** SHA-256 of its certificate, AA:BB:… */
+  fingerprint: z.string(),
+});
+
+/** Where a host of the Proxmox cluster serves the API, as the endpoint reported it. */
+export type KnownHost = z.infer<typeof KnownHost>;
+
+export type EndpointAccess = Pick<ProxmoxConnection, "endpoint" | "trust" | "hostsFile">;
+
+const HostsFile = z.object({ source: z.string(), hosts: z.array(KnownHost) });
+
+/** The file is a cache: one that is missing or damaged has no hosts. */
+export async function readKnownHosts(access: EndpointAccess): Promise<readonly KnownHost[]> {
+  if (access.hostsFile === undefined) return [];
+  const { data } = HostsFile.safeParse(parseJson(await readFile(access.hostsFile, "utf8").catch(() => "")));
+  return data?.source === hashSource(access) ? data.hosts : [];
+}
+
+export async function saveKnownHosts(access: EndpointAccess, hosts: readonly KnownHost[]): Promise<void> {
+  const { hostsFile } = access;
+  if (hostsFile === undefined || JSON.stringify(hosts) === JSON.stringify(await readKnownHosts(access)))
+    return;
+  await writeFileAtomic(hostsFile, JSON.stringify({ source: hashSource(access), hosts }, undefined, 2));
+  await ignoreInGit(dirname(hostsFile));
+}
+
+/** What another endpoint reported, or one that was verified differently, is not trusted. */
+function hashSource({ endpoint, trust }: EndpointAccess): string {
+  return createHash("sha256")
+    .update(JSON.stringify([endpoint, trust]))
+    .digest("hex");
+}

@@ -1,0 +1,221 @@
+import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import type { CastleError } from "../../support/errors/castle-error.ts";
+import { type InfisicalServer, serveInfisical, writeInfisicalSettings } from "../../lab/infisical/server.ts";
+import { Secret } from "../../support/secret.ts";
+import { encryptedFileStore } from "./encrypted-file.ts";
+import { ageIdentity } from "./identity.ts";
+import { infisicalStore } from "./infisical.ts";
+import { offlineStore } from "./offline-store.ts";
+import { formerName } from "./store.ts";
+
+describe("a store whose server may be unreachable", () => {
+  let folder = "";
+  let server: InfisicalServer;
+  let warnings: CastleError[] = [];
+  beforeEach(async () => {
+    folder = await mkdtemp(join(tmpdir(), "castle-patient-"));
+    warnings = [];
+    await restoreServer();
+  });
+  afterEach(async () => {
+    await server.close().catch(() => {});
+    await rm(folder, { recursive: true });
+  });
+
+  const restoreServer = async (port = 0) => {
+    server = await serveInfisical({ folder: join(folder, "server"), port });
+  };
+  const remote = (environment = "prod") =>
+    infisicalStore({
+      url: server.url,
+      project: server.project,
+      environment,
+      castle: "fortress",
+      login: () => ({ clientId: server.clientId, clientSecret: new Secret(server.clientSecret) }),
+    });
+  /** A run on a machine; `strict` as commands that only look have it. */
+  const run = (machine = "here", strict = false, environment = "prod") => {
+    const encrypted = (name: string) =>
+      encryptedFileStore({
+        path: join(folder, machine, name),
+        identity: (locked) => ageIdentity(join(folder, machine, "identity"), undefined, locked),
+        now: () => new Date(),
+      });
+    return offlineStore({
+      remote: remote(environment),
+      earlier: encrypted("earlier"),
+      copy: encrypted("copy"),
+      waiting: encrypted("waiting"),
+      clearWaiting: () => rm(join(folder, machine, "waiting"), { force: true }),
+      ...(strict ? {} : { onOffline: (away) => warnings.push(away) }),
+    });
+  };
+  const port = () => Number(new URL(server.url).port);
+
+  it("queues writes while the server is unreachable, warns once, and syncs them later", async () => {
+    await server.close();
+    const away = run();
+    expect(await away.get("talos-secrets")).toBeUndefined();
+    await away.put({ "talos-secrets": new Secret("bundle") });
+    await away.put({ kubeconfig: new Secret("config") });
+    expect((await away.get("kubeconfig"))?.reveal()).toBe("config");
+    expect((await away.list()).map(({ name, pending }) => [name, pending])).toEqual([
+      ["kubeconfig", true],
+      ["talos-secrets", true],
+    ]);
+    expect(warnings.map(({ code }) => code)).toEqual(["secrets/unreachable"]);
+    expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
+
+    await restoreServer(port());
+    expect((await run().sync()).toSorted()).toEqual(["kubeconfig", "talos-secrets"]);
+    expect((await remote().get("kubeconfig"))?.reveal()).toBe("config");
+    expect(await readdir(join(folder, "here"))).not.toContain("waiting");
+    expect(await run().sync()).toEqual([]);
+  });
+
+  it("syncs queued writes automatically with the next request", async () => {
+    await server.close();
+    await run().put({ "talos-secrets": new Secret("bundle") });
+    await restoreServer(port());
+    await run().put({ kubeconfig: new Secret("config") });
+    expect((await remote().list()).map(({ name }) => name)).toEqual(["kubeconfig", "talos-secrets"]);
+  });
+
+  it("serves cached secrets during an outage, but only on the machine that read them", async () => {
+    await remote().put({ "talos-secrets": new Secret("bundle") });
+    await run().get("talos-secrets");
+    await server.close();
+    expect((await run("here", true).get("talos-secrets"))?.reveal()).toBe("bundle");
+    await expect(run("elsewhere", true).get("talos-secrets")).rejects.toMatchObject({
+      code: "secrets/unreachable",
+    });
+    expect(await run("elsewhere").get("talos-secrets")).toBeUndefined();
+    await expect(run().sync()).rejects.toMatchObject({ code: "secrets/unreachable" });
+  });
+
+  it("reports a conflict between two clusters that got the same name during an outage", async () => {
+    await server.close();
+    await run("one").put({ "talos-secrets": new Secret("of one"), kubeconfig: new Secret("to one") });
+    await restoreServer(port());
+    await run("two").put({ "talos-secrets": new Secret("of two") });
+    const conflict = { code: "secrets/conflict" };
+    await expect(run("one").sync()).rejects.toMatchObject(conflict);
+    await expect(run("one").get("kubeconfig")).rejects.toMatchObject(conflict);
+    const again = run("one").put({ kubeconfig: new Secret("again") });
+    await expect(again).rejects.toMatchObject(conflict);
+    expect((await remote().list()).map(({ name }) => name)).toEqual(["talos-secrets"]);
+    expect((await remote().get("talos-secrets"))?.reveal()).toBe("of two");
+  });
+
+  it("fails instead of queuing a write if the server rejects the login", async () => {
+    const { clientSecret } = server;
+    server = { ...server, clientSecret: "wrong" };
+    await expect(run().put({ kubeconfig: new Secret("x") })).rejects.toMatchObject({
+      code: "secrets/refused",
+    });
+    expect(warnings).toEqual([]);
+    server = { ...server, clientSecret };
+  });
+
+  /** As if the castle's folder were deleted in Infisical. */
+  const loseAll = async () => {
+    const at = port();
+    await server.close();
+    await rm(join(folder, "server", "vault.json"));
+    await restoreServer(at);
+  };
+
+  it("reports secrets that the server has lost, and writes them back on request", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle"), kubeconfig: new Secret("config") });
+    await loseAll();
+    await expect(run().get("talos-secrets")).rejects.toMatchObject({
+      code: "secrets/missing",
+      message: expect.stringContaining("kubeconfig, talos-secrets"),
+      hint: expect.stringContaining("castle secrets sync"),
+    });
+    // Commands that only read, or take the castle down, go on with the local copy.
+    expect((await run("here", true).get("kubeconfig"))?.reveal()).toBe("config");
+    expect((await run().get("kubeconfig"))?.reveal()).toBe("config");
+    expect((await run("here", true).list()).map(({ name, pending }) => [name, pending])).toEqual([
+      ["kubeconfig", true],
+      ["talos-secrets", true],
+    ]);
+    expect(await remote().list()).toEqual([]);
+    expect(await run("here", true).sync()).toEqual(["kubeconfig", "talos-secrets"]);
+    expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
+    expect((await remote().get("kubeconfig"))?.reveal()).toBe("config");
+  });
+
+  it("also reports missing secrets if castle.yaml names another environment or kind of store", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle") });
+    await expect(run("here", false, "dev").get("talos-secrets")).rejects.toMatchObject({
+      code: "secrets/missing",
+      hint: expect.stringContaining("castle.yaml"),
+    });
+    expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
+    const file = encryptedFileStore({
+      path: join(folder, "there", "earlier"),
+      identity: (locked) => ageIdentity(join(folder, "there", "identity"), undefined, locked),
+      now: () => new Date(),
+    });
+    await file.put({ "talos-secrets": new Secret("of the file") });
+    await expect(run("there", false, "dev").get("talos-secrets")).rejects.toMatchObject({
+      code: "secrets/missing",
+    });
+    expect(await run("there", true, "dev").sync()).toEqual(["talos-secrets"]);
+    expect((await remote("dev").get("talos-secrets"))?.reveal()).toBe("of the file");
+  });
+
+  it("restores a lost disk key automatically, and accepts a new cluster identity", async () => {
+    await run().put({ "talos-secrets": new Secret("old"), "disk-key": new Secret("key") });
+    await loseAll();
+    const old = new Secret("old");
+    await remote().put({ "talos-secrets": old });
+    expect((await run().get("disk-key"))?.reveal()).toBe("key");
+    expect((await remote().get("disk-key"))?.reveal()).toBe("key");
+    await remote().put({ [formerName(old)]: old, "talos-secrets": new Secret("new") });
+    expect((await run().get("talos-secrets"))?.reveal()).toBe("new");
+  });
+
+  it("still reads without write permission, and reports the queued writes", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle"), kubeconfig: new Secret("old") });
+    await writeInfisicalSettings(server, {
+      permissions: [{ subject: "secrets", action: ["describeSecret", "readValue"], secretPath: "/**" }],
+    });
+    const reading = run();
+    await reading.put({ kubeconfig: new Secret("new") });
+    expect((await reading.get("kubeconfig"))?.reveal()).toBe("new");
+    expect(warnings).toMatchObject([{ message: expect.stringContaining("write to /castle/fortress") }]);
+    expect((await run("here", true).get("kubeconfig"))?.reveal()).toBe("new");
+    await expect(run("here", true).sync()).rejects.toMatchObject({
+      code: "secrets/refused",
+      message: expect.stringMatching(/Not written yet.*waiting: kubeconfig/),
+      hint: expect.stringContaining("Modify on Secrets"),
+    });
+    await writeInfisicalSettings(server, {});
+    expect(await run("here", true).sync()).toEqual(["kubeconfig"]);
+  });
+
+  it("does not create a cluster whose secrets cannot be stored", async () => {
+    await writeInfisicalSettings(server, { writes: "approval" });
+    await expect(run().put({ "talos-secrets": new Secret("bundle") })).rejects.toMatchObject({
+      code: "secrets/refused",
+    });
+    await writeInfisicalSettings(server, {});
+    expect(await run().get("talos-secrets")).toBeUndefined();
+  });
+
+  it("serves a known cluster while the identity is locked, but refuses a new one", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle") });
+    const { clientSecret } = server;
+    server = { ...server, clientSecret: "wrong" };
+    for (const _ of [1, 2, 3]) await expect(remote().list()).rejects.toThrow("Invalid credentials");
+    server = { ...server, clientSecret };
+    expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
+    expect(warnings).toMatchObject([{ message: expect.stringContaining("locked") }]);
+    await expect(run("elsewhere").get("talos-secrets")).rejects.toMatchObject({ code: "secrets/refused" });
+  });
+});

@@ -1,0 +1,286 @@
+import { CastleError } from "../../support/errors/castle-error.ts";
+import {
+  type KeptSecret,
+  type SecretName,
+  type SecretStore,
+  type SecretValues,
+  formerName,
+  readAllSecrets,
+} from "./store.ts";
+import { resolvePending } from "./pending.ts";
+
+export interface OfflineStoreOptions {
+  /** The store that may be temporarily unavailable. */
+  readonly remote: SecretStore;
+  /** An encrypted local copy of the remote store's last known contents. */
+  readonly copy: SecretStore;
+  /** Encrypted local secrets that have not been written to the remote store yet. */
+  readonly waiting: SecretStore;
+  /** Given if the remote store did not answer a moment ago: it is not called again. */
+  readonly offlineError?: CastleError | undefined;
+  /** The store that was used before castle.yaml specified the remote one; read-only. */
+  readonly earlier?: SecretStore | undefined;
+  /** Empties `waiting` once everything has been written. */
+  readonly clearWaiting: () => Promise<void>;
+  /**
+   * Called once when castle falls back to the local copy because the remote store does not respond, rejects writes, or
+   * has lost the cluster's secrets. Without it, a secret that is also missing locally is an error.
+   */
+  readonly onOffline?: ((why: CastleError, found: UnusableRemote["kind"]) => void) | undefined;
+}
+
+/** The state of the remote store; checked once a run, because every timeout costs seconds. */
+type RemoteState = { readonly kind: "open"; readonly caughtUp: readonly string[] } | UnusableRemote;
+type UnusableRemote =
+  | { readonly kind: "away"; readonly why: CastleError }
+  | { readonly kind: "read-only"; readonly why: CastleError }
+  /** The remote store is empty, although the cluster's secrets exist locally. */
+  | { readonly kind: "emptied"; readonly why: CastleError };
+
+const IDENTITY = "talos-secrets";
+/** Generated only once: without them, disks, volume backups and the user's encrypted files in Git cannot be decrypted. */
+const KEYS = ["disk-key", "sops-age-key", "sops-own-keys", "volumes-key"] as const;
+
+/**
+ * A store that tolerates an offline server: the cluster is still created, and pending secrets are stored later. If the
+ * cluster's secrets exist locally, they are never regenerated because the server lost them.
+ */
+export function offlineStore(parts: OfflineStoreOptions): SecretStore {
+  const { remote, copy, waiting, earlier, clearWaiting, onOffline } = parts;
+  let looking: Promise<RemoteState> | undefined;
+  let found: RemoteState | undefined;
+  let isReported = false;
+
+  /** Used only if this cluster has never used the remote store. */
+  const former = async () => ((await copy.get(IDENTITY)) === undefined ? earlier : undefined);
+  const readLocal = async (name: SecretName) =>
+    (await waiting.get(name)) ?? (await copy.get(name)) ?? (await (await former())?.get(name));
+  const readAllLocal = async (): Promise<SecretValues> => {
+    const before = await former();
+    return {
+      ...(before === undefined ? {} : await readAllSecrets(before)),
+      ...(await readAllSecrets(copy)),
+      ...(await readAllSecrets(waiting)),
+    };
+  };
+  const reportOnce = ({ why, kind }: UnusableRemote): void => {
+    if (!isReported) onOffline?.(why, kind);
+    isReported = true;
+  };
+  const withWaiting = async (error: CastleError): Promise<CastleError> => {
+    const names = (await waiting.list()).map(({ name }) => name);
+    if (names.length === 0) return error;
+    const { code, message, hint, details } = error;
+    return new CastleError(code, {
+      message: `${message}. Not written yet, and stored encrypted in ${waiting.description}: ${names.join(", ")}`,
+      ...(hint === undefined ? {} : { hint }),
+      cause: error,
+      details: { ...details, waiting: names },
+    });
+  };
+
+  const checkRemote = async (): Promise<RemoteState> => {
+    if (parts.offlineError !== undefined) return { kind: "away", why: parts.offlineError };
+    let remoteIdentity;
+    try {
+      remoteIdentity = await remote.get(IDENTITY);
+    } catch (error) {
+      if (!isTemporary(error)) throw error;
+      return { kind: "away", why: error };
+    }
+    if (remoteIdentity === undefined) {
+      const known = (await copy.get(IDENTITY)) ?? (await earlier?.get(IDENTITY));
+      if (known === undefined) return catchUp();
+      return { kind: "emptied", why: emptiedError(remote, Object.keys(await readAllLocal())) };
+    }
+    const localIdentity = (await waiting.get(IDENTITY)) ?? (await copy.get(IDENTITY));
+    if (localIdentity !== undefined && localIdentity.reveal() !== remoteIdentity.reveal()) {
+      // Two clusters that were created independently with the same name must not mix their secrets.
+      const name = formerName(localIdentity);
+      if ((await remote.get(name))?.reveal() !== localIdentity.reveal()) throw conflictError(parts);
+      await copy.put({ [name]: localIdentity, [IDENTITY]: remoteIdentity });
+    }
+    return catchUp();
+  };
+  const catchUp = async (): Promise<RemoteState> => {
+    const held = new Set((await remote.list()).map(({ name }) => name));
+    const lost = KEYS.filter((name) => !held.has(name));
+    const restored = await Promise.all(lost.map(async (name) => [name, await copy.get(name)] as const));
+    const values: SecretValues = {
+      ...Object.fromEntries(restored.filter(([, value]) => value !== undefined)),
+      ...(await resolvePending(parts)),
+    };
+    // During an outage, a key that the copy lacks would be generated again.
+    for (const name of KEYS) {
+      if (held.has(name) && values[name] === undefined && (await copy.get(name)) === undefined)
+        await copy.put({ [name]: await remote.get(name) });
+    }
+    const caughtUp = Object.keys(values);
+    if (caughtUp.length === 0) return { kind: "open", caughtUp };
+    try {
+      await remote.put(values);
+    } catch (error) {
+      if (!isRefusal(error) && !isTemporary(error)) throw error;
+      // Readable secrets are of use even if the store refuses writes.
+      await waiting.put(values);
+      return { kind: "read-only", why: error };
+    }
+    await copy.put(values);
+    await clearWaiting();
+    return { kind: "open", caughtUp };
+  };
+  const remoteState = async (): Promise<RemoteState> => {
+    looking ??= checkRemote().then((first) => (found = first));
+    return found ?? looking;
+  };
+
+  /** Writes all of the cluster's secrets back to the store in castle.yaml. */
+  const restore = async (): Promise<readonly string[]> => {
+    const values = await readAllLocal();
+    await remote.put(values);
+    await copy.put(values);
+    await clearWaiting();
+    const caughtUp = Object.keys(values).toSorted();
+    found = { kind: "open", caughtUp };
+    return caughtUp;
+  };
+  const putOpen = async (values: SecretValues): Promise<void> => {
+    try {
+      await remote.put(values);
+    } catch (error) {
+      const isRefused = isRefusal(error);
+      if (!isRefused && !isTemporary(error)) throw error;
+      // A new identity is not in use yet, so if the store rejects it, the cluster is not created.
+      if (isRefused && values[IDENTITY] !== undefined && (await readLocal(IDENTITY)) === undefined)
+        throw error;
+      await waiting.put(values);
+      const readOnly = { kind: "read-only", why: error } as const;
+      found = readOnly;
+      if (isRefused && onOffline === undefined) throw await withWaiting(error);
+      reportOnce(readOnly);
+      return;
+    }
+    await copy.put(values);
+  };
+  return {
+    get description() {
+      return `${remote.description}${found === undefined ? "" : describeState(found)}`;
+    },
+    get: async (name) => {
+      const now = await remoteState();
+      switch (now.kind) {
+        case "open":
+        case "read-only": {
+          if (now.kind === "read-only") reportOnce(now);
+          const pending = await waiting.get(name);
+          if (pending !== undefined) return pending;
+          const value = await remote.get(name);
+          if (value !== undefined) await copy.put({ [name]: value });
+          return value;
+        }
+        case "emptied":
+          // A caller that makes machines with a secret gets the remote one first.
+          if (name === IDENTITY && onOffline !== undefined) throw now.why;
+          reportOnce(now);
+          return readLocal(name);
+        case "away": {
+          const value = await readLocal(name);
+          if (value !== undefined) {
+            reportOnce(now);
+            return value;
+          }
+          // A lockout suggests wrong credentials, so do not create a cluster.
+          const isUnknown = now.why.code === "secrets/refused" && (await readLocal(IDENTITY)) === undefined;
+          if (onOffline === undefined || isUnknown) throw now.why;
+          reportOnce(now);
+          return undefined;
+        }
+        default:
+          return now satisfies never;
+      }
+    },
+    put: async (values) => {
+      const now = await remoteState();
+      if (now.kind === "open") {
+        await putOpen(values);
+        return;
+      }
+      await waiting.put(values);
+      reportOnce(now);
+    },
+    list: async () => {
+      const now = await remoteState();
+      if (now.kind === "open") return remote.list();
+      reportOnce(now);
+      const pending = await waiting.list();
+      switch (now.kind) {
+        case "read-only":
+          return merge(await remote.list(), pending);
+        case "away": {
+          const known = merge(await copy.list(), pending);
+          if (known.length === 0 && onOffline === undefined) throw now.why;
+          return known;
+        }
+        case "emptied":
+          return merge([], [...((await (await former())?.list()) ?? []), ...(await copy.list()), ...pending]);
+        default:
+          return now satisfies never;
+      }
+    },
+    sync: async () => {
+      const now = await remoteState();
+      if (now.kind === "open") return now.caughtUp;
+      if (now.kind !== "emptied") throw await withWaiting(now.why);
+      return restore();
+    },
+  };
+}
+
+/** The store does not respond, or an identity is locked for some minutes. */
+function isTemporary(error: unknown): error is CastleError {
+  if (!(error instanceof CastleError)) return false;
+  return error.code === "secrets/unreachable" || error.details["locked"] === true;
+}
+
+function isRefusal(error: unknown): error is CastleError {
+  return error instanceof CastleError && error.code === "secrets/refused";
+}
+
+function describeState({ kind, ...rest }: RemoteState): string {
+  switch (kind) {
+    case "open":
+      return "";
+    case "away":
+      return "why" in rest && rest.why.details["status"] !== undefined
+        ? " (currently unusable)"
+        : " (not responding)";
+    case "read-only":
+      return " (currently rejecting changes)";
+    case "emptied":
+      return " (has no secrets for this cluster; using the local copy)";
+    default:
+      return kind satisfies never;
+  }
+}
+
+/** A pending secret overrides the stored one with the same name. */
+function merge(kept: readonly KeptSecret[], pending: readonly KeptSecret[]): readonly KeptSecret[] {
+  const all = new Map(kept.map((secret) => [secret.name, secret]));
+  for (const secret of pending) all.set(secret.name, { ...secret, pending: true });
+  return [...all.values()].sort((one, other) => one.name.localeCompare(other.name));
+}
+
+function emptiedError({ description }: SecretStore, names: readonly string[]): CastleError {
+  return new CastleError("secrets/missing", {
+    message: `${description} has no secrets for this cluster, but this machine does: ${names.toSorted().join(", ")}. No new secrets are generated`,
+    hint: "if they are stored elsewhere, correct secrets in castle.yaml; otherwise castle secrets sync writes them there",
+    details: { store: description, here: names },
+  });
+}
+
+function conflictError({ remote, copy, waiting }: OfflineStoreOptions): CastleError {
+  return new CastleError("secrets/conflict", {
+    message: `${remote.description} holds the Talos secrets of another cluster with the same name; nothing was overwritten`,
+    hint: `if this cluster's secrets are stored elsewhere, correct secrets in castle.yaml; to keep both clusters, rename one; if the cluster known to this machine no longer exists, move ${copy.description} and ${waiting.description} to another folder; if the other one no longer exists, rename its folder in the store, then run castle secrets sync`,
+  });
+}

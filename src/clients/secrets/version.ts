@@ -1,0 +1,156 @@
+import { randomBytes } from "node:crypto";
+import { z } from "zod";
+import { parseJson } from "../../support/json.ts";
+import { Secret } from "../../support/secret.ts";
+import { sha256 } from "../../support/sha256.ts";
+import { decryptAge, encryptAge } from "./age.ts";
+import { joinKeys, splitKeys } from "./former-keys.ts";
+import { FORMER_PREFIX } from "./store.ts";
+
+export interface Entry {
+  readonly value: string;
+  /** When it was written, ISO 8601. It is later than that of the values before it, whatever the clock says. */
+  readonly kept: string;
+  /** The IDs of this value and of all that it has replaced. */
+  readonly lineage: readonly string[];
+  /** A release that records no lineage has written it, so it may have replaced more. */
+  readonly isUntracked?: boolean;
+}
+
+/** The content of a secret store at one time. Like a commit, it knows what it was made from. */
+export interface Version {
+  readonly entries: Readonly<Record<string, Entry>>;
+  /** The IDs of all versions that it includes. */
+  readonly ancestors: readonly string[];
+}
+
+export const EMPTY: Version = { entries: {}, ancestors: [] };
+
+/** An entry like the others in the file, because every release reads and keeps unknown entries, but no other field. */
+const LINEAGE = "lineage";
+
+/** Starts the first ancestor of a store, which all its copies have. */
+const ROOT = "root-";
+
+const fileShape = z.record(z.string(), z.strictObject({ value: z.string(), kept: z.iso.datetime() }));
+const lineageShape = z.object({
+  ancestors: z.array(z.string()),
+  entries: z.record(z.string(), z.array(z.string())),
+});
+
+export function hashShort(text: string): string {
+  return sha256(text).slice(0, 12);
+}
+
+export function sortUnique(items: readonly string[]): readonly string[] {
+  return [...new Set(items)].toSorted();
+}
+
+export function identifyEntry({ value, kept }: Pick<Entry, "value" | "kept">): string {
+  return hashShort(`${kept}${value}`);
+}
+
+export function identifyVersion({ entries, ancestors }: Version): string {
+  const ids = Object.entries(entries).map(([name, entry]) => `${name}=${identifyEntry(entry)}`);
+  return hashShort(sortUnique([...ids, ...ancestors]).join());
+}
+
+/** @param time milliseconds since 1970 */
+export function createEntry(value: string, replaced: readonly Entry[], time = 0): Entry {
+  const kept = new Date(Math.max(time, ...replaced.map((one) => Date.parse(one.kept) + 1))).toISOString();
+  const earlier = replaced.flatMap(({ lineage }) => lineage);
+  return { value, kept, lineage: sortUnique([...earlier, identifyEntry({ value, kept })]) };
+}
+
+export function changeVersion(version: Version, values: ReadonlyMap<string, string>, now: Date): Version {
+  const time = Math.max(now.getTime(), Date.parse(listTimes(version).at(-1) ?? "1970") + 1);
+  const entries = { ...version.entries };
+  for (const [name, value] of values) entries[name] = createEntry(value, [entries[name] ?? []].flat(), time);
+  // IDs are public. The random start keeps them from confirming a guessed password.
+  const parent = version === EMPTY ? `${ROOT}${randomBytes(16).toString("hex")}` : identifyVersion(version);
+  return { entries, ancestors: [...version.ancestors, parent] };
+}
+
+/** When its entries were written, oldest first. */
+export function listTimes({ entries }: Version): readonly string[] {
+  return sortUnique(Object.values(entries).map(({ kept }) => kept));
+}
+
+/** The entries that `before` lacks, or has with another value. */
+export function listChanged(before: Version, after: Version): readonly string[] {
+  const names = Object.keys(after.entries);
+  return names.filter((name) => before.entries[name]?.value !== after.entries[name]?.value).toSorted();
+}
+
+export function getSecret({ entries }: Version, name: string): Secret | undefined {
+  const value = entries[name]?.value;
+  return value === undefined ? undefined : new Secret(value);
+}
+
+/** The current and the former Talos secrets. Versions that have one in common belong to the same cluster. */
+export function listBundles({ entries }: Version): readonly string[] {
+  return Object.entries(entries).flatMap(([name, { value }]) =>
+    name === "talos-secrets" || name.startsWith(FORMER_PREFIX) ? value : [],
+  );
+}
+
+/** A version from before the cluster was created belongs to any. */
+export function isSameCluster(one: Version, other: Version): boolean {
+  const [own, others] = [listBundles(one), listBundles(other)];
+  return own.length === 0 || others.length === 0 || own.some((bundle) => others.includes(bundle));
+}
+
+/** None if an earlier release has created the store, and several after a merge of separate stores. */
+export function listRoots({ ancestors }: Version): readonly string[] {
+  return ancestors.filter((id) => id.startsWith(ROOT));
+}
+
+/** One cluster can have several stores, such as the one that `castle leave` has left, and that of a later adoption. */
+export function isSameStore(one: Version, other: Version): boolean {
+  const [own, others] = [listRoots(one), listRoots(other)];
+  return own.length + others.length === 0 || own.some((root) => others.includes(root));
+}
+
+/** Adds the keys that a rotation has replaced, which open the versions from before it. */
+export function addFormerIdentities(identity: Secret, versions: readonly Version[]): Secret {
+  const former = versions.map((version) => getSecret(version, "former-age-identities"));
+  return joinKeys([identity, ...former].flatMap(splitKeys));
+}
+
+/** @param recipient one or more, separated by spaces @returns armored text */
+export async function encryptVersion(version: Version, recipient: string): Promise<string> {
+  const entries = Object.entries(version.entries);
+  const lineage = {
+    ancestors: version.ancestors,
+    entries: Object.fromEntries(entries.map(([name, entry]) => [name, entry.lineage])),
+  };
+  const content = {
+    ...Object.fromEntries(entries.map(([name, { value, kept }]) => [name, { value, kept }])),
+    [LINEAGE]: { value: JSON.stringify(lineage), kept: listTimes(version).at(-1) },
+  };
+  const { armor } = await import("age-encryption");
+  return armor.encode(await encryptAge(JSON.stringify(content), recipient));
+}
+
+/** @returns undefined if no key fits, or the text is damaged */
+export async function decryptVersion(armored: string, identity: Secret): Promise<Version | undefined> {
+  const { armor } = await import("age-encryption");
+  let text: string;
+  try {
+    text = (await decryptAge(armor.decode(armored), identity)).toString();
+  } catch {
+    return undefined;
+  }
+  const { data } = fileShape.safeParse(parseJson(text));
+  if (data === undefined) return undefined;
+  const { [LINEAGE]: saved, ...content } = data;
+  const known = lineageShape.safeParse(parseJson(saved?.value ?? "")).data;
+  const entries = Object.entries(content).map(([name, entry]) => {
+    const lineage = sortUnique([...(known?.entries[name] ?? []), identifyEntry(entry)]);
+    return [
+      name,
+      { ...entry, lineage, isUntracked: lineage.length !== known?.entries[name]?.length },
+    ] as const;
+  });
+  return { entries: Object.fromEntries(entries), ancestors: known?.ancestors ?? [] };
+}

@@ -1,0 +1,25 @@
+import { z } from "zod";
+import { parseJson } from "../../support/json.ts";
+
+/** A klog JSON line. Errors have `err` and no verbosity `v`. */
+const lineShape = z.object({ msg: z.string(), err: z.string().optional(), v: z.number().optional() });
+/** Truncates long messages, such as stack traces. */
+const MAX_LENGTH = 300;
+
+/**
+ * The last error in a Kubernetes component's log (oldest line first), or else the last line, truncated to 300
+ * characters.
+ */
+export function findLastComplaint(lines: readonly string[]): string | undefined {
+  const words = lines.flatMap((line) => (line.trim() === "" ? [] : [parseLogLine(line.trim())]));
+  const text = (words.findLast(({ complaint }) => complaint) ?? words.at(-1))?.text;
+  return text !== undefined && text.length > MAX_LENGTH ? `${text.slice(0, MAX_LENGTH)}…` : text;
+}
+
+function parseLogLine(line: string): { text: string; complaint: boolean } {
+  const { data } = lineShape.safeParse(parseJson(line));
+  // Output from before the program has configured its logging.
+  if (data === undefined) return { text: line, complaint: line.startsWith("Error:") };
+  const text = data.err === undefined ? data.msg : `${data.msg}: ${data.err}`;
+  return { text, complaint: data.v === undefined };
+}

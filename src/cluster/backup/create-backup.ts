@@ -1,0 +1,230 @@
+import { readRetentionPlan } from "./files/apply-retention.ts";
+import type { BackupDraft } from "./files/archive.ts";
+import { completeBackups } from "./files/complete-backups.ts";
+import { isSameOrigin, nameHypervisor } from "./files/origin.ts";
+import { keepsAll, type Retention } from "./files/retention.ts";
+import type { BackupStorage } from "./files/storage/storage.ts";
+import { readBackups } from "./files/stored-backups.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { runStep } from "../../support/journal/step.ts";
+import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { requireSecret } from "../../clients/secrets/require-secret.ts";
+import { PROGRESS_PREFIX, readAllSecrets, type SecretStore } from "../../clients/secrets/store.ts";
+import { listLocked } from "../../spec/locked-files.ts";
+import { listFileBytes } from "../../spec/values.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { decodeText } from "../../support/decode-text.ts";
+import type { Secret } from "../../support/secret.ts";
+import { activeConfig } from "../../clients/talos/active-config.ts";
+import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
+import { readComponentImages, versionOfImage } from "../../clients/talos/component-images.ts";
+import { getVersion } from "../../clients/talos/machine.ts";
+import { readCredentials } from "../../clients/talos/talosconfig.ts";
+import { backsUpVolumes } from "./volumes/claims/copies.ts";
+import { ensureVolumesKey } from "./volumes/repository.ts";
+import { type WrittenBackup, writeBackup } from "./volumes/write-backup.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { localKubeconfig } from "../infrastructure/client-config.ts";
+import { readInterruptedRestore, resumeCommand } from "../infrastructure/ledger/unfinished.ts";
+import { NodeClients } from "../infrastructure/node-clients.ts";
+import { openVolumeRepository } from "./recovery/open-repository.ts";
+import { assertEtcdReadable, type EtcdReading, readEtcd } from "./read-etcd.ts";
+import type { Versions } from "../../spec/versions.ts";
+
+/** What a backup needs. */
+export interface BackupRun
+  extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal"> {
+  /** castle.yaml, as its author wrote it. */
+  readonly spec: string;
+  /** For earlier backups. */
+  readonly identity: Secret;
+  /** One or more, separated by spaces. */
+  readonly recipient: string;
+  readonly storage: BackupStorage;
+  readonly retention: Retention;
+}
+
+export interface CreatedBackup extends WrittenBackup {
+  readonly taken: Date;
+  readonly objects: number;
+  readonly versions: Versions;
+}
+
+/**
+ * Writes etcd, secrets, spec and versions into one encrypted file, and the volumes into the repository next to it. Then
+ * the retention rules delete older backups.
+ * @throws CastleError lifecycle/not-raised, lifecycle/unfinished, talos/…, backup/…
+ */
+export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
+  const { castle, report } = run;
+  const { secrets, bundle, talosconfig } = await openSecrets(run);
+  for (const { bytes, message, hint } of listLocked(castle)) {
+    if (!/\b(?:contents|manifest|data)"?:/.test(decodeText(bytes))) continue;
+    report({
+      type: "warning",
+      message: `${message}. The backup includes this file, but not the files it references`,
+      hint,
+    });
+  }
+  const clients = new NodeClients(run, readCredentials(talosconfig));
+  try {
+    const { reading, ...versions } = await runStep(
+      report,
+      { id: "snapshot", title: "etcd snapshot taken" },
+      async () => {
+        const reading = await readEtcd(castle, clients, run.signal);
+        const [client, call] = [await clients.trusted(reading.node), { signal: run.signal }];
+        const [{ talos }, config = ""] = await Promise.all([
+          getVersion(client, call),
+          activeConfig(client, call),
+        ]);
+        // castle.yaml may be out of date, or edited for an upgrade.
+        const kubernetes =
+          versionOfImage(readComponentImages(config)["kube-apiserver"] ?? "") ?? castle.kubernetes.version;
+        return {
+          reading,
+          talos,
+          kubernetes,
+          detail: `${reading.history.objects} objects from ${reading.node.name}`,
+        };
+      },
+    );
+    if (backsUpVolumes(castle))
+      secrets.set(
+        "volumes-key",
+        await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
+      );
+    const taken = run.now();
+    const written = await writeWithVolumes(
+      run,
+      secrets,
+      buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
+    );
+    return { ...written, taken, objects: reading.history.objects, versions };
+  } finally {
+    clients.close();
+  }
+}
+
+type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;
+
+/** The refusals of `createBackup` that depend on the cluster. Changes nothing. */
+export async function assertBackupPossible(run: CheckRun): Promise<void> {
+  const clients = new NodeClients(run, readCredentials((await openSecrets(run)).talosconfig));
+  await assertEtcdReadable(run.castle, clients, run.signal).finally(() => clients.close());
+}
+
+/** @throws CastleError lifecycle/not-raised, lifecycle/unfinished */
+export async function openSecrets(run: CheckRun) {
+  await assertVolumesRestored(run);
+  const bundle = await requireSecret(run, "talos-secrets");
+  const talosconfig = await requireSecret(run, "talosconfig");
+  return { secrets: await readSecrets(run.store), bundle, talosconfig };
+}
+
+/** A backup would become the newest, and retention could delete the one that is being restored. */
+async function assertVolumesRestored(run: CheckRun): Promise<void> {
+  const restore = await readInterruptedRestore(run);
+  if (restore?.volumes !== true) return;
+  throw new CastleError("lifecycle/unfinished", {
+    message: `Cluster ${run.castle.name} cannot be backed up until its volumes are restored`,
+    hint: resumeCommand(restore),
+  });
+}
+
+async function writeWithVolumes(
+  run: BackupRun,
+  secrets: ReadonlyMap<string, Secret>,
+  draft: BackupDraft,
+): Promise<WrittenBackup> {
+  const { castle, storage, identity, retention } = run;
+  const target = { ...run, hypervisor: nameHypervisor(castle) };
+  if (!keepsAll(retention))
+    await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
+  const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
+  const nodes = listStorageNodes(run.castle).map(({ name }) => name);
+  if (kubeconfig === undefined) {
+    if (nodes.length === 0) return writeBackup(target, draft);
+    throw new CastleError("lifecycle/not-raised", {
+      message: `The volumes of cluster ${run.castle.name} cannot be read: ${run.store.description} has no kubeconfig`,
+      hint: "castle up",
+    });
+  }
+  const repository =
+    !backsUpVolumes(castle) || key === undefined
+      ? undefined
+      : await openVolumeRepository(run, run.storage, key);
+  const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
+  return writeBackup(
+    { ...target, cluster: { api, nodes, repository, selection: castle.backup?.volumes } },
+    draft,
+  ).finally(() => api.close());
+}
+
+/** Names of the backups that the retention rules would delete if a backup were taken now. */
+export async function previewRetention(
+  {
+    castle,
+    storage,
+    retention,
+    now,
+    store,
+  }: Pick<BackupRun, "castle" | "storage" | "retention" | "now" | "store">,
+  loadIdentity: () => Promise<Secret>,
+): Promise<readonly string[]> {
+  const stored = await readBackups(storage, castle.name);
+  const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
+  if (bundle === undefined || keepsAll(retention)) return [];
+  const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
+  const [taken, writer] = [
+    now(),
+    { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) },
+  ];
+  // Assumes that it reads the same disks as the newest one.
+  const { volumes } = kept.find(({ origin }) => isSameOrigin(origin, writer)) ?? {};
+  const next = {
+    name: "",
+    taken,
+    bytes: 0,
+    proof: undefined,
+    volumes,
+    origin: { ...writer, hasVolumes: false },
+  };
+  const run = { storage, castle: castle.name, writer, retention, now: () => taken };
+  return (await readRetentionPlan(run, [next, ...kept])).removed;
+}
+
+export async function readSecrets(store: SecretStore): Promise<Map<string, Secret>> {
+  const values = Object.entries(await readAllSecrets(store)).filter(
+    ([name]) => !name.startsWith(PROGRESS_PREFIX),
+  );
+  return new Map(values.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const])));
+}
+
+interface ArchiveParts {
+  readonly reading: EtcdReading;
+  readonly talos: string;
+  readonly kubernetes: string;
+  readonly taken: Date;
+  readonly secrets: ReadonlyMap<string, Secret>;
+  readonly bundle: Secret;
+}
+
+function buildDraft(
+  { castle, spec }: BackupRun,
+  { reading, talos, kubernetes, taken, secrets, bundle }: ArchiveParts,
+): BackupDraft {
+  const { id, authority } = clusterIdentity(bundle);
+  const { snapshot, history } = reading;
+  const manifest = {
+    format: 1,
+    castle: castle.name,
+    taken: taken.toISOString(),
+    cluster: id,
+    authority,
+    talos,
+    kubernetes,
+    etcd: { revision: String(history.revision), objects: history.objects },
+  } as const;
+  return { manifest, snapshot, configuration: { spec, files: listFileBytes(castle), secrets } };
+}

@@ -1,0 +1,185 @@
+import { basename } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
+import { z } from "zod";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { tarStream } from "../../../clients/registry/tar-stream.ts";
+import { decryptAgeStream, encryptAgeStream } from "../../../clients/secrets/age.ts";
+import { joinChunks, splitChunks } from "../../../support/chunks.ts";
+import { Secret } from "../../../support/secret.ts";
+import { type BackupContents, type Manifest, manifestShape } from "./contents.ts";
+import { readTarFiles } from "./tar-files.ts";
+import { sha256 } from "../../../support/sha256.ts";
+
+/*
+ * A backup is one file: age around gzip around tar, so that `age -d -i IDENTITY FILE | tar -xz` opens it without castle.
+ */
+
+const FILES = {
+  manifest: "backup.json",
+  spec: "castle.yaml",
+  /** Path in the spec → name in the archive, which has no "../" and fits into a tar header. */
+  index: "files.json",
+  secrets: "secrets.json",
+  snapshot: "etcd.snapshot",
+  /** In a scheduled backup: the spec, its files and the secrets, in an archive of the same kind. */
+  configuration: "configuration.age",
+};
+const ZLIB = { chunkSize: 256 * 1024 };
+
+type Configuration = Pick<BackupContents, "spec" | "files" | "secrets">;
+type Entries = readonly (readonly [string, Buffer])[];
+
+export interface BackupDraft {
+  readonly manifest: Omit<Manifest, "files">;
+  readonly snapshot: Buffer;
+  /** Bytes are the result of `sealConfiguration`. */
+  readonly configuration: Configuration | Uint8Array;
+}
+
+/** @param recipient one or more, separated by spaces */
+export function sealBackup(
+  { manifest, snapshot, configuration }: BackupDraft,
+  recipient: string,
+  onFileKey?: (key: Secret) => void,
+): Promise<Uint8Array> {
+  const contents: Entries = [
+    ...(configuration instanceof Uint8Array
+      ? [[FILES.configuration, Buffer.from(configuration)] as const]
+      : packConfiguration(configuration)),
+    [FILES.snapshot, snapshot],
+  ];
+  const files = Object.fromEntries(contents.map(([name, content]) => [name, sha256(content)]));
+  const whole: Manifest = { ...manifest, files };
+  const first = [FILES.manifest, Buffer.from(`${JSON.stringify(whole, undefined, 2)}\n`)] as const;
+  return seal([first, ...contents], recipient, Math.floor(Date.parse(manifest.taken) / 1000), onFileKey);
+}
+
+/** Encrypts spec and secrets in advance, so that the cluster can put them into backups without reading them. */
+export function sealConfiguration(configuration: Configuration, recipient: string): Promise<Uint8Array> {
+  return seal(packConfiguration(configuration), recipient, 0);
+}
+
+async function seal(
+  contents: Entries,
+  recipient: string,
+  modified: number,
+  onFileKey?: (key: Secret) => void,
+): Promise<Uint8Array> {
+  const entries = contents.map(
+    ([path, content]) => ({ type: "file", path, mode: 0o600, content, modified }) as const,
+  );
+  // tar, gzip, and age add a little to data that cannot be compressed.
+  const maxBytes = contents.reduce((sum, [, { length }]) => sum + Math.ceil(length * 1.01) + 4096, 0);
+  return pipeline(
+    async function* () {
+      for await (const part of tarStream(entries)) yield* splitChunks(part);
+    },
+    createGzip(ZLIB),
+    (zipped: AsyncIterable<Buffer>) => joinChunks(encryptAgeStream(zipped, recipient, onFileKey), maxBytes),
+  );
+}
+
+function packConfiguration({ spec, secrets, files }: Configuration): Entries {
+  const revealed = Object.fromEntries([...secrets].map(([name, secret]) => [name, secret.reveal()]));
+  return [
+    [FILES.spec, Buffer.from(spec)],
+    [FILES.secrets, Buffer.from(JSON.stringify(revealed))],
+    ...packFiles(files),
+  ];
+}
+
+function packFiles(files: BackupContents["files"]): Entries {
+  if (files.size === 0) return [];
+  const entries = [...files].map(([path, bytes], index) => {
+    return {
+      path,
+      bytes,
+      name: `files/${index + 1}-${basename(path)
+        .replaceAll(/[^\w.-]/g, "_")
+        .slice(-80)}`,
+    };
+  });
+  const index = Object.fromEntries(entries.map(({ path, name }) => [path, name]));
+  return [
+    [FILES.index, Buffer.from(`${JSON.stringify(index, undefined, 2)}\n`)],
+    ...entries.map(({ name, bytes }) => [name, Buffer.from(bytes)] as const),
+  ];
+}
+
+/**
+ * Decrypts and verifies a backup.
+ * @param name used in error messages
+ * @throws CastleError backup/damaged, backup/key
+ */
+export async function openBackup(
+  sealed: Uint8Array,
+  identity: Secret,
+  name: string,
+): Promise<BackupContents> {
+  const files = await unpack(decrypt(sealed, identity, name), name);
+  const manifest = parse(manifestShape, files.get(FILES.manifest), name);
+  const takeListed = (file: string): Buffer => {
+    const content = files.get(file);
+    if (content === undefined || sha256(content) !== manifest.files[file]) {
+      throw damagedError(name, `${file} does not match the backup's manifest`);
+    }
+    return content;
+  };
+  const inner =
+    FILES.configuration in manifest.files
+      ? await unpack(decrypt(takeListed(FILES.configuration), identity, name), name)
+      : new Map<string, Buffer>();
+  const take = (file: string) => inner.get(file) ?? takeListed(file);
+  const takeEntries = (file: string) =>
+    Object.entries(parse(z.record(z.string(), z.string()), take(file), name));
+  const index = FILES.index in manifest.files || inner.has(FILES.index) ? takeEntries(FILES.index) : [];
+  return {
+    manifest,
+    spec: take(FILES.spec).toString("utf8"),
+    files: new Map(index.map(([path, file]) => [path, take(file)])),
+    secrets: new Map(takeEntries(FILES.secrets).map(([key, value]) => [key, new Secret(value)])),
+    snapshot: take(FILES.snapshot),
+  };
+}
+
+async function* decrypt(sealed: Uint8Array, identity: Secret, name: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* decryptAgeStream(splitChunks(sealed), identity);
+  } catch (cause) {
+    if (cause instanceof Error && /no identity matched/i.test(cause.message)) {
+      throw new CastleError("backup/key", {
+        message: `${name} was encrypted for a different age identity`,
+        hint: "set CASTLE_AGE_IDENTITY to the identity of the cluster that was backed up; after castle rotate age-identity, an earlier backup also needs the folder NAME.keys next to it",
+        cause,
+      });
+    }
+    throw damagedError(name, "it is truncated or was modified", cause);
+  }
+}
+
+async function unpack(zipped: AsyncIterable<Uint8Array>, name: string): Promise<ReadonlyMap<string, Buffer>> {
+  try {
+    return await pipeline(zipped, createGunzip(ZLIB), readTarFiles);
+  } catch (cause) {
+    if (cause instanceof CastleError) throw cause;
+    throw damagedError(name, "the decrypted content is not a castle archive", cause);
+  }
+}
+
+function parse<T>(shape: z.ZodType<T>, content: Buffer | undefined, name: string): T {
+  try {
+    return shape.parse(JSON.parse(content?.toString("utf8") ?? ""));
+  } catch {
+    // Without the cause: it may quote a secret.
+    throw damagedError(name, "its manifest cannot be read; a newer castle may have written it");
+  }
+}
+
+function damagedError(name: string, why: string, cause?: unknown): CastleError {
+  return new CastleError("backup/damaged", {
+    message: `${name} is damaged: ${why}`,
+    hint: "castle backup list shows the others",
+    cause,
+  });
+}

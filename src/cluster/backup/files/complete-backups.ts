@@ -1,0 +1,34 @@
+import { ignoreFailure } from "../../../support/errors/failure.ts";
+import type { Secret } from "../../../support/secret.ts";
+import { openStoredBackup, readOrigin } from "./rotated-secrets.ts";
+import type { BackupStorage } from "./storage/storage.ts";
+import { formatSidecars, isDescribed, type StoredBackup } from "./stored-backups.ts";
+
+/**
+ * Reads the origin and the volumes of backups that lack the files with them: those of earlier versions of castle, and
+ * incomplete copies. Backups that this identity cannot open stay as they are.
+ * @param saves also writes the missing files, so that retention can judge these backups
+ */
+export async function completeBackups(
+  storage: BackupStorage,
+  backups: readonly StoredBackup[],
+  { identity, saves }: { readonly identity: Secret; readonly saves: boolean },
+): Promise<readonly StoredBackup[]> {
+  const completed: StoredBackup[] = [];
+  for (const backup of backups) {
+    const sealed = isDescribed(backup) ? undefined : await storage.read(backup.name);
+    const contents =
+      sealed &&
+      (await openStoredBackup({ storage, name: backup.name }, sealed, identity).catch(ignoreFailure));
+    if (contents === undefined) {
+      completed.push(backup);
+      continue;
+    }
+    const [origin, { volumes }] = [backup.origin ?? readOrigin(contents), contents.manifest];
+    if (saves)
+      for (const [name, content] of formatSidecars(backup.name, origin, volumes))
+        await storage.write(name, content);
+    completed.push({ ...backup, volumes, origin: { ...origin, hasVolumes: volumes !== undefined } });
+  }
+  return completed;
+}

@@ -1,0 +1,122 @@
+import { z } from "zod";
+import { decryptAge, encryptAge } from "../../../clients/secrets/age.ts";
+import { joinKeys, splitKeys } from "../../../clients/secrets/former-keys.ts";
+import { findKeys } from "../../../clients/secrets/own-keys.ts";
+import { getAt } from "../../../spec/config-tree.ts";
+import { parseJson } from "../../../support/json.ts";
+import { Secret } from "../../../support/secret.ts";
+import { openBackup } from "./archive.ts";
+import type { BackupContents } from "./contents.ts";
+import { parseBackupName } from "./file-name.ts";
+import { isSelectable, nameRack, type Origin, originShape } from "./origin.ts";
+import type { BackupStorage } from "./storage/storage.ts";
+import { storeVerified } from "./stored-backups.ts";
+import { parse } from "yaml";
+
+/*
+ * A backup is never changed, so it keeps the credentials of its time. Each rotation adds a file with the new ones to
+ * NAME.keys next to the backups: age around JSON, for the same recipients as the backups.
+ */
+
+const recordShape = z.object({
+  at: z.iso.datetime(),
+  origin: originShape,
+  /** Entries of the secret store, by name. */
+  secrets: z.record(z.string(), z.string()),
+});
+
+type RotationRecord = z.infer<typeof recordShape>;
+
+export interface BackupPlace {
+  readonly storage: BackupStorage;
+  readonly castle: string;
+}
+
+/** @param recipient one or more, separated by spaces */
+export async function writeRotationRecord(
+  { storage, castle }: BackupPlace,
+  record: RotationRecord,
+  recipient: string,
+): Promise<void> {
+  const name = `${castle}.keys/${record.at.replaceAll(/[-:]/g, "")}.age`;
+  await storeVerified(storage, name, await encryptAge(JSON.stringify(record), recipient));
+}
+
+/** The records that the identity opens, oldest first, and that identity with the keys that it has replaced. */
+async function readRecords({ storage, castle }: BackupPlace, own: Secret) {
+  const names = (await storage.list(`${castle}.keys`))
+    .map(({ name }) => name)
+    .filter((name) => name.endsWith(".age"));
+  const records: RotationRecord[] = [];
+  let identity = own;
+  for (const name of names.toSorted().toReversed()) {
+    const encrypted = await storage.read(`${castle}.keys/${name}`);
+    // Clusters with the same name can share a location.
+    const plain = encrypted && (await decryptAge(encrypted, identity).catch(() => undefined));
+    const record = recordShape.safeParse(parseJson(plain?.toString() ?? "")).data;
+    if (record === undefined) continue;
+    records.unshift(record);
+    identity = joinKeys([...splitKeys(identity), ...findKeys(record.secrets["former-age-identities"] ?? "")]);
+  }
+  return { records, identity };
+}
+
+function findVolumesKey(records: readonly RotationRecord[]): Secret | undefined {
+  const key = records.findLast(({ secrets }) => "volumes-key" in secrets)?.secrets["volumes-key"];
+  return key === undefined ? undefined : new Secret(key);
+}
+
+/** The password that the last rotation gave the volumes' repository in this location. */
+export async function readRotatedVolumesKey(
+  place: BackupPlace,
+  identity: Secret,
+): Promise<Secret | undefined> {
+  return findVolumesKey((await readRecords(place, identity)).records);
+}
+
+/**
+ * Opens a backup, also one for a replaced identity. Secrets that were rotated since have their new values.
+ * @throws CastleError backup/damaged, backup/key, backup/place
+ */
+export async function openStoredBackup(
+  {
+    storage,
+    name,
+    fileKey,
+  }: { readonly storage: BackupStorage; readonly name: string; readonly fileKey?: Secret | undefined },
+  sealed: Uint8Array,
+  own: Secret,
+): Promise<BackupContents> {
+  const castle = parseBackupName(name)?.castle;
+  const read = castle === undefined ? undefined : await readRecords({ storage, castle }, own);
+  const contents = await openBackup(
+    sealed,
+    joinKeys([read?.identity ?? own, fileKey].flatMap(splitKeys)),
+    name,
+  );
+  // A renamed file does not show its cluster's name.
+  const { records } = read ?? (await readRecords({ storage, castle: contents.manifest.castle }, own));
+  const { cluster, taken } = contents.manifest;
+  const later = records.filter(
+    ({ at, origin }) =>
+      at > taken && origin.cluster === cluster && isSelectable(origin, readOrigin(contents)),
+  );
+  const secrets = new Map(contents.secrets);
+  for (const record of later)
+    for (const [entry, value] of Object.entries(record.secrets)) secrets.set(entry, new Secret(value));
+  // It belongs to the location, whoever has rotated it.
+  const [key, saved] = [findVolumesKey(records), contents.secrets.get("volumes-key")];
+  if (key !== undefined && saved !== undefined && key.reveal() !== saved.reveal()) {
+    secrets.set("volumes-key", key);
+    secrets.set("former-volumes-keys", joinKeys([...splitKeys(secrets.get("former-volumes-keys")), saved]));
+  }
+  return { ...contents, secrets };
+}
+
+export function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {
+  const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
+  if (hypervisor === "none") return { cluster, hypervisor };
+  const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
+  if (typeof endpoint === "string") return { cluster, hypervisor: nameRack(endpoint) };
+  return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };
+}

@@ -1,0 +1,200 @@
+import { z } from "zod";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { type BackupVolumes, volumesShape } from "./contents.ts";
+import { originFileName, parseBackupName, proofFileName, volumesFileName } from "./file-name.ts";
+import { readListed } from "./storage/listed-files.ts";
+import type { BackupStorage, StoredFile } from "./storage/storage.ts";
+import { parseJson } from "../../../support/json.ts";
+import { mapLimit } from "../../../support/map-limit.ts";
+import { type Origin, originShape } from "./origin.ts";
+
+const proofShape = z.object({
+  /** The hex SHA-256 of the verified file. */
+  sha256: z.string(),
+  at: z.iso.datetime(),
+  /** `data`: everything was read, but no cluster was started from it. Absent means `cluster`. */
+  level: z.enum(["cluster", "data"]).optional(),
+  /** The number of objects that were restored unchanged, or read. */
+  objects: z.int(),
+});
+
+/** The record of a successful verification. */
+export type Proof = Readonly<z.infer<typeof proofShape>>;
+
+/** The information about a backup that is available without decrypting it. */
+export interface StoredBackup {
+  /** The file's name in its storage. */
+  readonly name: string;
+  readonly taken: Date;
+  readonly bytes: number;
+  readonly proof: Proof | undefined;
+  readonly volumes?: BackupVolumes | undefined;
+  readonly origin?: z.infer<typeof originFileShape> | undefined;
+  /** Its origin is not the reader's hypervisor: it is of a restored copy, or from before a move. */
+  readonly isFromOtherHosts?: boolean;
+}
+
+/** Precedes the cluster ID of a pinned backup. Earlier releases take it for another cluster's, and so keep it too. */
+const PINNED = "pinned:";
+
+const originFileShape = originShape
+  .extend({ hasVolumes: z.boolean() })
+  .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
+    origin.cluster.startsWith(PINNED)
+      ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
+      : origin,
+  );
+
+/** Whether it is known who wrote the backup, and which volumes it has. */
+export function isDescribed({ origin, volumes }: StoredBackup): boolean {
+  return origin !== undefined && (!origin.hasVolumes || volumes !== undefined);
+}
+
+const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
+
+/** The unencrypted files next to a backup, by name. */
+export function formatSidecars(name: string, origin: Origin, volumes: BackupVolumes | undefined) {
+  // A reason may quote a pod's output or the names of its files.
+  const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
+  return [
+    ...(volumes === undefined ? [] : [[volumesFileName(name), formatJson({ ...volumes, missing })] as const]),
+    formatOrigin(name, { ...origin, hasVolumes: volumes !== undefined }),
+  ];
+}
+
+export function formatOrigin(name: string, origin: z.infer<typeof originFileShape>) {
+  const { hypervisor, hasVolumes, isPinned } = origin;
+  const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
+  return [originFileName(name), formatJson({ cluster, hypervisor, hasVolumes })] as const;
+}
+
+export const PARALLEL_READS = 16;
+
+/**
+ * The cluster's backups in a storage, newest first.
+ * @param detailed how many of them get their `volumes`, which takes a request for each
+ * @throws CastleError backup/place
+ */
+export async function readBackups(
+  storage: BackupStorage,
+  castle: string,
+  detailed = Infinity,
+): Promise<readonly StoredBackup[]> {
+  const catalog = await openCatalog(storage, castle);
+  return describeBackups(catalog, catalog.backups, detailed);
+}
+
+/** The backups whose files were deleted, renamed, or never written, but whose lists of volumes are there. */
+export async function readFileless(storage: BackupStorage, castle: string): Promise<readonly StoredBackup[]> {
+  const catalog = await openCatalog(storage, castle);
+  const files = [...catalog.files.keys()].flatMap((list) => {
+    const name = list.slice(0, -volumesFileName("").length);
+    return list === volumesFileName(name) && !catalog.files.has(name) ? { name, bytes: 0 } : [];
+  });
+  return describeBackups(catalog, findBackups(files, castle), Infinity);
+}
+
+/** The backups that lack the file with their origin, or that with their volumes. */
+export async function readPartlyDescribed(
+  storage: BackupStorage,
+  castle: string,
+): Promise<readonly StoredBackup[]> {
+  const catalog = await openCatalog(storage, castle);
+  const lacksFile = ({ name }: StoredBackup) =>
+    !catalog.files.has(originFileName(name)) || !catalog.files.has(volumesFileName(name));
+  return describeBackups(catalog, catalog.backups.filter(lacksFile), Infinity);
+}
+
+/** Lists the storage. Its `backups`, newest first, have only what the listing shows; each `add…` reads one file. */
+export async function openCatalog(storage: BackupStorage, castle: string) {
+  const items = await storage.list();
+  const files = new Map(items.map((file) => [file.name, file]));
+  /** A file that cannot be parsed does not count. */
+  const readSidecar = async <T>(name: string, shape: z.ZodType<T>) => {
+    const file = files.get(name);
+    const text = file && (await readListed(storage, file));
+    return text && shape.safeParse(parseJson(text.toString("utf8"))).data;
+  };
+  return {
+    files,
+    backups: findBackups(items, castle),
+    addProof: async (backup: StoredBackup): Promise<StoredBackup> => ({
+      ...backup,
+      proof: await readSidecar(proofFileName(backup.name), proofShape),
+    }),
+    addVolumes: async (backup: StoredBackup): Promise<StoredBackup> => ({
+      ...backup,
+      volumes: await readSidecar(volumesFileName(backup.name), volumesShape),
+    }),
+    addOrigin: async (backup: StoredBackup): Promise<StoredBackup> => ({
+      ...backup,
+      origin: await readSidecar(originFileName(backup.name), originFileShape),
+    }),
+  };
+}
+
+export type Catalog = Awaited<ReturnType<typeof openCatalog>>;
+
+function findBackups(files: readonly StoredFile[], castle: string): readonly StoredBackup[] {
+  return files
+    .flatMap(({ name, bytes }) => {
+      const parsed = parseBackupName(name);
+      return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes, proof: undefined }] : [];
+    })
+    .toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+}
+
+function describeBackups(
+  { addProof, addVolumes, addOrigin }: Catalog,
+  backups: readonly StoredBackup[],
+  detailed: number,
+): Promise<readonly StoredBackup[]> {
+  return mapLimit([...backups.entries()], PARALLEL_READS, async ([index, backup]) =>
+    addOrigin(await addProof(index < detailed ? await addVolumes(backup) : backup)),
+  );
+}
+
+export function removeProof(storage: BackupStorage, name: string): Promise<void> {
+  return storage.remove(proofFileName(name));
+}
+
+/** The level `data` does not replace the record that a cluster was started from the same file. */
+export async function writeProof(storage: BackupStorage, name: string, proof: Proof): Promise<void> {
+  const text = proof.level === "data" ? await storage.read(proofFileName(name)) : undefined;
+  const earlier = proofShape.safeParse(parseJson(text?.toString("utf8") ?? "")).data;
+  if (earlier?.sha256 === proof.sha256 && earlier.level !== "data") return;
+  await storage.write(proofFileName(name), formatJson(proof));
+}
+
+/**
+ * Deletes a backup and its related files. The verification record is deleted last, so a verified backup never looks
+ * unverified.
+ */
+export async function removeBackup(storage: BackupStorage, name: string): Promise<void> {
+  await storage.remove(name);
+  await storage.remove(volumesFileName(name));
+  await storage.remove(originFileName(name));
+  await removeProof(storage, name);
+}
+
+/** A larger file is read back in parts, so that it is not in memory twice. */
+const COMPARED_BYTES = 32 * 1024 ** 2;
+
+/** Reads the file back, so that broken storage is found now and not on the day of the restore. */
+export async function storeVerified(
+  storage: BackupStorage,
+  name: string,
+  content: Uint8Array,
+): Promise<void> {
+  await storage.write(name, content);
+  for (let start = 0; start === 0 || start < content.byteLength; start += COMPARED_BYTES) {
+    // Neighbors share one byte. In the last range, that byte shows if the stored file is longer.
+    const range = { start, end: start + COMPARED_BYTES };
+    const stored = await storage.read(name, content.byteLength > COMPARED_BYTES ? range : undefined);
+    if (stored?.equals(content.subarray(start, range.end + 1)) === true) continue;
+    throw new CastleError("backup/place", {
+      message: `${storage.description} did not store the backup correctly: ${name} ${stored === undefined ? "is missing" : "differs from what was written"}`,
+      hint: "choose another location: castle backup --to FOLDER",
+    });
+  }
+}

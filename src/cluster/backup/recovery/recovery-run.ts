@@ -1,0 +1,32 @@
+import type { SavedClaim } from "../files/contents.ts";
+import type { CastleError } from "../../../support/errors/castle-error.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import type { OpenCopies } from "../volumes/claims/copies.ts";
+import type { Copy } from "../volumes/claims/volume-content.ts";
+import type { RecoveryHold } from "../volumes/holds.ts";
+import type { VolumeRestore } from "../volumes/restore-plan.ts";
+import type { CastleRun } from "../../infrastructure/castle-run.ts";
+
+/** A run that gives claims their data. */
+export interface RecoveryRun extends CastleRun {
+  /** Undefined: a temporary cluster, whose claims get no data. */
+  readonly recovery?: ClaimRecovery | undefined;
+}
+
+/** How `up` finds the data of the claims that have a recovery hold, and where it reports. */
+export interface ClaimRecovery {
+  readonly openCopies: OpenCopies;
+  /** The names of those claims of a new etcd that need a hold. */
+  readonly selectWaiting: (claims: readonly SavedClaim[]) => Promise<readonly string[]>;
+  /** Adds the restores that the plan has not foreseen to it. @throws CastleError lifecycle/needs-yes */
+  readonly planHolds: (api: KubernetesApi, holds: readonly RecoveryHold[]) => Promise<void>;
+  /** The snapshot that the plan restores to this claim. @throws CastleError backup/… if the backups cannot be read */
+  readonly findCopy: (claim: string) => Promise<Copy | undefined>;
+  /** Places the holds that could not be placed before the API responded. */
+  readonly hold?: (api: KubernetesApi) => Promise<unknown>;
+  readonly results: VolumeRestore[];
+  /** The claims that were restored, or did not need it. */
+  readonly checked: Set<string>;
+  /** These claims keep their holds. The command fails after its other work. */
+  readonly failures: { readonly holds: readonly RecoveryHold[]; readonly error: CastleError }[];
+}

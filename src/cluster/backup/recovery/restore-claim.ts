@@ -1,0 +1,333 @@
+import type { HeldVolume, SavedClaim } from "../files/contents.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { isFailure } from "../../../support/errors/failure.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { Nodes } from "../../../clients/kubernetes/model/core.ts";
+import { isReady } from "../../../clients/kubernetes/model/meta.ts";
+import { listClaimNames, Pods, UNFINISHED } from "../../../clients/kubernetes/model/pod.ts";
+import { type Api, list } from "../../../clients/kubernetes/model/read.ts";
+import { StorageClasses } from "../../../clients/kubernetes/model/storage.ts";
+import { known } from "../../../spec/known.ts";
+import { findCopy } from "../volumes/claims/copies.ts";
+import { nameSaved, readDefinitions, renewDefinition } from "../volumes/claims/definitions.ts";
+import { readBoundVolume } from "../volumes/claims/mounts.ts";
+import { findNesting, listNestedFolders, listOverlapping } from "../volumes/claims/overlap.ts";
+import { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
+import type { Copy } from "../volumes/claims/volume-content.ts";
+import { describeNewTimeline } from "../volumes/claims/wal-archive.ts";
+import { assertWebhooksRespond } from "../volumes/claims/webhook-check.ts";
+import {
+  listRecoveries,
+  placeRecoveries,
+  type Recovery,
+  releaseHolds,
+  toRecoveryHold,
+} from "../volumes/holds.ts";
+import {
+  type Claim,
+  formatClaim,
+  parseClaim,
+  STORAGE_CLASS,
+} from "../../../manifests/platform/storage/layout.ts";
+import { isSameClaim } from "../../volumes/names.ts";
+import { parseHeldClaim, type VolumeRestore } from "../volumes/restore-plan.ts";
+import { findDatabase } from "../volumes/selection.ts";
+import type { VolumeAccess } from "../volumes/stop-workloads.ts";
+import type { Effect } from "../../infrastructure/effects.ts";
+import { notRestoredError } from "./recover-claims.ts";
+import { recoverGroup } from "./recover-group.ts";
+import type { RecoveryRun } from "./recovery-run.ts";
+import { listOverwrites, toRestoreEffect } from "./restore-effects.ts";
+import { mergeClaims } from "./saved-claims.ts";
+
+export interface ClaimRequest {
+  readonly source: Copy;
+  /** All volumes of its backup. */
+  readonly held: readonly Copy[];
+  /** If castle has chosen the backup: the claims that have a newer one. */
+  readonly outdated: readonly string[];
+  /** The backup's path or address, and the claims that it has saved. */
+  readonly backup: string;
+  readonly definitions: readonly SavedClaim[];
+  /** NAMESPACE/CLAIM, or CLAIM in the same namespace. */
+  readonly as?: string | undefined;
+  readonly class?: string | undefined;
+}
+
+export interface ClaimRestore {
+  readonly claim: Claim;
+  /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
+  readonly recoveries: readonly Recovery[];
+  readonly effects: readonly Effect[];
+  readonly notes: readonly string[];
+  /** The claim exists, and may have data. */
+  readonly replaced: boolean;
+}
+
+/** Plans a restore through the claim, for a volume of any class. @throws CastleError command/usage, volume/not-found */
+export async function planClaimRestore(
+  { api, signal }: VolumeAccess,
+  request: ClaimRequest,
+): Promise<ClaimRestore> {
+  const { source, backup, definitions, class: storageClass } = request;
+  const claim = parseTarget(request);
+  if (storageClass !== undefined) await assertClassExists(api, storageClass, signal);
+  // An interrupted run may have deleted claims that still have a hold.
+  const waiting = (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved);
+  const live = mergeClaims(await readDefinitions(api, signal), waiting).map((one) =>
+    addNode(one, request.held),
+  );
+  const original = [...live, ...definitions].find((one) => nameSaved(one) === source.claim);
+  const database =
+    formatClaim(claim) === source.claim && original !== undefined && findDatabase(original.claim.metadata);
+  const select = (all: readonly SavedClaim[]) =>
+    all.filter((one) =>
+      database ? findDatabase(one.claim.metadata) === database : nameSaved(one) === formatClaim(claim),
+    );
+  const existing = select(live);
+  const [first] = existing;
+  if (
+    first !== undefined &&
+    formatClaim(claim) !== source.claim &&
+    findDatabase(first.claim.metadata) !== undefined
+  )
+    throw new CastleError("command/usage", {
+      message: `--as ${formatClaim(claim)}: that claim belongs to a CloudNativePG cluster`,
+      hint: "choose another name",
+    });
+  const targets = [existing, select(definitions)].find(({ length }) => length > 0) ?? [
+    defineCopy(claim, source, original),
+  ];
+  const recoveries = targets.map((saved): Recovery => {
+    const copy = database ? findCopy(request.held, saved) : source;
+    if (copy === undefined)
+      throw new CastleError("volume/not-found", {
+        message: `The backup has the files of the database ${database}, but not those of its claim ${nameSaved(saved)}`,
+        hint: "choose another backup with --from, or remove that instance first",
+      });
+    const common = {
+      backup,
+      source: copy.claim,
+      snapshot: copy.snapshot,
+      overwrites: existing.length > 0,
+      isLost: true,
+    };
+    // The class castle finds a volume by the claim's name, so it has no other one to offer.
+    if (storageClass === undefined || (storageClass === STORAGE_CLASS && saved.place === "data-disk"))
+      return { ...common, saved };
+    return {
+      ...common,
+      saved: renewDefinition(saved, storageClass),
+      replaces: saved.claim.spec.volumeName ?? "",
+    };
+  });
+  for (const { saved } of recoveries) {
+    if (saved.claim.spec.volumeName === undefined)
+      await assertClassExists(api, saved.claim.spec.storageClassName ?? "", signal);
+  }
+  const overlapping = listOverlapping(live, storageClass === undefined ? targets : [])
+    .filter((one) => targets.every((target) => nameSaved(target) !== nameSaved(one)))
+    .map((saved) => planOverlapping(request, saved, formatClaim(claim) === source.claim ? existing : []));
+  const all = [...recoveries, ...overlapping];
+  await assertNodesReady({ api, signal }, all, storageClass === undefined ? existing : []);
+  await assertWebhooksRespond(
+    api,
+    all.map(({ saved }) => saved.claim.metadata),
+    signal,
+  );
+  const notes = storageClass === undefined ? await describeKeptFolders({ api, signal }, existing, all) : [];
+  if (existing.length === 0 && recoveries.some(({ saved }) => saved.volume !== undefined))
+    notes.push(
+      `If ${formatClaim(claim)} gets its former volume back, and that still has data, castle keeps the data and restores nothing.`,
+    );
+  const archive = targets[0]?.walArchive;
+  if (database && archive !== undefined) notes.push(describeNewTimeline(database, archive));
+  return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
+}
+
+/** A node that is down neither stops its pods nor mounts its volumes. @param mounted the claims that keep their volumes */
+async function assertNodesReady(
+  { api, signal }: Omit<VolumeAccess, "report">,
+  recoveries: readonly Recovery[],
+  mounted: readonly SavedClaim[],
+): Promise<void> {
+  const down = (await list(api, Nodes, { signal }))
+    .filter((node) => !isReady(node))
+    .map(({ metadata }) => metadata.name);
+  if (down.length === 0) return;
+  const pods = await list(api, Pods, { fieldSelector: UNFINISHED, signal });
+  for (const { saved } of recoveries) {
+    const { namespace, name } = saved.claim.metadata;
+    const users = pods.filter(
+      (pod) => pod.metadata.namespace === namespace && listClaimNames(pod.spec).includes(name),
+    );
+    const nodes = [
+      ...users.map(({ spec }) => spec.nodeName),
+      ...(mounted.includes(saved) ? [saved.node] : []),
+    ];
+    const node = nodes.find((one) => one !== undefined && down.includes(one));
+    if (node !== undefined)
+      throw new CastleError("volume/unreachable", {
+        message: `${nameSaved(saved)} is used on ${node}, which is not Ready`,
+        hint: "castle status shows which machines are on, and castle up starts what is missing",
+        details: { node },
+      });
+  }
+}
+
+/** A `hostPath` volume without a node affinity and without a pod is where its backup was read. */
+function addNode(saved: SavedClaim, held: readonly Copy[]): SavedClaim {
+  const isOnNode = saved.volume !== undefined && saved.place !== "external";
+  return isOnNode ? { ...saved, node: saved.node ?? findCopy(held, saved)?.node } : saved;
+}
+
+/** Names the folders of other volumes, such as released ones, that a restore leaves as they are. */
+async function describeKeptFolders(
+  { api, signal }: Omit<VolumeAccess, "report">,
+  targets: readonly SavedClaim[],
+  recoveries: readonly Recovery[],
+): Promise<string[]> {
+  const restored = new Set(
+    recoveries.flatMap(({ saved, snapshot }) => (snapshot === undefined ? [] : nameSaved(saved))),
+  );
+  const notes: string[] = [];
+  for (const saved of targets) {
+    const volume = await readBoundVolume({ api, signal }, saved.claim.metadata);
+    const nested =
+      volume === undefined ? [] : await listNestedFolders(api, { volume, node: saved.node }, signal);
+    for (const { claim, folder } of nested.filter((one) => !restored.has(one.claim)))
+      notes.push(
+        `The folder ${folder} of ${nameSaved(saved)} belongs to another volume (${claim}). If it has files, it keeps them.`,
+      );
+  }
+  return notes;
+}
+
+/**
+ * The files of a claim inside an overwritten one are part of its data, so the same backup supplies both. Any other claim
+ * keeps its files, and only its pods stop. So does one with a newer backup, and a database, which is restored only by its own name.
+ */
+function planOverlapping(
+  { backup, held, outdated }: ClaimRequest,
+  saved: SavedClaim,
+  overwritten: readonly SavedClaim[],
+): Recovery {
+  const isInside =
+    !outdated.includes(nameSaved(saved)) &&
+    overwritten.some((outer) => findNesting(outer, saved) !== undefined);
+  const copy =
+    isInside && findDatabase(saved.claim.metadata) === undefined ? findCopy(held, saved) : undefined;
+  return copy === undefined
+    ? { saved }
+    : { saved, backup, source: copy.claim, snapshot: copy.snapshot, overwrites: true };
+}
+
+function listEffects({ backup, held }: ClaimRequest, recoveries: readonly Recovery[]): readonly Effect[] {
+  return [
+    ...listOverwrites(recoveries),
+    ...recoveries.flatMap(({ saved, snapshot, overwrites }): Effect[] => {
+      const [claim, copy] = [nameSaved(saved), held.find((one) => one.snapshot === snapshot)];
+      if (copy === undefined) return [{ kind: "check-volume", claim }];
+      const restore = toRestoreEffect(claim, copy, backup, { ifEmpty: false });
+      return overwrites === true ? [restore] : [{ kind: "write-volume", claim }, restore];
+    }),
+  ];
+}
+
+function parseTarget({ source, as: name = source.claim }: ClaimRequest): Claim {
+  const claim = parseClaim(name.includes("/") ? name : `${parseHeldClaim(source).namespace}/${name}`);
+  if (claim !== undefined) return claim;
+  throw new CastleError("command/usage", {
+    message: `--as ${JSON.stringify(name)} is not the name of a claim`,
+    hint: "use NAMESPACE/CLAIM or CLAIM, with lowercase letters, digits and hyphens",
+  });
+}
+
+async function assertClassExists(api: Api, name: string, signal: AbortSignal): Promise<void> {
+  const names = (await list(api, StorageClasses, { signal })).map(({ metadata }) => metadata.name);
+  if (names.includes(name)) return;
+  throw new CastleError("volume/not-found", {
+    message:
+      name === ""
+        ? "The claim has no storage class that could create a volume"
+        : `The cluster has no storage class ${JSON.stringify(name)}`,
+    hint:
+      names.length === 0
+        ? "install a storage driver, or add storage to castle.yaml"
+        : `--class accepts ${names.join(", ")}`,
+  });
+}
+
+const GIB = 1024 ** 3;
+
+/** Without the original's labels, with which Helm, Flux or an operator would take it for their own. */
+function defineCopy(claim: Claim, source: HeldVolume, original: SavedClaim | undefined): SavedClaim {
+  const spec = original?.claim.spec;
+  // The size that a folder's claim declares is not enforced.
+  const isEnforced = spec !== undefined && original?.volume === undefined && original?.place === undefined;
+  const resources = isEnforced
+    ? spec["resources"]
+    : { requests: { storage: `${Math.ceil((1.25 * source.bytes + 1) / GIB)}Gi` } };
+  const storageClassName = spec?.storageClassName ?? source.source?.storageClass ?? STORAGE_CLASS;
+  const none = { labels: {}, annotations: {} };
+  return {
+    namespace: none,
+    claim: {
+      metadata: { ...claim, ...none },
+      spec: { storageClassName, resources, accessModes: ["ReadWriteOnce"] },
+    },
+  };
+}
+
+const CLEANUP_TIMEOUT_MS = 15_000;
+
+/** If this fails before it has changed a volume, the pods start again. Otherwise they wait for the next run, or `castle up`. */
+export async function restoreClaim(
+  run: RecoveryRun,
+  api: KubernetesApi,
+  plan: ClaimRestore,
+): Promise<VolumeRestore> {
+  const { recovery, signal } = run;
+  const earlier = await listRecoveries(api, signal);
+  const findEarlier = ({ saved }: Recovery) =>
+    earlier.find(({ claim }) => isSameClaim(claim, saved.claim.metadata))?.recovery;
+  // An overlapping claim that is waiting for its own data keeps waiting.
+  const recoveries = plan.recoveries
+    .filter((one) => one.snapshot !== undefined || findEarlier(one) === undefined)
+    .map((one) => ({ ...one, pods: findEarlier(one)?.pods, isSwapping: findEarlier(one)?.isSwapping }));
+  const holds = recoveries.map(toRecoveryHold);
+  let isUntouched = plan.replaced && recoveries.every((one) => findEarlier(one) === undefined);
+  const pods = new TemporaryPods({ api, signal }, "restore");
+  const onSwap = () => void (isUntouched = false);
+  const session = {
+    ...run,
+    api,
+    pods,
+    findCopy: known(recovery).findCopy,
+    bystanders: recoveries.flatMap(({ saved, snapshot }) => (snapshot === undefined ? nameSaved(saved) : [])),
+    isGivenUp: () => false,
+    stuckClasses: new Set<string>(),
+    onSwap,
+  };
+  const results = await placeRecoveries(api, recoveries, signal)
+    .then(() => pods.during(() => recoverGroup(session, holds)))
+    .catch(async (error: unknown) => {
+      if (!isUntouched) throw isFailure(error) ? notRestoredError(holds, error) : error;
+      await releaseHolds(api, holds, AbortSignal.timeout(CLEANUP_TIMEOUT_MS));
+      if (!isFailure(error)) throw error;
+      throw new CastleError(error.code, {
+        message: `${formatClaim(plan.claim)} keeps its data. ${error.message}`,
+        hint:
+          error.hint ??
+          `fix the cause, or use a new volume: castle volumes restore ${plan.recoveries[0]?.source} --class CLASS`,
+        cause: error,
+      });
+    });
+  recovery?.results.push(...results);
+  const result = results.find(({ claim }) => isSameClaim(claim, plan.claim)) ?? results[0];
+  if (result !== undefined && result.action !== "kept") return result;
+  throw new CastleError("volume/in-use", {
+    message: `${formatClaim(plan.claim)} was created, but its volume already has data, which was kept`,
+    hint: "to replace that data, run the same command again",
+  });
+}

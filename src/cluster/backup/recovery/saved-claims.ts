@@ -1,0 +1,217 @@
+import { z } from "zod";
+import { type SavedClaim, savedClaimShape } from "../files/contents.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import { pauseRemediation } from "../../../clients/flux/remediation.ts";
+import { runStep } from "../../../support/journal/step.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { Namespaces } from "../../../clients/kubernetes/model/core.ts";
+import { formatId } from "../../../clients/kubernetes/model/meta.ts";
+import { type Api, find, list } from "../../../clients/kubernetes/model/read.ts";
+import { PersistentVolumeClaims } from "../../../clients/kubernetes/model/storage.ts";
+import { patchObject } from "../../../clients/kubernetes/model/write.ts";
+import { getAt } from "../../../spec/config-tree.ts";
+import { parseJson } from "../../../support/json.ts";
+import { Secret } from "../../../support/secret.ts";
+import { protectFromPruning } from "../volumes/claims/argo.ts";
+import { backsUpVolumes, type Copies } from "../volumes/claims/copies.ts";
+import { createClaim, detachDefinition, nameSaved, readDefinitions } from "../volumes/claims/definitions.ts";
+import { listOverlapping } from "../volumes/claims/overlap.ts";
+import { isOnDataDisk, readClusterUid } from "../../volumes/foreign.ts";
+import { listRecoveries, placeRecoveries } from "../volumes/holds.ts";
+import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
+import { findDatabase, lacksHolds, surveyClaims } from "../volumes/selection.ts";
+import { requireAgreement } from "../../infrastructure/agreement.ts";
+import type { CastleRun } from "../../infrastructure/castle-run.ts";
+import { findRestore } from "../../infrastructure/effects.ts";
+import type { RecoveryRun } from "./recovery-run.ts";
+import { toRecovery } from "./restore-effects.ts";
+
+const savedShape = z.object({
+  /** The UID of the cluster that has these claims. */
+  cluster: z.string().optional(),
+  /** Set if they were read just before a wipe. A claim that only an older backup has was deleted on purpose. */
+  wiped: z.string().optional(),
+  claims: z.array(savedClaimShape),
+});
+type Saved = z.infer<typeof savedShape>;
+type StoreRun = Pick<CastleRun, "castle" | "effects" | "store" | "signal">;
+
+/** On castle's namespace, for checkouts whose store does not know yet that this cluster has its claims. */
+const RECREATED = "castle.dev/claims-recreated";
+
+/** Its data may outlive the cluster, but a claim that an operator or a provisioner creates would not find it. */
+function maySurvive({ claim, place }: SavedClaim): boolean {
+  return place === "user-volume" || (place !== undefined && findDatabase(claim.metadata) !== undefined);
+}
+
+/** Saves the claims that a new cluster needs before its applications. @param wiped the time, if a wipe follows */
+export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date): Promise<void> {
+  const { castle, signal } = run;
+  const [saved, definitions] = await Promise.all([readSaved(run), readDefinitions(api, signal)]);
+  // That there were no claims matters too, if the next cluster cannot read the backups.
+  const isNeeded =
+    saved.cluster !== undefined ||
+    (wiped !== undefined && (await run.store.get("volumes-key")) !== undefined);
+  if ((definitions.length === 0 && !isNeeded) || (await lacksHolds(api, signal))) return;
+  const selected = new Set(
+    (await surveyClaims(api, castle.backup?.volumes, signal)).flatMap((one) =>
+      one.choice === "included" && !isOnDataDisk(one) ? one.claim : [],
+    ),
+  );
+  // The backups may have more claims than this checkout selects.
+  const complete = castle.backup?.volumes && wiped?.toISOString();
+  const needed = definitions.filter(
+    (one) =>
+      maySurvive(one) ||
+      selected.has(nameSaved(one)) ||
+      (wiped !== undefined && findRestore(run.effects ?? [], nameSaved(one)) !== undefined) ||
+      (complete !== undefined && isNeeded && mayHaveCopy(one)),
+  );
+  const claims = mergeClaims(
+    (await listRecoveries(api, signal)).map(({ recovery }) => recovery.saved),
+    [...needed, ...listOverlapping(definitions, needed)],
+  ).map(detachDefinition);
+  if (claims.length === 0 && !isNeeded) return;
+  const cluster = await readClusterUid(api, signal);
+  const isWaiting = (saved.cluster ?? cluster) !== cluster && !(await hasClaims(api, signal));
+  await writeSaved(
+    run,
+    isWaiting
+      ? { ...saved, claims: mergeClaims(claims, saved.claims) }
+      : { cluster, wiped: complete, claims },
+  );
+}
+
+function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean {
+  const isEphemeral = metadata.ownerReferences?.some((owner) => getAt(owner, "kind") === "Pod") === true;
+  return (
+    place !== "data-disk" && spec.volumeName !== undefined && spec["volumeMode"] !== "Block" && !isEphemeral
+  );
+}
+
+/** Before the wipe of a cluster that does not respond, so that a later run does not take the next one's claims for all. */
+export async function markClaimsUnknown(run: StoreRun): Promise<void> {
+  if (run.castle.backup?.volumes !== undefined && (await run.store.get("volumes-key")) !== undefined)
+    await writeSaved(run, { cluster: "unknown", ...(await readSaved(run)) });
+}
+
+/** The first list wins. */
+export function mergeClaims(first: readonly SavedClaim[], second: readonly SavedClaim[]): SavedClaim[] {
+  return [...new Map([...second, ...first].map((one) => [nameSaved(one), one])).values()];
+}
+
+async function hasClaims(api: Api, signal: AbortSignal): Promise<boolean> {
+  return (
+    (await find(api, Namespaces, { name: STORAGE_NAMESPACE, signal }))?.metadata.annotations[RECREATED] !==
+    undefined
+  );
+}
+
+/** In a new etcd, creates the saved claims with holds. Has to run before anything else creates claims or pods. */
+export async function recreateClaims(run: RecoveryRun, api: KubernetesApi, isEmpty: boolean): Promise<void> {
+  const { castle, report, signal } = run;
+  const saved = await readSaved(run);
+  // The backups may have claims although this checkout selects none.
+  const mayLackClaims = isEmpty || saved.cluster !== undefined || backsUpVolumes(castle);
+  if (run.recovery === undefined || !mayLackClaims) return;
+  const cluster = await readClusterUid(api, signal);
+  if (saved.cluster === cluster) return;
+  const pending = { cluster: "unknown", ...saved };
+  const isNew = run.snapshot === undefined && !(await hasClaims(api, signal));
+  const claims = isNew ? await listDueClaims(run, api, isEmpty ? pending : saved, cluster) : [];
+  if (claims.length > 0) {
+    await runStep(report, { id: "claims", title: "Claims created before their applications" }, async () => {
+      await writeSaved(run, { ...pending, claims: mergeClaims(claims, saved.claims) });
+      const backup = await run.recovery?.openCopies().catch(ignoreFailure);
+      const created = claims.map(protectFromPruning);
+      await pauseRemediation(api, signal, { isNewCluster: true });
+      // Without backups of volumes, a storage server is trusted to have its data.
+      const held = created.filter(
+        ({ place }) => place !== "external" || backup !== undefined || backsUpVolumes(castle),
+      );
+      await placeRecoveries(
+        api,
+        held.map((one) => toRecovery(one, run.effects ?? [])),
+        signal,
+      );
+      for (const one of created) await createClaim(api, one, signal);
+      const marker = { metadata: { annotations: { [RECREATED]: "true" } } };
+      await patchObject(api, Namespaces, { name: STORAGE_NAMESPACE, signal }, marker);
+      return { detail: claims.map(nameSaved).join(", ") };
+    });
+  }
+  if (claims.length > 0 || (await readSaved(run)).cluster !== undefined)
+    await writeSaved(run, { cluster, claims: mergeClaims(claims, saved.claims) });
+}
+
+async function listDueClaims(
+  run: RecoveryRun,
+  api: Api,
+  saved: Saved,
+  cluster: string,
+): Promise<readonly SavedClaim[]> {
+  const { castle, signal } = run;
+  const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);
+  if (saved.cluster === undefined && present.length > 0) return [];
+  const backup = await run.recovery?.openCopies().catch(async (error: unknown) => {
+    if (!isFailure(error)) throw error;
+    const what = `start applications without knowing which claims have their data in a backup: ${error.message}`;
+    if (saved.wiped === undefined && castle.backup?.volumes !== undefined && saved.cluster !== undefined) {
+      // The next run has to ask again, although it finds etcd running.
+      await writeSaved(run, saved);
+      await requireAgreement(run, what, error.hint ?? "castle backup list");
+    }
+    return undefined;
+  });
+  if (backup?.cluster === cluster) return [];
+  const known = addBackupClaims(saved, backup).filter((one) => !present.includes(nameSaved(one)));
+  const waiting = (await run.recovery?.selectWaiting(known)) ?? [];
+  return known.filter(
+    (one) =>
+      maySurvive(one) ||
+      waiting.includes(nameSaved(one)) ||
+      findRestore(run.effects ?? [], nameSaved(one)) !== undefined,
+  );
+}
+
+/** The claims that a new etcd would get if they have data somewhere. */
+export async function listAwaitedClaims(
+  run: Pick<CastleRun, "store">,
+  backup: Copies | undefined,
+): Promise<readonly SavedClaim[]> {
+  return addBackupClaims(await readSaved(run), backup);
+}
+
+/** Set if the running etcd has not been given the saved claims yet, for example after an interrupted rebuild. */
+export async function findEtcdWithoutClaims(run: StoreRun, api: Api) {
+  const { castle, store, signal } = run;
+  const saved = await readSaved(run);
+  const isUnsaved = saved.cluster === undefined;
+  if (isUnsaved && (!backsUpVolumes(castle) || (await store.get("volumes-key")) === undefined))
+    return undefined;
+  const cluster = await readClusterUid(api, signal);
+  if (cluster === saved.cluster || (await hasClaims(api, signal))) return undefined;
+  const present = (await list(api, PersistentVolumeClaims, { signal })).map(formatId);
+  return isUnsaved && present.length > 0 ? undefined : { cluster, present };
+}
+
+function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefined): readonly SavedClaim[] {
+  return backup === undefined || wiped > backup.taken ? claims : mergeClaims(backup.definitions, claims);
+}
+
+async function readSaved({ store }: Pick<CastleRun, "store">): Promise<Saved> {
+  const secret = await store.get("saved-claims");
+  const saved = secret === undefined ? { claims: [] } : savedShape.safeParse(parseJson(secret.reveal())).data;
+  if (saved !== undefined) return saved;
+  throw new CastleError("secrets/unreadable", {
+    message: `saved-claims in ${store.description} is not a list of claims`,
+    hint: "restore its previous value, or delete it there",
+  });
+}
+
+async function writeSaved({ store }: StoreRun, saved: Saved): Promise<void> {
+  const text = JSON.stringify(savedShape.parse(saved));
+  if ((await store.get("saved-claims"))?.reveal() !== text)
+    await store.put({ "saved-claims": new Secret(text) });
+}

@@ -1,0 +1,183 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { lstat, readdir } from "node:fs/promises";
+import { posix } from "node:path";
+import type { HeldVolume } from "./files/contents.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import { runStep } from "../../support/journal/step.ts";
+import { formatBytes } from "../../support/format.ts";
+import { interruptible } from "../../support/interruptible.ts";
+import { openScratch } from "../../support/scratch-folder.ts";
+import { damagedRepositoryError, resticEnvironment, type VolumeRepository } from "./volumes/repository.ts";
+import { watchOutput } from "./volumes/restic.ts";
+import { buildRestoreArguments } from "./volumes/restore-source.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { volumePath } from "../../manifests/platform/storage/layout.ts";
+import { parseHeldClaim } from "./volumes/restore-plan.ts";
+import { createTarCounter } from "./count-tar.ts";
+
+export interface VolumesVerification {
+  /** The claims whose data is intact. */
+  readonly same: readonly string[];
+  readonly failed: readonly { readonly claim: string; readonly reason: string }[];
+}
+
+export interface LocalRestic extends Pick<CastleRun, "report" | "signal"> {
+  readonly repository: VolumeRepository;
+  readonly restic: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** The ID of the step that shows the progress. */
+  readonly step?: string;
+}
+
+interface VerificationRun extends LocalRestic {
+  /** Needs room for the largest volume, and root on Linux. Undefined: the files are read, but not written. */
+  readonly folder: string | undefined;
+}
+
+const STEP_ID = "prove-volumes";
+const EXIT_TIMEOUT_MS = 10_000;
+const PROGRESS_BYTES = 64 * 1024 ** 2;
+
+/**
+ * Restores or reads one volume after the other on this machine. restic compares each file with the hashes that were taken
+ * from the original.
+ * @throws CastleError backup/place, command/disk-full and others that say nothing about the backup
+ */
+export async function verifyVolumes(
+  run: VerificationRun,
+  held: readonly HeldVolume[],
+): Promise<VolumesVerification> {
+  const same: string[] = [];
+  const failed: VolumesVerification["failed"][number][] = [];
+  const title = `Volumes ${run.folder === undefined ? "read" : "restored"} and compared`;
+  await runStep(run.report, { id: STEP_ID, title }, async () => {
+    for (const volume of held) {
+      const reason = await findDifference(run, volume);
+      if (reason === undefined) same.push(volume.claim);
+      else failed.push({ claim: volume.claim, reason });
+    }
+    return { detail: `${same.length} identical, ${failed.length} different`, incomplete: failed.length > 0 };
+  });
+  return { same, failed };
+}
+
+async function findDifference(run: VerificationRun, volume: HeldVolume): Promise<string | undefined> {
+  try {
+    const { files, bytes } = await (run.folder === undefined
+      ? readFiles(run, volume)
+      : restoreFiles(run, volume));
+    if (files === volume.files && bytes === volume.bytes) return undefined;
+    return `it has ${files} readable files with ${bytes} bytes instead of ${volume.files} with ${volume.bytes}`;
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    if (error.code === "backup/damaged") return error.message;
+    const lost = /Load\(<data\/(\w+)>.*no such file or directory/.exec(error.message)?.[1];
+    if (lost !== undefined) return damagedRepositoryError(run.repository, `pack ${lost} is missing`).message;
+    throw error;
+  }
+}
+
+/**
+ * Only root on Linux can create every name, mode and kind of file. The files have to be counted, because `restic dump`
+ * succeeds if a damaged folder ends its archive early.
+ */
+async function readFiles(run: VerificationRun, volume: HeldVolume) {
+  const { write, total } = createTarCounter();
+  const parent = `${volume.snapshot}:${posix.dirname(volumePath(parseHeldClaim(volume)))}`;
+  let done = 0;
+  await runLocalRestic(run, volume, ["dump", parent, "/", "--no-lock"], (chunk) => {
+    write(chunk);
+    done += chunk.length;
+    if (done % PROGRESS_BYTES < chunk.length) reportProgress(run, volume, Math.min(done, total.bytes));
+  });
+  return total;
+}
+
+async function restoreFiles(run: VerificationRun, volume: HeldVolume) {
+  const scratch = await openScratch("proof", run.folder);
+  try {
+    await runLocalRestic(run, volume, [...buildRestoreArguments(volume, scratch.path), "--verify"]);
+    return await countFiles(Buffer.from(scratch.path));
+  } catch (error) {
+    if (!isFailure(error) || error.code !== "command/disk-full") throw error;
+    throw new CastleError(error.code, {
+      message: `The backup is stored but not verified: ${run.folder} does not have enough space for ${volume.claim} (${formatBytes(volume.bytes)})`,
+      hint: "free some space there, then run the command again; castle backup verify --no-lab needs none, and castle upgrade also accepts --no-verify",
+    });
+  } finally {
+    await scratch.remove();
+  }
+}
+
+function reportProgress(
+  { report, step = STEP_ID }: LocalRestic,
+  { claim, bytes }: HeldVolume,
+  done: number,
+): void {
+  report({
+    type: "progress",
+    id: step,
+    message: `${claim}: ${formatBytes(done)} of ${formatBytes(bytes)}`,
+  });
+}
+
+/**
+ * @param volume the one that is read; undefined for work on the repository
+ * @returns the JSON values that restic printed
+ */
+export async function runLocalRestic(
+  run: LocalRestic,
+  volume: HeldVolume | undefined,
+  args: readonly string[],
+  onStdout?: (chunk: Buffer) => void,
+): Promise<readonly unknown[]> {
+  const { repository, restic, env, signal } = run;
+  const onProgress = (done: number) => volume && reportProgress(run, volume, done);
+  const failure = new AbortController();
+  const output = watchOutput({ repository, onProgress }, failure);
+  const variables = [
+    // The user's own settings may name another repository or password.
+    ...Object.entries(env).filter(([name]) => !name.startsWith("RESTIC_")),
+    ...Object.entries(resticEnvironment(repository)).map(([name, value]) => [
+      name,
+      typeof value === "string" ? value : value.reveal(),
+    ]),
+  ];
+  // A cache could hide damage.
+  const flags = ["--json", "--no-cache", "--stuck-request-timeout=1m"];
+  const child = spawn(restic, [...args, ...flags], {
+    env: { ...Object.fromEntries(variables), RESTIC_PROGRESS_FPS: "2" },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  child.stdout.on("data", onStdout ?? output.write);
+  child.stderr.on("data", output.write);
+  const closed = once(child, "close");
+  try {
+    await interruptible(
+      signal,
+      Promise.race([closed, once(AbortSignal.any([signal, failure.signal]), "abort")]),
+    );
+    if (child.exitCode !== 0) throw output.toError(child.exitCode ?? undefined);
+    return output.messages;
+  } finally {
+    // After SIGINT, restic removes its lock.
+    child.kill(volume === undefined ? "SIGINT" : "SIGKILL");
+    const timer = setTimeout(() => child.kill("SIGKILL"), EXIT_TIMEOUT_MS);
+    await closed.finally(() => clearTimeout(timer));
+  }
+}
+
+/** Paths are bytes, because a file's name need not be valid UTF-8. */
+async function countFiles(folder: Buffer, total = { files: 0, bytes: 0 }): Promise<typeof total> {
+  for (const name of await readdir(folder, { encoding: "buffer" })) {
+    const path = Buffer.concat([folder, Buffer.from("/"), name]);
+    const stats = await lstat(path);
+    if (stats.isDirectory()) await countFiles(path, total);
+    if (!stats.isFile()) continue;
+    total.files += 1;
+    total.bytes += stats.size;
+  }
+  return total;
+}

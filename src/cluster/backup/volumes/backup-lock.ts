@@ -1,0 +1,94 @@
+import { randomUUID } from "node:crypto";
+import { createInterface } from "node:readline";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import type { Exec } from "../../../clients/kubernetes/pod-exec.ts";
+import { abortAfter } from "../../../support/abort-after.ts";
+import { tryPoll } from "../../../support/poll.ts";
+import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
+import { assertSucceeded, openInMover, runInMover } from "../../volumes/mover.ts";
+
+export interface LockedDisks {
+  readonly disks: readonly {
+    readonly node: string;
+    readonly disk: string;
+    readonly restored: readonly string[];
+  }[];
+  readonly unreachable: readonly { readonly node: string; readonly reason: string }[];
+  release(): void;
+}
+
+const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
+
+/**
+ * Prints the disk's ID and the snapshots that were restored to it, and waits. The ID is the target of a link, which
+ * takes no block and so fits on a full disk.
+ */
+const HOLD = `[ -L disk-id ] || ln -s "$1" disk-id || true; echo $(readlink disk-id || echo "$1") $(ls restored 2>/dev/null); cat`;
+
+/** Lets later backups of this disk take the place of the snapshot. If this fails, the snapshot only stays longer. */
+export async function markRestored(
+  api: KubernetesApi,
+  node: string,
+  snapshot: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const script = 'mkdir -p restored; : >"restored/$1"';
+  await runInMover(api, { node, script, args: [snapshot], signal }).catch(ignoreFailure);
+}
+
+/** Waits until each node's mover runs a command, because a pod's status is stale after a restart. A timeout is no error. */
+export async function waitForMovers(
+  api: KubernetesApi,
+  nodes: readonly string[],
+  { timeout, signal }: { readonly timeout: number; readonly signal: AbortSignal },
+): Promise<void> {
+  const until = abortAfter(signal, timeout);
+  const check = (node: string) =>
+    runInMover(api, { node, script: "true", signal: until }).catch(ignoreFailure);
+  const waiting = { interval: 1_000, timeout, signal: until };
+  await Promise.allSettled(nodes.map((node) => tryPoll(() => check(node), waiting)));
+}
+
+/**
+ * Excludes other backups, whose hooks and pruning would interfere. A lock ends with its connection.
+ * @throws CastleError backup/locked
+ */
+export async function lockDisks(
+  api: KubernetesApi,
+  nodes: readonly string[],
+  signal: AbortSignal,
+): Promise<LockedDisks> {
+  const held: Exec[] = [];
+  const release = () => held.forEach((exec) => exec.close());
+  const disks = [];
+  const unreachable = [];
+  // Always in the same order, so that one of two backups gets all locks.
+  for (const node of nodes.toSorted()) {
+    try {
+      const exec = await openInMover(api, { node, script: HOLD, args: [randomUUID()], lock: LOCK, signal });
+      held.push(exec);
+      const line = await createInterface({ input: exec.stdout })[Symbol.asyncIterator]().next();
+      if (line.done === true) assertSucceeded(node, await exec.finished);
+      else {
+        const [disk = "", ...restored] = line.value.split(" ");
+        disks.push({ node, disk, restored });
+      }
+    } catch (error) {
+      if (!isFailure(error) || error.code === "volume/busy") {
+        release();
+        throw isFailure(error) ? lockedError() : error;
+      }
+      unreachable.push({ node, reason: error.message });
+    }
+  }
+  return { disks, unreachable, release };
+}
+
+export function lockedError(): CastleError {
+  return new CastleError("backup/locked", {
+    message: "Another backup of this cluster is running",
+    hint: `run the command again when it has finished; kubectl -n ${STORAGE_NAMESPACE} get jobs shows a scheduled one`,
+  });
+}

@@ -1,0 +1,52 @@
+import { Nodes } from "../../../../clients/kubernetes/model/core.ts";
+import { type Api, get } from "../../../../clients/kubernetes/model/read.ts";
+import {
+  type PersistentVolumeClaim,
+  PersistentVolumeClaims,
+} from "../../../../clients/kubernetes/model/storage.ts";
+import { patchObject } from "../../../../clients/kubernetes/model/write.ts";
+import { sha256 } from "../../../../support/sha256.ts";
+import type { Mounted } from "./mounts.ts";
+
+/**
+ * On a claim that castle has found with data, or has restored: "DISK" or "DISK SNAPSHOT". A claim outlives its data, for
+ * example when its node is replaced, so the snapshot counts only for that disk.
+ */
+const CHECKED = "castle.dev/checked";
+/** The annotation of 0.5.0 for a restored claim. */
+const RESTORED = "castle.dev/restored";
+
+/** Changes if the claim may have started empty, so that retention keeps its last backup from before. */
+export async function identifyData(
+  api: Api,
+  { volume, mountPoint, node }: Mounted,
+  signal: AbortSignal,
+): Promise<string> {
+  const { metadata, spec } = volume;
+  const machine = mountPoint && (await get(api, Nodes, { name: node, signal })).status.nodeInfo.machineID;
+  return sha256(JSON.stringify([metadata.name, spec.csi?.volumeHandle, spec.nfs, mountPoint, machine])).slice(
+    0,
+    32,
+  );
+}
+
+/** @param snapshot the one that was restored to the volume, if any */
+export async function markChecked(
+  api: Api,
+  mounted: Mounted,
+  snapshot: string | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const annotations = { [CHECKED]: `${await identifyData(api, mounted, signal)} ${snapshot ?? ""}`.trim() };
+  await patchObject(api, PersistentVolumeClaims, { ...mounted.claim, signal }, { metadata: { annotations } });
+}
+
+export function isChecked({ metadata: { annotations } }: PersistentVolumeClaim): boolean {
+  return CHECKED in annotations || RESTORED in annotations;
+}
+
+/** The snapshot that castle has restored to the claim on this disk. */
+export function findRestoredSnapshot({ metadata }: PersistentVolumeClaim, disk: string): string | undefined {
+  const [marked, snapshot] = (metadata.annotations[CHECKED] ?? "").split(" ");
+  return marked === disk ? snapshot : undefined;
+}

@@ -1,0 +1,260 @@
+import type { StoredCopy } from "../../files/copies.ts";
+import { CastleError } from "../../../../support/errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../../../support/errors/failure.ts";
+import { runStep } from "../../../../support/journal/step.ts";
+import { formatBytes } from "../../../../support/format.ts";
+import { formatClaim, volumePath } from "../../../../manifests/platform/storage/layout.ts";
+import type { VolumeRepository } from "../repository.ts";
+import { runRestic } from "../restic.ts";
+import { parseHeldClaim } from "../restore-plan.ts";
+import { buildRestoreArguments } from "../restore-source.ts";
+import { isFileShare } from "../selection.ts";
+import type { VolumeAccess } from "../stop-workloads.ts";
+import { asUser, findShareUser, type Mounted, runOnVolume, whileResponding } from "./mounts.ts";
+import { buildNewTimeline } from "./new-timeline.ts";
+import { listNestedFolders, type NestedFolder } from "./overlap.ts";
+
+/** The entries of a volume's top folder that are not the application's. */
+export const RESERVED = [
+  "lost+found",
+  ".castle-incoming",
+  ".castle-complete",
+  ".castle-placing",
+  ".castle-replaced",
+];
+/** A file server shows its snapshots in these, also in an empty share. */
+const SERVER_FOLDERS = [".zfs", ".snapshot", "#snapshot", "#recycle", "@eaDir"];
+
+export const BASE_BACKUP = "base.tar";
+
+/** These list the folders of other claims that a swap leaves in place, such as ./a/b, and their parents: . and ./a. */
+const [NESTED, PARENTS] = [".castle-incoming/.nested", ".castle-incoming/.parents"];
+const OTHER_ENTRIES = [...RESERVED, ...SERVER_FOLDERS];
+
+/**
+ * A volume's top folder cannot be renamed, so its entries are swapped. The name of the folder with the new data shows
+ * how far that has come, and `settle` continues from there. The folder of another claim may be a mount point or
+ * belong to another user, so `move_around` swaps the other entries of each of its parents. `has_parent` follows no link.
+ */
+export const PRELUDE = `
+cd "$VOLUME"
+escape() { printf %s "$1" | sed 's/[][*?\\\\]/\\\\&/g'; }
+entries() { from=$1; shift; find "$from" -mindepth 1 -maxdepth 1 ${OTHER_ENTRIES.map((name) => `! -name '${name}'`).join(" ")} "$@"; }
+has_entries() { found=$(entries "$@") || exit; [ -n "$found" ]; }
+find_except() {
+  action=$1 top=$2; shift 2
+  for skipped; do set -- "$@" -o -path "$top/$(escape "$skipped")"; shift; done
+  find "$top" '(' ${OTHER_ENTRIES.map((name) => `-path './${name}'`).join(" -o ")} "$@" ')' -prune -o $action
+}
+has_files() { [ -n "$({ find_except '! -type d -print' "$@" || echo unknown; } | head -n 1)" ]; }
+move() {
+  source=$1 target=$2; shift 2
+  [ $(id -u) = 0 ] || entries "$source" "$@" -type d ! -perm -200 -exec sh -c 'chmod u+w "$1" && mv "$1" "$0" && chmod u-w "$0/\${1##*/}"' "$target" {} ';'
+  while has_entries "$source" "$@"; do entries "$source" "$@" -exec sh -c 'mv "$@" "$0"' "$target" {} +; done; sync -f .
+}
+for_parents() {
+  if [ -f ${PARENTS} ]; then while IFS= read -r parent; do "$@"; done <${PARENTS}; else parent=.; "$@"; fi
+}
+has_parent() {
+  [ -d "$1/$parent" ] || return 1
+  actual=$(cd "$1/$parent" && pwd -P) && base=$(cd "$1" && pwd -P) || exit
+  [ "$actual" = "$base\${parent#.}" ]
+}
+move_around() {
+  old=$1 new=$2; set --
+  has_parent "$old" || return 0
+  for list in ${NESTED} ${PARENTS}; do
+    [ ! -f $list ] || while IFS= read -r kept; do
+      [ "\${kept%/*}" != "$parent" ] || set -- "$@" ! -name "$(escape "\${kept##*/}")"
+    done <$list
+  done
+  mkdir -p "$new/$parent"; move "$old/$parent" "$new/$parent" "$@"
+}
+copy_owner() {
+  has_parent "$1" || return 0
+  { chown $(stat -c %u:%g "$1/$parent") "$parent" && chmod $(stat -c %a "$1/$parent") "$parent"; } || [ $(id -u) != 0 ]
+}
+discard() { rm -rf "$1" 2>/dev/null || { chmod -R u+rwx "$1"; rm -rf "$1"; }; }
+settle() {
+  if [ -d .castle-complete ]; then
+    mkdir -p .castle-replaced; for_parents move_around . .castle-replaced; mv .castle-complete .castle-placing; sync -f .
+  fi
+  if [ -d .castle-placing ]; then
+    for_parents move_around .castle-placing .; for_parents copy_owner .castle-placing
+    discard .castle-placing; sync -f .
+  fi
+  discard .castle-replaced; discard .castle-incoming
+}
+`;
+
+const INSPECT = `
+if has_files . "$@"; then echo data; fi
+if has_entries .; then echo entries; fi
+if [ -e pgdata/global/pg_control ]; then echo control; fi
+if [ -L pgdata/pg_wal ]; then echo wal; fi
+if [ -e pgdata/standby.signal ]; then echo standby; fi
+if [ -e pgdata/recovery.signal ]; then echo recovering; fi`;
+
+export interface Content {
+  /** It has files. Empty folders do not count, because mounting another claim may create them. */
+  readonly hasData: boolean;
+  /** It has files or folders. */
+  readonly hasEntries: boolean;
+  /** It has the file that a clone of PostgreSQL gets last. */
+  readonly isDatabase: boolean;
+  /** For PostgreSQL: its write-ahead log is on another volume. */
+  readonly needsWal: boolean;
+  readonly isStandby: boolean;
+  /** For PostgreSQL: it has been restored, and begins a new timeline when it starts. */
+  readonly isRecovering: boolean;
+}
+
+/**
+ * In a writable volume, this first completes or removes what an interrupted restore has left.
+ * @param nested the folders of other claims, which are not this claim's data
+ */
+export async function inspectContent(
+  access: VolumeAccess,
+  mounted: Mounted,
+  nested: readonly NestedFolder[] = [],
+): Promise<Content> {
+  const found = await runOnVolume(
+    access,
+    mounted,
+    `${PRELUDE}${mounted.via.bind.isWritable ? "settle" : ""}${INSPECT}`,
+    nested.map(({ folder }) => folder),
+  );
+  return {
+    hasData: found.includes("data"),
+    hasEntries: found.includes("entries"),
+    isDatabase: found.includes("control"),
+    needsWal: found.includes("wal"),
+    isStandby: found.includes("standby"),
+    isRecovering: found.includes("recovering"),
+  };
+}
+
+/** A file that the application deletes meanwhile is no error. */
+const MEASURE = `{ find_except '-type f -exec stat -c %s {} +' . "$@" || true; } | awk '{ bytes += $1 } END { printf "%d %.0f", NR, bytes }'`;
+
+/** Counts the files outside the folders of other volumes. Undefined if there are no such folders. */
+export async function measureOwnFiles(access: VolumeAccess, mounted: Mounted): Promise<StoredCopy["own"]> {
+  const except = (await listNestedFolders(access.api, mounted, access.signal)).map(({ folder }) => folder);
+  if (except.length === 0) return undefined;
+  const [files, bytes] = (await runOnVolume(access, mounted, `${PRELUDE}${MEASURE}`, except)).split(" ");
+  return { files: Number(files), bytes: Number(bytes), except };
+}
+
+const TRUSTS_ROOT = `cd "$VOLUME" && mkdir -p .castle-incoming || exit 0
+if chown 0 .castle-incoming; then echo yes; fi; rmdir .castle-incoming || true`;
+
+/** Root restores every owner, unless the file server squashes it. */
+export async function chooseWriter(
+  access: VolumeAccess,
+  mounted: Mounted,
+  recorded: string | undefined,
+): Promise<Mounted> {
+  if (!isFileShare(mounted.volume.spec) || (await runOnVolume(access, mounted, TRUSTS_ROOT)) !== "")
+    return mounted;
+  return asUser(mounted, await findShareUser(access, mounted, recorded));
+}
+
+export async function clearContent(access: VolumeAccess, mounted: Mounted): Promise<void> {
+  await runOnVolume(access, mounted, `${PRELUDE}mkdir -p .castle-replaced; move . .castle-replaced; settle`);
+}
+
+/** A volume of a backup, with what is needed to read it. */
+export interface Copy extends StoredCopy {
+  readonly repository: VolumeRepository;
+  /** Describes its writer, if that is another cluster or hypervisor. */
+  readonly foreignOrigin?: string | undefined;
+}
+
+const PREPARE_DATABASE = `mkdir -p ".castle-incoming/$1/pgdata"; chmod $(stat -c %a .) ".castle-incoming/$1"`;
+const FINISH_DATABASE = `chown -R "$2" ".castle-incoming/$1"; chmod 700 ".castle-incoming/$1/pgdata"`;
+
+/**
+ * Takes pairs of a folder and whether it is restored next, outermost first, and prints those that stay. Any other folder
+ * gets the outer claim's copy, if it has no files and can be moved.
+ */
+export const LIST_NESTED = `mkdir -p .castle-incoming; : >${NESTED}; echo . >${PARENTS}
+while [ $# != 0 ]; do
+  folder=./$1 is_restored=$2; shift 2
+  while IFS= read -r kept; do case $folder in "$kept"/*) continue 2;; esac; done <${NESTED}
+  if [ $is_restored = true ]; then mkdir -p "$folder"
+  elif [ ! -d "$folder" ]; then continue
+  elif [ -w "$folder" ] && [ $(stat -c %d "$folder") = $(stat -c %d .) ] && ! has_files "$folder"; then continue
+  fi
+  printf '%s\\n' "$folder" >>${NESTED}
+  while folder=\${folder%/*}; [ "$folder" != . ]; do
+    grep -qxF "$folder" ${PARENTS} || printf '%s\\n' "$folder" >>${PARENTS}
+  done
+done
+cat ${NESTED}`;
+
+interface Write {
+  readonly copy: Copy;
+  /** These folders stay as they are. One that `isRestored` gets its own claim's copy afterward. */
+  readonly nested: readonly (NestedFolder & { readonly isRestored: boolean })[];
+  /** Is called before the old content is touched. */
+  readonly onSwap: () => Promise<void>;
+  /** Set for a claim of a CloudNativePG cluster: the timeline that it begins, unless its archive has that. */
+  readonly timeline?: number | undefined;
+}
+
+/** Replaces the volume's content with the copy. The old content stays until the new one is complete. */
+export async function writeContent(
+  access: VolumeAccess,
+  mounted: Mounted,
+  { copy, nested, onSwap, timeline }: Write,
+): Promise<void> {
+  const { api, report } = access;
+  const { node, via, claim } = mounted;
+  const { repository, source, snapshot } = copy;
+  const original = parseHeldClaim(copy);
+  const isDatabase = source?.method === "base-backup";
+  const change = (script: string) =>
+    runOnVolume(access, mounted, PRELUDE + script, [original.name, source?.user ?? ""]);
+  const incoming = `${via.bind.target}/.castle-incoming`;
+  // restic removes the attributes that a snapshot lacks, which NFS refuses for its own.
+  const excluded = source?.user === undefined ? ["--exclude-xattr=system.nfs4_*"] : [];
+  const folders = nested.flatMap(({ folder, isRestored }) => [folder, String(isRestored)]);
+  const listKept = async () =>
+    folders.length === 0 ? "" : runOnVolume(access, mounted, PRELUDE + LIST_NESTED, folders);
+  // Their copies would only be discarded.
+  for (const folder of (await listKept()).split("\n").filter(Boolean))
+    excluded.push(`--exclude=/${original.name}${folder.slice(1).replaceAll(/[*?[\\]/g, "\\$&")}`);
+  const transfer = isDatabase
+    ? {
+        args: ["dump", "--no-lock", snapshot, `${volumePath(original)}/${BASE_BACKUP}`],
+        unpackTo: `${incoming}/${original.name}/pgdata`,
+      }
+    : { args: [...buildRestoreArguments(copy, incoming), ...excluded] };
+  const id = `volume-restore-${formatClaim(claim)}`;
+  const onProgress = (done: number, total: number) =>
+    report({ type: "progress", id, message: `${formatBytes(done)} of ${formatBytes(total)}` });
+  await runStep(report, { id, title: `${formatClaim(claim)} written on ${node}` }, async () => {
+    if (isDatabase) await change(PREPARE_DATABASE);
+    await whileResponding(access, mounted, (signal) =>
+      runRestic(api, { ...transfer, repository, node, via, onProgress, signal }),
+    ).catch(async (error: unknown) => {
+      if (!isFailure(error) || error.code === "volume/unreachable") throw error;
+      await change("settle").catch(ignoreFailure);
+      if (error.code !== "command/disk-full") throw error;
+      throw new CastleError("volume/disk-full", {
+        message: `Its volume has no room for the backup (${formatBytes(copy.bytes)}) next to its current data`,
+        hint: `enlarge the claim, or restore into a new volume: castle volumes restore ${copy.claim} --class CLASS`,
+      });
+    });
+    // A pod may have written to a nested folder during the transfer.
+    await listKept();
+    await onSwap();
+    const steps = [
+      isDatabase && FINISH_DATABASE,
+      timeline !== undefined && `data=".castle-incoming/$1/pgdata"\n${buildNewTimeline(timeline)}`,
+      'sync -f .; mv ".castle-incoming/$1" .castle-complete; settle',
+    ];
+    await change(steps.filter(Boolean).join("\n"));
+    return { detail: `${formatBytes(copy.bytes)} from ${copy.taken}` };
+  });
+}

@@ -1,0 +1,222 @@
+import { createDecipheriv, randomBytes, scryptSync } from "node:crypto";
+import { z } from "zod";
+import { type BackupPlace, openStoredBackup, readRotatedVolumesKey } from "../files/rotated-secrets.ts";
+import type { BackupStorage } from "../files/storage/storage.ts";
+import { assertNoEndpointPath } from "../files/storage/s3/s3.ts";
+import { readBackups } from "../files/stored-backups.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../../support/errors/failure.ts";
+import { addFormerKeys, includesKey, readFormerKeys } from "../../../clients/secrets/former-keys.ts";
+import type { SecretStore } from "../../../clients/secrets/store.ts";
+import { parseJson } from "../../../support/json.ts";
+import { Secret } from "../../../support/secret.ts";
+import { sha256 } from "../../../support/sha256.ts";
+
+/** The restic repository with a cluster's volumes: NAME.volumes next to its backups. */
+export interface VolumeRepository {
+  readonly storage: BackupStorage;
+  readonly castle: string;
+  readonly key: Secret;
+  /** The S3 endpoint as pods reach it, if that differs. */
+  readonly podEndpoint?: string | undefined;
+}
+
+/**
+ * Returns the repository's password, and creates it on first use. A store that was lost, or copied before the first
+ * backup, gets it from a backup. One that was copied before a rotation gets it from the rotation's record.
+ * @throws CastleError backup/key, backup/place
+ */
+export async function ensureVolumesKey(
+  store: SecretStore,
+  place: BackupPlace,
+  identity: Secret,
+): Promise<Secret> {
+  const stored = await store.get("volumes-key");
+  if (stored !== undefined) return resolveVolumesKey(store, place, { stored, identity });
+  const key = (await isInitialized(place))
+    ? await recoverKey(place, identity)
+    : new Secret(randomBytes(32).toString("hex"));
+  await store.put({ "volumes-key": key });
+  return key;
+}
+
+/** A rotation changes the password in one location, so the others keep a former one. */
+async function resolveVolumesKey(
+  store: SecretStore,
+  place: BackupPlace,
+  { stored, identity }: { readonly stored: Secret; readonly identity: Secret },
+): Promise<Secret> {
+  const former = await readFormerKeys(store, "former-volumes-keys");
+  const rotated = await readRotatedVolumesKey(place, identity);
+  const key = await selectKey(place, [stored, ...(rotated === undefined ? [] : [rotated]), ...former]);
+  if (!includesKey([stored, ...former], key)) await replaceVolumesKey(store, key);
+  return key;
+}
+
+export async function replaceVolumesKey(store: SecretStore, key: Secret): Promise<void> {
+  const stored = await store.get("volumes-key");
+  if (stored !== undefined && stored.reveal() !== key.reveal())
+    await addFormerKeys(store, "former-volumes-keys", [stored]);
+  await store.put({ "volumes-key": key });
+}
+
+/** The first key that opens the repository, or else the first of all. */
+export async function selectKey(place: BackupPlace, keys: readonly [Secret, ...Secret[]]): Promise<Secret> {
+  const files = keys.length === 1 ? [] : await readKeyFiles(place);
+  return keys.find((key) => files.some(({ opens }) => opens(key))) ?? keys[0];
+}
+
+/** Opens the repository with a key from the store, which is not changed. @throws CastleError backup/not-found */
+export async function openWithStore(store: SecretStore, place: BackupPlace): Promise<VolumeRepository> {
+  const stored = await store.get("volumes-key");
+  if (stored === undefined) {
+    throw new CastleError("backup/not-found", {
+      message: `${store.description} has no key for volume backups`,
+      hint: "castle backup creates it, or recovers it from an earlier backup",
+    });
+  }
+  const key = await selectKey(place, [stored, ...(await readFormerKeys(store, "former-volumes-keys"))]);
+  return { ...place, key };
+}
+
+/** The repository has one for each of its passwords. */
+export async function readKeyFiles(place: BackupPlace) {
+  return Promise.all(
+    (await listIds(place, "keys")).map(async (id) => {
+      const file = await place.storage.read(`${place.castle}.volumes/keys/${id}`);
+      return { id, opens: (key: Secret) => opensKeyFile(key, file) };
+    }),
+  );
+}
+
+async function recoverKey(place: BackupPlace, identity: Secret): Promise<Secret> {
+  const { storage, castle } = place;
+  for (const { name, volumes } of await readBackups(storage, castle)) {
+    const sealed = volumes?.held[0] && (await storage.read(name));
+    const contents =
+      sealed && (await openStoredBackup({ storage, name }, sealed, identity).catch(ignoreFailure));
+    const key = contents?.secrets.get("volumes-key");
+    if (key !== undefined) return key;
+  }
+  throw wrongKeyError(place);
+}
+
+/** Its path or s3:// address. */
+export function describeRepository({ storage, castle }: BackupPlace): string {
+  return `${storage.description}/${castle}.volumes`;
+}
+
+/** The variables with which restic opens the repository. @param endpoint replaces this machine's S3 endpoint */
+export function resticEnvironment(
+  repository: VolumeRepository,
+  endpoint?: string,
+): Readonly<Record<string, string | Secret>> {
+  const { storage, castle, key } = repository;
+  if ("folder" in storage.location)
+    return { RESTIC_REPOSITORY: describeRepository(repository), RESTIC_PASSWORD: key };
+  const { s3 } = storage.location;
+  assertNoEndpointPath(s3);
+  const { accessKey, secretKey, sessionToken, region } = s3.credentials;
+  return {
+    RESTIC_REPOSITORY: `s3:${endpoint ?? s3.endpoint}/${s3.bucket}/${s3.prefix}${castle}.volumes`,
+    RESTIC_PASSWORD: key,
+    AWS_ACCESS_KEY_ID: accessKey,
+    AWS_SECRET_ACCESS_KEY: secretKey,
+    AWS_DEFAULT_REGION: region,
+    ...(s3.authorityFile === undefined ? {} : { SSL_CERT_FILE: s3.authorityFile }),
+    ...(sessionToken === undefined ? {} : { AWS_SESSION_TOKEN: sessionToken }),
+  };
+}
+
+/** For a restic on this machine, where the user's settings for another repository would take precedence. */
+export function localResticEnvironment(
+  repository: VolumeRepository,
+): Readonly<Record<string, string | Secret>> {
+  const unset = ["PASSWORD_FILE", "PASSWORD_COMMAND", "REPOSITORY_FILE", "KEY_HINT"].map((name) => [
+    `RESTIC_${name}`,
+    "",
+  ]);
+  return { ...Object.fromEntries(unset), ...resticEnvironment(repository) };
+}
+
+export async function isInitialized({ storage, castle }: BackupPlace): Promise<boolean> {
+  return (await storage.read(`${castle}.volumes/config`)) !== undefined;
+}
+
+/** restic names these files by their IDs. */
+export async function listIds(
+  { storage, castle }: BackupPlace,
+  kind: "snapshots" | "keys" | "index" | "locks",
+): Promise<readonly string[]> {
+  const files = await storage.list(`${castle}.volumes/${kind}`);
+  return files.map(({ name }) => name).filter((name) => /^[0-9a-f]{64}$/.test(name));
+}
+
+/**
+ * Checks, without restic or a cluster, that the key fits and the snapshots exist. Their data is not read.
+ * @throws CastleError backup/not-found, backup/key, backup/damaged, backup/place
+ */
+export async function assertRepositoryOpens(
+  repository: VolumeRepository,
+  snapshots: readonly string[],
+): Promise<void> {
+  if (!(await isInitialized(repository))) throw missingRepositoryError(repository);
+  if (!(await readKeyFiles(repository)).some(({ opens }) => opens(repository.key)))
+    throw wrongKeyError(repository);
+  await assertSnapshotsExist(repository, snapshots);
+}
+
+/** @throws CastleError backup/damaged, backup/place */
+export async function assertSnapshotsExist(
+  repository: VolumeRepository,
+  snapshots: readonly string[],
+): Promise<void> {
+  const { storage, castle } = repository;
+  for (const id of snapshots) {
+    if (sha256((await storage.read(`${castle}.volumes/snapshots/${id}`)) ?? "") !== id) {
+      throw damagedRepositoryError(repository, `snapshot ${id.slice(0, 8)} is missing or was changed`);
+    }
+  }
+}
+
+const keyFileShape = z.object({
+  N: z.int(),
+  r: z.int(),
+  p: z.int(),
+  salt: z.base64(),
+  data: z.base64().min(44),
+});
+
+/** `data` is an IV, JSON under AES-256-CTR, and a MAC. Source: restic's references, "Keys, Encryption and MAC". */
+function opensKeyFile(key: Secret, file: Buffer | undefined): boolean {
+  const parsed = keyFileShape.safeParse(parseJson(file?.toString("utf8") ?? "")).data;
+  if (parsed === undefined) return false;
+  const { salt, data, ...cost } = parsed;
+  const derived = scryptSync(key.reveal(), Buffer.from(salt, "base64"), 32, { ...cost, maxmem: 2 ** 30 });
+  const bytes = Buffer.from(data, "base64");
+  const plain = createDecipheriv("aes-256-ctr", derived, bytes.subarray(0, 16)).update(
+    bytes.subarray(16, -16),
+  );
+  return parseJson(plain.toString("utf8")) !== undefined;
+}
+
+export function missingRepositoryError(repository: VolumeRepository): CastleError {
+  return new CastleError("backup/not-found", {
+    message: `There is no restic repository at ${describeRepository(repository)}`,
+    hint: `a backup's volumes are in ${repository.castle}.volumes next to its file: copy both together`,
+  });
+}
+
+export function wrongKeyError(repository: BackupPlace): CastleError {
+  return new CastleError("backup/key", {
+    message: `The secret volumes-key does not open ${describeRepository(repository)}`,
+    hint: `after castle rotate volume-backup-key, ${repository.castle}.keys must be next to it. If it belongs to an earlier cluster with this name, move it away with its backups, or use another location (castle backup --to PLACE)`,
+  });
+}
+
+export function damagedRepositoryError(repository: VolumeRepository, reason: string): CastleError {
+  return new CastleError("backup/damaged", {
+    message: `${describeRepository(repository)} is damaged: ${reason}`,
+    hint: 'castle backup list shows the other backups; see "Repair a damaged repository" in docs/backup.md',
+  });
+}

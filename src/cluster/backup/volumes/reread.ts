@@ -1,0 +1,42 @@
+import { z } from "zod";
+import { isFailure } from "../../../support/errors/failure.ts";
+import { type Report, runStep } from "../../../support/journal/step.ts";
+import { parseJson } from "../../../support/json.ts";
+import { type RepositorySession, runLocking } from "./repository-upkeep.ts";
+import { isInitialized } from "./repository.ts";
+
+const PARTS = 30;
+
+/** The last part that was intact, and the day (UTC) on which it was read. */
+const progressShape = z.object({ part: z.int().min(1), day: z.string() });
+
+/**
+ * Checks the repository's structure and the next part of its data, at most once a day. A part that fails is read again
+ * on every call, so damage is reported until it is repaired. Other failures are only warnings.
+ * @throws CastleError backup/damaged
+ */
+export async function rereadData(
+  session: RepositorySession,
+  node: string,
+  { report, now }: { readonly report: Report; readonly now: () => Date },
+): Promise<void> {
+  const { storage, castle } = session.repository;
+  const file = `${castle}.volumes/reread.json`;
+  await runStep(report, { id: "reread-volumes", title: "Stored volume data reread" }, async () => {
+    try {
+      if (!(await isInitialized(session.repository))) return { detail: "no data is stored" };
+      const last = progressShape.safeParse(parseJson((await storage.read(file))?.toString() ?? "")).data;
+      const day = now().toISOString().slice(0, 10);
+      if (last?.day === day) return { detail: `part ${last.part} of ${PARTS}, earlier today` };
+      const part = ((last?.part ?? 0) % PARTS) + 1;
+      await runLocking(session, { node, args: ["check", `--read-data-subset=${part}/${PARTS}`] });
+      await storage.write(file, Buffer.from(`${JSON.stringify({ part, day })}\n`));
+      return { detail: `part ${part} of ${PARTS}` };
+    } catch (error) {
+      if (!isFailure(error) || error.code === "backup/damaged") throw error;
+      const { message, hint } = error;
+      report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
+      return { detail: "left for the next backup", incomplete: true };
+    }
+  });
+}

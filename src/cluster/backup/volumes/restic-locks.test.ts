@@ -1,0 +1,33 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { createFolderStorage } from "../files/storage/folder.ts";
+import { Secret } from "../../../support/secret.ts";
+import { listIds } from "./repository.ts";
+import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
+import { recordHost, retryLocked } from "./restic-locks.ts";
+
+it.each([
+  ["340.5ms", 1],
+  ["29m59.9s", 1],
+  ["30m0.1s", 0],
+  ["2h0m3s", 0],
+])("another cluster's lock that was created %s ago leaves %d", async (age, left) => {
+  const folder = await mkdtemp(join(tmpdir(), "castle-locks-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const repository = { storage: createFolderStorage(folder), castle: "fort", key: new Secret("key") };
+  await repository.storage.write(`fort.volumes/locks/${"a".repeat(64)}`, Buffer.of());
+  await recordHost({ repository, writer: { cluster: "id", hypervisor: "proxmox:drill" } }, "mover-x7k2p");
+  const output = `repository is already locked by PID 7 on mover-x7k2p by root (UID 0, GID 0)
+lock was created at 2027-01-04 03:00:00 (${age} ago)
+storage ID aaaaaaaa`;
+  const skipped: string[] = [];
+  const result = retryLocked(
+    { repository, writer: { cluster: "id", hypervisor: "proxmox:pve" } },
+    { hasEnded: async () => true, unlock: async (hosts) => skipped.push(...hosts) },
+    () => Promise.reject(resticError(repository, { exitCode: RESTIC_EXIT.locked, output })),
+  );
+  await expect(result).rejects.toMatchObject({ code: "backup/locked" });
+  expect([(await listIds(repository, "locks")).length, skipped.length]).toEqual([left, left]);
+});

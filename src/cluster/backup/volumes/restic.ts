@@ -1,0 +1,174 @@
+import { readFile } from "node:fs/promises";
+import { createInterface } from "node:readline";
+import { Duplex, PassThrough } from "node:stream";
+import { z } from "zod";
+import { FREE_SPACE, isFull } from "../files/storage/folder.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../../support/errors/failure.ts";
+import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { getAt } from "../../../spec/config-tree.ts";
+import { parseJson } from "../../../support/json.ts";
+import { type MoverCommand, openInMover } from "../../volumes/mover.ts";
+import { describeRepository, resticEnvironment, type VolumeRepository } from "./repository.ts";
+import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
+import { serveFolder } from "./restic-folder.ts";
+
+export interface ResticCommand extends Pick<MoverCommand, "node" | "via" | "lock" | "signal"> {
+  /** restic prints a tar archive, which is extracted in this folder. */
+  readonly unpackTo?: string | undefined;
+  readonly repository: VolumeRepository;
+  readonly args: readonly string[];
+  readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
+}
+
+/**
+ * restic prints to stderr only. For a folder, stdin and stdout carry its requests: restic speaks HTTP/2 to the program
+ * that it takes for rclone, and two `cat`s pass that on. A terminated restic is killed soon after: without its server,
+ * it would keep the claim locked for another minute.
+ */
+const SCRIPT = `
+TMPDIR=\${TMPDIR:-/tmp}
+export RESTIC_CACHE_DIR=$TMPDIR/restic-cache RESTIC_PROGRESS_FPS=2
+unset SSL_CERT_FILE
+if [ $AUTHORITY_BYTES != 0 ]; then
+  export SSL_CERT_DIR=$TMPDIR/authorities
+  mkdir -p $SSL_CERT_DIR
+  head -c $AUTHORITY_BYTES >$TMPDIR/authority-$$
+  mv $TMPDIR/authority-$$ $SSL_CERT_DIR/s3.pem
+fi
+exec 5>&2
+if [ -n "$UNPACK_TO" ]; then
+  mkfifo $TMPDIR/tar-$$
+  { tar -x -C "$UNPACK_TO" && cat >/dev/null; } <$TMPDIR/tar-$$ >&2 & tar=$!
+  exec 5>$TMPDIR/tar-$$; rm $TMPDIR/tar-$$
+fi
+exec 3<&0 4>&1
+restic --json --cleanup-cache --stuck-request-timeout 1m \\
+  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" >&5 5>&- </dev/null &
+exec 5>&-
+trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
+wait $!
+[ -z "$UNPACK_TO" ] || wait $tar`;
+
+/**
+ * How long requests may keep failing: before restic has read any data, and afterward. Its own limit is 15 minutes.
+ * Silence proves nothing, because restic reports the bytes that it reads, and sends them much later on a slow uplink.
+ */
+const RETRY_TIMEOUTS_MS = { starting: 30_000, working: 300_000 };
+/** Longer than restic waits between two attempts, and then for a response. */
+const RECOVERY_PERIOD_MS = 180_000;
+const MAX_ERROR_LINES = 50;
+/** Errors that leave no gap in a snapshot: the application deleted a file, or data is stored again after a repair. */
+const HARMLESS = /no such file or directory|storing the file again/;
+
+const messageShape = z.object({
+  message_type: z.string(),
+  bytes_done: z.number().optional(),
+  bytes_restored: z.number().optional(),
+  total_bytes: z.number().default(0),
+});
+
+/**
+ * Runs restic in a node's mover.
+ * @returns the JSON values that it printed, without progress and errors
+ * @throws CastleError as `resticError` and `openInMover`
+ */
+export async function runRestic(api: KubernetesApi, command: ResticCommand): Promise<readonly unknown[]> {
+  const { repository } = command;
+  const isFolder = "folder" in repository.storage.location;
+  const authorities = await readAuthorities(repository);
+  const failure = new AbortController();
+  const output = watchOutput(command, failure);
+  const exec = await openInMover(api, {
+    ...command,
+    script: SCRIPT,
+    env: {
+      ...resticEnvironment(repository, repository.podEndpoint),
+      ...(isFolder ? { RESTIC_REPOSITORY: "rclone:folder" } : {}),
+      AUTHORITY_BYTES: String(authorities.length),
+      UNPACK_TO: command.unpackTo ?? "",
+    },
+    onStderr: output.write,
+    signal: AbortSignal.any([command.signal, failure.signal]),
+  });
+  exec.stdin.write(authorities);
+  const folder = describeRepository(repository);
+  const stopServing = isFolder
+    ? serveFolder(folder, Duplex.from({ readable: exec.stdout, writable: exec.stdin }), (cause) =>
+        failure.abort(folderError(folder, cause)),
+      )
+    : undefined;
+  try {
+    const { exitCode } = await exec.finished;
+    const isHarmless =
+      exitCode === RESTIC_EXIT.unreadFiles && command.args[0] === "backup" && !output.hasFileErrors();
+    if (exitCode === 0 || isHarmless) return output.messages;
+    // restic saves a snapshot without the files that it could not read.
+    const partial = getAt(output.messages.at(-1), "snapshot_id");
+    if (typeof partial === "string" && /^[\da-f]{64}$/.test(partial))
+      await repository.storage
+        .remove(`${repository.castle}.volumes/snapshots/${partial}`)
+        .catch(ignoreFailure);
+    throw output.toError(exitCode);
+  } catch (error) {
+    await stopServing?.();
+    failure.signal.throwIfAborted();
+    throw error;
+  }
+}
+
+/** They go through stdin, because a bundle may be larger than a variable can be. */
+async function readAuthorities({ storage: { location } }: VolumeRepository): Promise<Buffer> {
+  const file = "s3" in location ? location.s3.authorityFile : undefined;
+  // Like Node.js, ignore an unreadable file.
+  return file === undefined ? Buffer.of() : readFile(file).catch(() => Buffer.of());
+}
+
+/** Classifies restic's output as progress, results or errors. Aborts `failure` if retries keep failing. */
+export function watchOutput(
+  { repository, onProgress }: Pick<ResticCommand, "repository" | "onProgress">,
+  failure: AbortController,
+) {
+  const input = new PassThrough();
+  const messages: unknown[] = [];
+  const errors: string[] = [];
+  let hasFileErrors = false;
+  let doneBytes = 0;
+  let [failingSince, lastFailure] = [0, Number.NEGATIVE_INFINITY];
+  const toError = (exitCode?: number) => resticError(repository, { exitCode, output: errors.join("\n") });
+  const noteRetry = () => {
+    const now = Date.now();
+    if (now - lastFailure > RECOVERY_PERIOD_MS) failingSince = now;
+    lastFailure = now;
+    if (now - failingSince >= RETRY_TIMEOUTS_MS[doneBytes > 0 ? "working" : "starting"])
+      failure.abort(toError());
+  };
+  createInterface({ input }).on("line", (line) => {
+    const value = parseJson(line);
+    const message = messageShape.safeParse(value).data;
+    if (message?.message_type === "status") {
+      const bytes = message.bytes_done ?? message.bytes_restored ?? 0;
+      if (bytes > doneBytes) lastFailure = Number.NEGATIVE_INFINITY;
+      doneBytes = bytes;
+      onProgress?.(bytes, message.total_bytes);
+    } else if (value !== undefined && message?.message_type.endsWith("error") !== true) {
+      messages.push(value);
+    } else if (line.includes("operation successful after")) {
+      lastFailure = Number.NEGATIVE_INFINITY;
+    } else {
+      if (errors.push(line) > MAX_ERROR_LINES) errors.shift();
+      hasFileErrors ||= message?.message_type === "error" && !HARMLESS.test(line);
+      if (line.includes("retrying after")) noteRetry();
+    }
+  });
+  const write = (chunk: Buffer) => void input.write(chunk);
+  return { write, messages, toError, hasFileErrors: () => hasFileErrors };
+}
+
+function folderError(folder: string, cause: Error): CastleError {
+  return new CastleError("backup/place", {
+    message: `${folder} cannot be used: ${cause.message}`,
+    hint: isFull(cause) ? FREE_SPACE : "check its permissions, then run the command again",
+    cause,
+  });
+}

@@ -1,0 +1,57 @@
+import { posix } from "node:path";
+import type { BackupContents, HeldVolume } from "../files/contents.ts";
+import type { BackupStorage } from "../files/storage/storage.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { splitKeys } from "../../../clients/secrets/former-keys.ts";
+import { volumePath } from "../../../manifests/platform/storage/layout.ts";
+import { assertRepositoryOpens, selectKey, type VolumeRepository } from "./repository.ts";
+import { parseHeldClaim } from "./restore-plan.ts";
+
+/**
+ * Opens the repository next to a backup with the key inside that backup, and checks that it has these snapshots.
+ * @throws CastleError as `assertRepositoryOpens`
+ */
+export async function openRestoreSource(
+  storage: BackupStorage,
+  { manifest, secrets }: BackupContents,
+  volumes: readonly HeldVolume[],
+): Promise<VolumeRepository> {
+  const key = secrets.get("volumes-key");
+  if (key === undefined) {
+    throw new CastleError("backup/damaged", {
+      message: `The backup taken at ${manifest.taken} lists volumes, but lacks their key`,
+      hint: "castle backup list shows the others",
+    });
+  }
+  const place = { storage, castle: manifest.castle };
+  // A copy of the repository may be from before a rotation.
+  const repository = {
+    ...place,
+    key: await selectKey(place, [key, ...splitKeys(secrets.get("former-volumes-keys"))]),
+  };
+  await assertRepositoryOpens(
+    repository,
+    volumes.map(({ snapshot }) => snapshot),
+  );
+  return repository;
+}
+
+/**
+ * restic's arguments that create PARENT/CLAIM with its own owner and mode. Without a lock, neither a stale one nor a
+ * read-only place stops a restore. The target may refuse another machine's SELinux labels.
+ */
+export function buildRestoreArguments(
+  volume: Pick<HeldVolume, "claim" | "snapshot">,
+  parent: string,
+): readonly string[] {
+  const snapshot = `${volume.snapshot}:${posix.dirname(volumePath(parseHeldClaim(volume)))}`;
+  return [
+    "restore",
+    snapshot,
+    "--target",
+    parent,
+    "--sparse",
+    "--no-lock",
+    "--exclude-xattr=security.selinux",
+  ];
+}

@@ -1,0 +1,59 @@
+import { z } from "zod";
+import type { SecretStore } from "../../../../clients/secrets/store.ts";
+import { parseJson } from "../../../../support/json.ts";
+
+/** Where the pod has its Secret, and the files in it. */
+export const SETTINGS_FOLDER = "/settings";
+export const FILES = {
+  settings: "settings.json",
+  talos: "talos.json",
+  configuration: "configuration.age",
+  authority: "ca.crt",
+};
+
+/** With this argument, the backup's container only tests `backup.ping`. */
+export const TEST_PING = "test-ping";
+
+export const accessShape = z.object({
+  endpoint: z.string(),
+  region: z.string(),
+  accessKey: z.string(),
+  secretKey: z.string(),
+  /** PEM of a private certificate authority. */
+  authority: z.string().optional(),
+});
+
+/** The S3 server and its key, as the secret `backup-credentials` has them. */
+export type S3Access = z.infer<typeof accessShape>;
+
+export async function readStoredAccess(store: Pick<SecretStore, "get">): Promise<S3Access | undefined> {
+  return accessShape.safeParse(parseJson((await store.get("backup-credentials"))?.reveal() ?? "")).data;
+}
+
+export const settingsShape = z.object({
+  manifest: z.object({ castle: z.string(), cluster: z.string(), authority: z.string(), talos: z.string() }),
+  place: z.string(),
+  s3: accessShape.omit({ authority: true }),
+  retention: z.object({ count: z.int().exactOptional(), days: z.int().exactOptional() }),
+  /** One or more, separated by spaces. */
+  recipient: z.string(),
+  /** Those that a rotation has replaced. */
+  formerRecipients: z.array(z.string()).optional(),
+  hypervisor: z.string().default(""),
+  volumesKey: z.string().optional(),
+  /** The keys of castle.yaml through which a failure is reported. */
+  alerts: z.array(z.string()).optional(),
+  /** The URL of `backup.ping`. */
+  ping: z.string().optional(),
+  pingToken: z.string().optional(),
+  selection: z
+    .object({ include: z.array(z.string()).readonly(), exclude: z.array(z.string()).readonly() })
+    .partial()
+    .optional(),
+  controlPlanes: z.array(z.object({ name: z.string(), address: z.string() })),
+  storageNodes: z.array(z.string()),
+  /** A new or wiped node has another machine ID, so a copy of these settings in another cluster fits no node. */
+  machineIds: z.array(z.string()),
+});
+
+export type ScheduleSettings = z.infer<typeof settingsShape>;

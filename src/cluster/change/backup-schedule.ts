@@ -1,0 +1,299 @@
+import { readFile } from "node:fs/promises";
+import { completeBackups } from "../backup/files/complete-backups.ts";
+import { readPartlyDescribed } from "../backup/files/stored-backups.ts";
+import { addAccess, LOOK_DEADLINE_MS, openBackupStorage } from "../context/backups.ts";
+import type { CastleContext, SpecFile } from "../context/context.ts";
+import { loadUserIdentity, openSecretStore } from "../context/secret-store.ts";
+import { parseSpecFile, readSpecText } from "../context/spec-file.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+import { runStep, warnOnFailure } from "../../support/journal/step.ts";
+import { requireAgreement } from "../infrastructure/agreement.ts";
+import { installSchedule, planProtection, removeSchedule } from "../backup/install-schedule.ts";
+import {
+  assertCurrentIdentity,
+  describeWeakening,
+  listFormerRecipients,
+  listRecorded,
+  type Protection,
+  readProtection,
+  readSavedProtection,
+  replaceRecipients,
+} from "../backup/protection.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { hasEffect } from "../infrastructure/effects.ts";
+import {
+  queryRunningCluster,
+  requireApi,
+  withApiRetry,
+  withClusterAccess,
+} from "../infrastructure/cluster-access.ts";
+import { assertNothingUnfinished } from "../infrastructure/ledger/unfinished.ts";
+import { deriveRecipient, findKeysFor } from "../../clients/secrets/age.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
+import { findUnwatchedSchedule } from "../../spec/alerts.ts";
+import { hasLabServices } from "../../spec/lab.ts";
+import type { Secret } from "../../support/secret.ts";
+import { backsUpVolumes } from "../backup/volumes/claims/copies.ts";
+import { ensureVolumesKey } from "../backup/volumes/repository.ts";
+import { readStoredAccess, type S3Access } from "../backup/volumes/schedule/settings.ts";
+import { isIdentityLasting, resolveRecipients } from "../context/recipients.ts";
+
+type ScheduleRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal" | "confirm">;
+
+const STEP = { id: "backup-schedule", title: "Backup schedule" };
+const S3_TIMEOUT_MS = 10_000;
+const STALE_HINT =
+  "the schedule was not changed; if this checkout is out of date, update it and run castle up";
+
+/** @throws CastleError backup/schedule */
+export async function checkScheduleAccess(context: CastleContext): Promise<S3Access | undefined> {
+  if (context.castle.backup?.schedule === undefined) return undefined;
+  return resolveAccess(context, openSecretStore(context, context.report));
+}
+
+/**
+ * Updates the backup schedule after an operation that has changed the nodes, the spec or the secrets.
+ * @param required without it, a failure is only a warning
+ */
+export async function updateScheduleAfter(
+  context: CastleContext,
+  run: CastleRun,
+  required?: { readonly access: S3Access | undefined },
+): Promise<void> {
+  if (!hasEffect(run.effects ?? [], "reconcile", "upgrade", "repair-members", "rotate")) return;
+  const update = updateSchedule(context, run, required?.access);
+  await (required === undefined ? warnOnFailure(run.report, update) : update);
+}
+
+/**
+ * Asks the questions of `updateScheduleAfter` before an outdated checkout restarts nodes. It asks nothing if the API is
+ * down, because the change of the nodes may be the fix.
+ * @throws CastleError lifecycle/needs-yes
+ */
+export async function confirmScheduleEarly(run: ScheduleRun, access: S3Access | undefined): Promise<void> {
+  if (!(await knowsSchedule(run))) return;
+  const before = await queryRunningCluster(run, (api, signal) => readProtection(run.store, api, signal));
+  await confirmWeakening(run, before, access);
+}
+
+/** A store from before the schedule was set up knows nothing of it, and leaves it running. */
+async function knowsSchedule({ castle, store }: ScheduleRun): Promise<boolean> {
+  return castle.backup?.schedule !== undefined || (await store.get("backup-credentials")) !== undefined;
+}
+
+async function updateSchedule(
+  context: CastleContext,
+  run: CastleRun,
+  checked: S3Access | undefined,
+): Promise<void> {
+  const {
+    castle: { name, backup },
+    store,
+    report,
+    effects = [],
+  } = run;
+  if (!(await knowsSchedule(run))) return;
+  const { castle, text: spec } = hasEffect(effects, "edit-spec", "upgrade")
+    ? await readAgain(context)
+    : context;
+  const edited = { ...run, castle, infrastructure: run.infrastructure.of(castle) };
+  await withClusterAccess(edited, async (cluster) => {
+    const api = requireApi(name, cluster.api);
+    // A restored etcd has the settings from the time of its backup.
+    const saved = hasEffect(effects, "restore-etcd") ? await readSavedProtection(store) : undefined;
+    const before = saved ?? (await withApiRetry(run, () => readProtection(store, api, run.signal)));
+    if (backup?.schedule === undefined) {
+      await confirmWeakening(run, before, undefined);
+      if (await withApiRetry(run, () => removeSchedule(run, api)))
+        report({ type: "skipped", ...STEP, reason: "removed; existing backups are kept" });
+      return;
+    }
+    await runStep(report, STEP, async () => {
+      await assertNothingUnfinished(run);
+      const access = await agreeOnAccess(edited, before, checked ?? (await resolveAccess(context, store)));
+      const identity = await loadUserIdentity(context);
+      const storage = openBackupStorage(addAccess(context, access));
+      const volumesKey = backsUpVolumes(castle)
+        ? await ensureVolumesKey(store, { storage, castle: name }, identity)
+        : undefined;
+      const recipient = await (before === undefined
+        ? resolveRecipients(context, store, storage)
+        : agreeOnRecipients(context, run, before, identity));
+      await withApiRetry(run, () => installSchedule(edited, api, { spec, recipient, access, volumesKey }));
+      // The cluster cannot decrypt earlier backups to find out whether they are its own.
+      if (checked !== undefined) await warnOnFailure(report, describeBackups(context, access, identity));
+      if (checked !== undefined) warnIfUnwatched(edited);
+      return { detail: `"${backup.schedule}" UTC to ${backup.to}` };
+    });
+  });
+}
+
+function warnIfUnwatched({ castle, report }: CastleRun): void {
+  const found = findUnwatchedSchedule(castle);
+  if (found !== undefined) report({ type: "warning", message: found.message, hint: found.hint });
+}
+
+async function describeBackups(context: CastleContext, access: S3Access, identity: Secret): Promise<void> {
+  const storage = openBackupStorage(addAccess(context, access));
+  const quick = openBackupStorage(addAccess(context, access), undefined, LOOK_DEADLINE_MS);
+  await completeBackups(storage, await readPartlyDescribed(quick, context.castle.name), {
+    identity,
+    saves: true,
+  });
+}
+
+/**
+ * Asks for the changes that the stored key would not avoid.
+ * @param access undefined if castle.yaml has no schedule
+ * @throws CastleError lifecycle/needs-yes
+ */
+async function confirmWeakening(
+  run: ScheduleRun,
+  before: Protection | undefined,
+  access: S3Access | undefined,
+): Promise<void> {
+  if (before === undefined) return;
+  if (access === undefined)
+    return requireAgreement(
+      run,
+      `stop the scheduled backups to ${before.place}, and their alerts`,
+      STALE_HINT,
+    );
+  const what = await describeChanges(run, before, access);
+  if (what === "") return;
+  const stored = (await readStoredAccess(run.store)) ?? access;
+  if ((await describeChanges(run, before, stored)) !== "") await requireAgreement(run, what, STALE_HINT);
+}
+
+async function describeChanges(run: ScheduleRun, before: Protection, access: S3Access): Promise<string> {
+  return describeWeakening(before, await planProtection(run, access)).join(", and ");
+}
+
+/**
+ * Without the user's agreement, a key from the environment is ignored, and any other change stops the run.
+ * @throws CastleError lifecycle/needs-yes
+ */
+async function agreeOnAccess(
+  run: CastleRun,
+  before: Protection | undefined,
+  access: S3Access,
+): Promise<S3Access> {
+  if (before === undefined) return access;
+  await confirmWeakening(run, before, access);
+  const what = await describeChanges(run, before, access);
+  if (what === "" || (await run.confirm?.(what)) === true) return access;
+  run.report({
+    type: "warning",
+    message: "Scheduled backups keep their stored key and server, and ignore those in the environment",
+    hint: `castle up --yes would ${what}`,
+  });
+  return (await readStoredAccess(run.store)) ?? access;
+}
+
+/** Only a rotation removes a recipient: this machine may have generated its identity a moment ago. */
+async function agreeOnRecipients(
+  context: CastleContext,
+  { confirm, report, store }: CastleRun,
+  { recipient, formerRecipients = [] }: Protection,
+  identity: Secret,
+): Promise<string> {
+  const own = await deriveRecipient(identity);
+  const former = [...formerRecipients, ...(await listFormerRecipients(store))];
+  const current = recipient.split(" ").filter((one) => !former.includes(one));
+  // The rotation was interrupted before it reached the schedule.
+  if (current.length === 0) return (await listRecorded(store)).join(" ") || recipient;
+  if ((await findKeysFor(identity, current)).length > 0) {
+    // The store is from before the rotation, but this machine has the new key.
+    if (former.includes(own)) await replaceRecipients(store, await findKeysFor(identity, former), current);
+    return recipient;
+  }
+  assertCurrentIdentity(own, former);
+  const question = `let this machine's age identity (${own}) read scheduled backups too`;
+  if (isIdentityLasting(context) && (await confirm?.(question)) === true) return `${recipient} ${own}`;
+  report({
+    type: "warning",
+    message: `This machine's age identity cannot read the scheduled backups, which are encrypted for ${recipient}`,
+    hint: "set CASTLE_AGE_IDENTITY to that identity; or, to add this one for future backups: castle up --yes",
+  });
+  return recipient;
+}
+
+async function readAgain(context: CastleContext): Promise<SpecFile> {
+  return parseSpecFile(context, { file: context.path, text: await readSpecText(context, context.path) });
+}
+
+/**
+ * The key in the environment if it can write to the bucket, otherwise the stored one: a shell may have a key for something else.
+ * @throws CastleError backup/schedule
+ */
+export async function resolveAccess(
+  context: CastleContext,
+  store: Pick<SecretStore, "get">,
+): Promise<S3Access> {
+  const stored = await readStoredAccess(store);
+  if (stored !== undefined && (context.env["AWS_ACCESS_KEY_ID"] ?? "") === "") return stored;
+  try {
+    return await readGivenAccess(context, stored);
+  } catch (cause) {
+    if (!isFailure(cause)) throw cause;
+    if (stored === undefined)
+      throw scheduleError(`backup.schedule cannot be set up. ${cause.message}`, cause.hint);
+    context.report({ type: "warning", message: `${cause.message}. Scheduled backups keep their stored key` });
+    return stored;
+  }
+}
+
+/** The key in the environment, once it has written to the bucket. @throws CastleError backup/place, backup/schedule */
+export async function readGivenAccess(
+  context: CastleContext,
+  stored: S3Access | undefined,
+): Promise<S3Access> {
+  const timeout = AbortSignal.timeout(S3_TIMEOUT_MS);
+  const signal = AbortSignal.any([context.signal, timeout]);
+  const storage = openBackupStorage({ ...context, signal }, undefined, S3_TIMEOUT_MS);
+  if (!("s3" in storage.location)) throw new Error("the spec allows a schedule only with S3");
+  const { endpoint, credentials, authorityFile } = storage.location.s3;
+  const { region, accessKey, secretKey, sessionToken } = credentials;
+  if (sessionToken !== undefined) {
+    throw scheduleError(
+      "AWS_SESSION_TOKEN is set, so the key would expire",
+      "export a permanent key for this bucket, and unset AWS_SESSION_TOKEN",
+    );
+  }
+  if (
+    !hasLabServices(context.castle) &&
+    /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?:[:/]|$)/.test(endpoint)
+  ) {
+    throw scheduleError(`The cluster cannot reach ${endpoint}`);
+  }
+  const test = async () => {
+    await storage.list();
+    if (
+      stored?.endpoint === endpoint &&
+      stored.accessKey === accessKey &&
+      stored.secretKey === secretKey.reveal()
+    )
+      return;
+    const probe = `${context.castle.name}.write-test`;
+    await storage.write(probe, Buffer.from("castle\n"));
+    // A key that may not delete can still take backups.
+    await storage.remove(probe).catch(ignoreFailure);
+  };
+  await test().catch((error: unknown) => {
+    throw timeout.aborted
+      ? scheduleError(`${endpoint} did not respond within ${S3_TIMEOUT_MS / 1000} s`)
+      : error;
+  });
+  // Node.js has ignored an unreadable file too, and the server was trusted without it.
+  const isPrivate = authorityFile !== undefined && endpoint.startsWith("https:");
+  const authority = isPrivate ? await readFile(authorityFile, "utf8").catch(() => undefined) : undefined;
+  return { endpoint, region, accessKey, secretKey: secretKey.reveal(), authority };
+}
+
+function scheduleError(
+  message: string,
+  hint = "set AWS_ENDPOINT_URL_S3 to an address that this machine and the nodes can reach",
+): CastleError {
+  return new CastleError("backup/schedule", { message, hint });
+}

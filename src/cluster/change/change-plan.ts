@@ -1,0 +1,35 @@
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { Machine } from "../../clients/machines/provider.ts";
+import type { Castle } from "../../spec/castle.ts";
+import type { VolumeList } from "../volumes/locations.ts";
+import type { Effect } from "../infrastructure/effects.ts";
+import type { UnfinishedOperation } from "../infrastructure/ledger/ledger.ts";
+import type { InterruptedRestore } from "../infrastructure/ledger/unfinished.ts";
+
+/** What a command will do. A command extends it with what its `apply` and its output need. */
+export interface ChangePlan {
+  /** Without the volumes and disks that wipes and deletions lose: the review adds those. */
+  readonly effects: readonly Effect[];
+  /** Completes "This will …". With it, the user is asked even if no effect is destructive. */
+  readonly question?: string | undefined;
+  /** There is nothing to do, so `apply` is not called. */
+  readonly isEmpty?: boolean;
+  /** etcd is lost, and the command would start an empty one. */
+  readonly replacesEtcd?: boolean;
+  readonly notes?: readonly string[];
+  /** Those that only this command can find. */
+  readonly refusals?: readonly CastleError[];
+  /** The spec with the nodes that exist, and the one after the change; both are castle.yaml by default. */
+  readonly before?: Castle;
+  readonly after?: Castle;
+  /** The machines to delete, if they are not those of the spec. */
+  readonly doomed?: readonly Machine[];
+  /** Whether the command finishes or abandons this interrupted operation. */
+  readonly finishes?: (unfinished: UnfinishedOperation | InterruptedRestore) => boolean;
+  /** The volumes of a backup, for a cluster that does not respond; by default, those of the newest one. */
+  readonly backupVolumes?: VolumeList | undefined;
+  /** Longhorn may delete the volumes that are newer than that backup. */
+  readonly mayDeleteOrphans?: boolean;
+  /** Set if --yes is not enough to lose volumes. @param losses completes "This would …" */
+  readonly refuseLoss?: ((losses: string) => CastleError) | undefined;
+}

@@ -1,0 +1,196 @@
+import type { CastleContext } from "../context/context.ts";
+import { openSecretStore } from "../context/secret-store.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { type Effect, findRestore, hasEffect, selectAffected } from "../infrastructure/effects.ts";
+import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import { findEtcdWithoutClaims, listAwaitedClaims } from "../backup/recovery/saved-claims.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import type { OpenCopies } from "../backup/volumes/claims/copies.ts";
+import { describeSource } from "../backup/volumes/claims/data-sources.ts";
+import { nameSaved } from "../backup/volumes/claims/definitions.ts";
+import type { LocatedVolume } from "../volumes/locations.ts";
+import { describeArchives, refuseUnrecoverable } from "./archived-databases.ts";
+import { createCopyReader } from "./backup-copies.ts";
+import { checkCopies } from "./check-copies.ts";
+import { type Decision, decideRestores, listRestoreEffects } from "./decide-restores.ts";
+import { type Candidate, findCandidates, listEmptied } from "./lost-claims.ts";
+import type { ChangeReview } from "./review.ts";
+
+/** Whether the cluster has none of its Kubernetes objects afterward. */
+export function startsEmptyEtcd(castle: Castle, effects: readonly Effect[]): boolean {
+  const planes = controlPlanes(castle);
+  return (
+    hasEffect(effects, "delete-etcd") || selectAffected(planes, effects, "join").length === planes.length
+  );
+}
+
+/**
+ * The claims that get their data back from a backup, and what the plan says about those that do not.
+ * @param effects with the losses
+ * @param lost the volumes that those name
+ */
+export async function planRestores(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  effects: readonly Effect[],
+  lost: readonly LocatedVolume[],
+): Promise<ChangeReview> {
+  const { castle } = run ?? context;
+  const isRaised = hasEffect(effects, "reconcile");
+  // A restore has chosen its own backup.
+  if (hasEffect(effects, "restore-etcd") || (!isRaised && listEmptied(castle, effects).length === 0))
+    return { effects: [], notes: [], refusals: [] };
+  const store = run?.store ?? openSecretStore(context);
+  const open = createCopyReader(context, store, true);
+  const isNewEtcd = startsEmptyEtcd(castle, effects);
+  const queried = await queryCandidates(run, effects);
+  const uncreated = run && queried && isRaised && !isNewEtcd ? await listUncreated(run, open, queried) : [];
+  const candidates =
+    queried?.concat(uncreated) ??
+    (isNewEtcd && (run !== undefined || lost.length > 0)
+      ? await listSavedCandidates(store, open, lost)
+      : lost.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true })));
+  // An unfinished restore ends with its etcd.
+  const current = candidates.map((one): Candidate => (isNewEtcd ? { ...one, recovery: undefined } : one));
+  const decisions = await checkCopies(
+    context,
+    await decideRestores(open, castle.backup?.volumes, current),
+    lost.length > 0,
+  );
+  const restores = listRestoreEffects(decisions)
+    // A new etcd has no holds. Which claims wait in it is decided once it runs.
+    .filter(({ kind }) => !isNewEtcd || kind === "restore-volume")
+    .map((one) => (one.kind === "restore-volume" && !isRaised ? { ...one, deferred: true as const } : one));
+  return {
+    effects: restores,
+    ...describeDecisions(decisions, restores),
+    refusals: isRaised ? [...refuseUnopened(decisions), ...refuseUnrecoverable(decisions)] : [],
+  };
+}
+
+/** Undefined: the API does not respond. */
+async function queryCandidates(run: CastleRun | undefined, effects: readonly Effect[]) {
+  if (run === undefined) return undefined;
+  const planes = controlPlanes(run.castle);
+  const isErasing = hasEffect(effects, "wipe", "delete-machine");
+  if (!isErasing && selectAffected(planes, effects, "start", "join").length === planes.length)
+    return undefined;
+  return queryRunningCluster(run, (api, signal) => findCandidates({ ...run, signal }, api, effects)).catch(
+    ignoreFailure,
+  );
+}
+
+/** The saved claims that an interrupted command has not created in its new etcd, and not held either. */
+async function listUncreated(run: CastleRun, open: OpenCopies, held: readonly Candidate[]) {
+  const etcd = await queryRunningCluster(run, (api, signal) =>
+    findEtcdWithoutClaims({ ...run, signal }, api),
+  ).catch(ignoreFailure);
+  // If it has been backed up, it is not new, and this checkout's list is outdated.
+  if (etcd === undefined || (await open().catch(ignoreFailure))?.cluster === etcd.cluster) return [];
+  return (await listSavedCandidates(run.store, open, [])).filter(
+    ({ claim }) => !etcd.present.includes(claim) && held.every((one) => one.claim !== claim),
+  );
+}
+
+/** The claims that `castle up` creates in a new etcd, and the lost ones that it knows nothing about. */
+async function listSavedCandidates(
+  store: CastleRun["store"],
+  open: OpenCopies,
+  lost: readonly LocatedVolume[],
+): Promise<readonly Candidate[]> {
+  const isExpected = lost.length > 0 || (await store.get("volumes-key").catch(ignoreFailure)) !== undefined;
+  const copies = isExpected ? await open().catch(ignoreFailure) : undefined;
+  const awaited = ((await listAwaitedClaims({ store }, copies).catch(ignoreFailure)) ?? [])
+    .filter(({ place }) => place !== "data-disk")
+    .map((saved) => ({ claim: nameSaved(saved), saved, isLost: saved.place === undefined }));
+  const others = lost.filter(
+    ({ claim }) => copies === undefined && awaited.every((one) => one.claim !== claim),
+  );
+  return [...awaited, ...others.map(({ claim, storageClass }) => ({ claim, storageClass, isLost: true }))];
+}
+
+/** The sentences about data, and the ways to avoid what needs the user's agreement. */
+export function describeDecisions(
+  decisions: readonly Decision[],
+  effects: readonly Effect[],
+): Required<Pick<ChangeReview, "notes" | "differences" | "alternatives">> {
+  const fates = new Map<string, readonly string[]>();
+  for (const decision of decisions) {
+    const fate =
+      decision.isLost === true || decision.recovery !== undefined
+        ? describeFate(decision, effects)
+        : undefined;
+    if (fate !== undefined) fates.set(fate, [...(fates.get(fate) ?? []), decision.claim]);
+  }
+  const warnings = [...new Set(decisions.flatMap((one) => one.warnings ?? []))];
+  const overwritten = effects.flatMap((one) =>
+    one.kind === "overwrite-volume" && !one.folder ? one.claim : [],
+  );
+  return {
+    notes: [
+      ...[...fates].map(([fate, claims]) => fate.replace("CLAIMS", claims.join(", "))),
+      ...describeArchives(decisions),
+      ...decisions.flatMap(({ copy, saved, recovery }) =>
+        copy && saved ? describeSource(saved, recovery?.overwrites === true) : [],
+      ),
+      ...warnings,
+    ],
+    differences: warnings,
+    alternatives: [
+      ...overwritten.map(
+        (claim) => `to keep the current data of ${claim}: castle volumes restore ${claim} --cancel`,
+      ),
+      ...effects.flatMap((one) =>
+        one.kind === "orphan-volume"
+          ? `to finish the restore, remove ${one.claim} from backup.volumes.exclude`
+          : [],
+      ),
+      ...(effects.some((one) => one.kind === "restore-volume" && one.origin !== undefined)
+        ? ["to start without the other cluster's data, add the claims to backup.volumes.exclude"]
+        : []),
+    ],
+  };
+}
+
+/** A sentence about CLAIMS. */
+function describeFate(
+  { claim, error, isListed, isExcluded, recovery, leftVolume }: Decision,
+  effects: readonly Effect[],
+) {
+  const restore = findRestore(effects, claim);
+  if (restore !== undefined) {
+    if (restore.ifEmpty === undefined && recovery?.overwrites === true)
+      return `An interrupted command was replacing the data of CLAIMS with the backup of ${restore.taken}; what was written since then is lost.`;
+    const condition = restore.ifEmpty ? ", unless it has survived" : "";
+    return `The data of CLAIMS returns from the backup of ${restore.taken}${condition}; what was written since then is not in it.`;
+  }
+  if (isExcluded === true && leftVolume !== undefined)
+    return `The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it. It has left its former PersistentVolume ${leftVolume}, which castle does not delete, and may start empty.`;
+  if (isExcluded === true)
+    return recovery?.overwrites === true
+      ? "The interrupted restore of CLAIMS is canceled, because backup.volumes excludes it."
+      : undefined;
+  if (error === undefined) return undefined;
+  return isListed === true
+    ? `The data of CLAIMS does not return, because its backup cannot be opened: ${error.message}.`
+    : `It is unknown whether a backup has the data of CLAIMS: ${error.message}.`;
+}
+
+/** Someone who sees a claim in `castle backup list` does not expect to lose it. */
+function refuseUnopened(decisions: readonly Decision[]): readonly CastleError[] {
+  const unopened = decisions.filter(({ isListed, isReachable }) => isListed === true && isReachable === true);
+  const error = unopened[0]?.error;
+  if (error === undefined) return [];
+  const claims = unopened.map(({ claim }) => claim);
+  return [
+    new CastleError(error.code, {
+      message: `This would destroy the data of ${claims.join(", ")}, whose backup cannot be opened: ${error.message}`,
+      hint: `${error.hint ?? "castle backup list"}. To lose the data instead, add the claims to backup.volumes.exclude`,
+      details: { claims },
+      cause: error,
+    }),
+  ];
+}

@@ -1,0 +1,64 @@
+import { isDeepStrictEqual } from "node:util";
+import type { CastleContext } from "../context/context.ts";
+import { collectProblems } from "../context/preflight.ts";
+import type { CastleError } from "../../support/errors/castle-error.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { describeEffects, type ShownPlan } from "../infrastructure/effects.ts";
+import { runForCastle } from "../node/spec-edit.ts";
+import type { ChangePlan } from "./change-plan.ts";
+import { findDifferences } from "./differences.ts";
+import { findRefusals } from "./guards.ts";
+import { findLosses } from "./losses.ts";
+import { assertBackupsListable } from "./lost-disks.ts";
+import { planRestores } from "./plan-restores.ts";
+import { reviewValues } from "./values.ts";
+
+export interface ChangeReview extends ShownPlan {
+  readonly refusals: readonly CastleError[];
+  /** The notes on what new nodes or restored volumes would lack. They are shown even if nobody is asked. */
+  readonly differences?: readonly string[];
+  /** What the user can do instead of agreeing. */
+  readonly alternatives?: readonly string[];
+}
+
+/**
+ * Adds what the plan loses, and what the guards refuse. Changes nothing.
+ * @param run undefined: the lab is not running, so there is nothing that a guard could read
+ */
+export async function reviewPlan(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  plan: ChangePlan,
+): Promise<ChangeReview> {
+  const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
+  const losing = findLosses(context, existing, plan);
+  const [guarded, losses, restores, unlistable, values, lacks = []] = await Promise.all([
+    existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
+    losing,
+    losing.then(({ effects, volumes }) =>
+      planRestores(context, existing, [...plan.effects, ...effects], volumes),
+    ),
+    collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
+    reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
+    existing && findDifferences(existing, plan),
+  ]);
+  const differences = [...lacks, ...(restores.differences ?? [])];
+  const lost = describeEffects(losses.effects.filter(({ kind }) => kind !== "orphan-volume")).join(", and ");
+  const refusals = [
+    ...guarded,
+    ...losses.refusals,
+    ...restores.refusals,
+    ...unlistable,
+    ...(lost !== "" && plan.refuseLoss ? [plan.refuseLoss(lost)] : []),
+  ];
+  return {
+    ...values,
+    effects: [...plan.effects, ...losses.effects, ...restores.effects, ...values.effects].filter(
+      (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
+    ),
+    refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
+    notes: [...(plan.notes ?? []), ...losses.notes, ...restores.notes, ...values.notes, ...lacks],
+    alternatives: restores.alternatives ?? [],
+    ...(differences.length > 0 && { differences }),
+  };
+}

@@ -1,0 +1,60 @@
+import { readFile } from "node:fs/promises";
+import { sha256 } from "../../support/sha256.ts";
+import { NODE_IMAGE } from "../../manifests/platform/storage/images.ts";
+import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
+
+/** For a container that needs nothing but the network. */
+export const UNPRIVILEGED = {
+  runAsNonRoot: true,
+  runAsUser: 65_534,
+  runAsGroup: 65_534,
+  allowPrivilegeEscalation: false,
+  readOnlyRootFilesystem: true,
+  capabilities: { drop: ["ALL"] },
+  seccompProfile: { type: "RuntimeDefault" },
+};
+
+/** A bundle is gzipped JSON of file names and contents, because a ConfigMap holds at most 1 MiB. */
+const LOADER = `const files = JSON.parse(zlib.gunzipSync(fs.readFileSync("/agent/bundle")));
+for (const [name, text] of Object.entries(files)) {
+  const file = path.join("/tmp/agent", name);
+  fs.mkdirSync(path.dirname(file), { recursive: true });
+  fs.writeFileSync(file, text);
+}
+import("/tmp/agent/main.mjs");`;
+
+export type Agent = ReturnType<typeof buildAgent>;
+
+/** What a pod needs to run src/features/backup/agent/NAME.main.ts, as scripts/bundle.js has bundled it. */
+export async function loadAgent(name: string): Promise<Agent> {
+  const dist = import.meta.url.endsWith(".ts") ? "../../../dist" : ".";
+  return buildAgent(name, await readFile(new URL(`${dist}/agent-${name}.gz`, import.meta.url)));
+}
+
+export function buildAgent(name: string, bundle: Buffer) {
+  const metadata = { name: `agent-${name}`, namespace: STORAGE_NAMESPACE };
+  return {
+    configMap: {
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata,
+      binaryData: { bundle: bundle.toString("base64") },
+    },
+    /** For the pod, so that new code restarts it. */
+    annotations: { "castle.dev/agent": sha256(bundle) },
+    container: {
+      name,
+      image: NODE_IMAGE,
+      command: ["node", "--eval", LOADER],
+      securityContext: UNPRIVILEGED,
+      volumeMounts: [
+        { name: "agent", mountPath: "/agent" },
+        { name: "tmp", mountPath: "/tmp" },
+      ],
+    },
+    volumes: [
+      { name: "agent", configMap: { name: metadata.name } },
+      { name: "tmp", emptyDir: {} },
+    ],
+  };
+}

@@ -1,9 +1,0 @@
-import { expect, it } from "vitest";
-import { healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
-import { staticPods } from "./static-pods.ts";
-
-it("reports an API server that hangs although its pod is ready", () => {
-  expect(staticPods.judge({ ...healthyExamination(), hangingApiServers: ["fortress-cp-3"] })).toMatchObject([
-    { object: "kube-apiserver on fortress-cp-3", message: "it accepts connections but does not respond" },
-  ]);
-});

@@ -1,0 +1,137 @@
+import { statfs } from "node:fs/promises";
+import { hostname } from "node:os";
+import { isFull } from "../../cluster/backup/files/storage/folder.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+import { runStep } from "../../support/journal/step.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { parseJson } from "../../support/json.ts";
+import { quoteForShell } from "../../support/quote.ts";
+import type { Secret } from "../../support/secret.ts";
+import { describeRepository, type VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
+import { findUnusedSnapshots } from "../../cluster/backup/volumes/repository-upkeep.ts";
+import { removePartialUploads } from "../../cluster/backup/volumes/restic-folder.ts";
+import { readWriters, retryLocked, type Writer } from "../../cluster/backup/volumes/restic-locks.ts";
+import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify-volumes.ts";
+
+interface FreeRun extends LocalRestic, Writer {
+  readonly repository: VolumeRepository;
+  readonly identity: Secret | undefined;
+  readonly now: () => Date;
+  /** The owner agrees that restic deletes the index before it writes the new one, if there is no room for both. */
+  readonly yes: boolean;
+}
+
+/**
+ * Deletes the unused snapshots and their data with this machine's restic. Each step makes room for the next.
+ * @param expired as in `findUnusedSnapshots`
+ * @returns the number of deleted snapshots
+ * @throws CastleError backup/…, lifecycle/needs-yes
+ */
+export async function freeRepository(run: FreeRun, expired: readonly string[]): Promise<number> {
+  const { repository, report, now } = run;
+  const { storage, castle } = repository;
+  const step = { id: "prune-volumes", title: "Unused volume data deleted" };
+  const result = await runStep(report, step, async () => {
+    const list = () => runLocalRestic(run, undefined, ["snapshots", "--no-lock"]);
+    const unused = await findUnusedSnapshots({ ...run, list, expired, holdsBackupLock: false, now: now() });
+    // `restic forget` does the same, but first needs room for its lock.
+    for (const id of unused) await storage.remove(`${castle}.volumes/snapshots/${id}`);
+    if ("folder" in storage.location) {
+      const { isRunning, isOtherRunning } = await readWriters(run);
+      if (!isRunning && !isOtherRunning) await removePartialUploads(describeRepository(repository));
+      await pruneFolder(run, storage.location.folder);
+    } else await prune(run, "--max-repack-size=0").then(() => prune(run));
+    return { count: unused.length, detail: `${unused.length} snapshots` };
+  });
+  return result.count;
+}
+
+function prune(run: FreeRun, ...flags: readonly string[]) {
+  return retryPrune(run, ["prune", "--quiet", ...flags]);
+}
+
+function retryPrune(run: FreeRun, args: readonly string[], onStdout?: (chunk: Buffer) => void) {
+  const hasEnded = async () => !(await readWriters(run)).isRunning;
+  const unlock = async (skipped: ReadonlySet<string>) =>
+    skipped.has(hostname()) || runLocalRestic(run, undefined, ["unlock"]).catch(ignoreFailure);
+  return retryLocked(run, { hasEnded, unlock }, () => runLocalRestic(run, undefined, args, onStdout));
+}
+
+const lacksRoom = (error: unknown): error is CastleError => isFailure(error) && isFull(error);
+
+async function pruneFolder(run: FreeRun, folder: string): Promise<void> {
+  await prune(run, "--max-repack-size=0").catch((error: unknown) => {
+    if (!lacksRoom(error)) throw error;
+    if (error.message.includes("<index/")) return replaceIndex(run, folder);
+    throw new CastleError("backup/place", {
+      message: `${folder} has too little room for restic to delete unused data`,
+      hint: "keep fewer backups with --keep N, or free a few MiB there outside the backups; then run castle backup prune again",
+      cause: error,
+    });
+  });
+  await repack(run, folder);
+}
+
+/** castle cannot tell in advance whether deleting frees space. It does not if a NAS keeps snapshots of the folder. */
+async function replaceIndex(run: FreeRun, folder: string): Promise<void> {
+  const risk = "No volume can be restored until the index is written again";
+  if (!run.yes) {
+    throw new CastleError("lifecycle/needs-yes", {
+      message: `${folder} has no room for a second index, so restic would have to delete the index first. ${risk}, which fails if snapshots or a recycle bin keep deleted files there`,
+      hint: "free some space there outside the backups, and run the command again; or, if nothing keeps deleted files, add --yes",
+    });
+  }
+  const repair = `castle volumes restic --from ${quoteForShell(folder)} -- repair index`;
+  run.report({
+    type: "warning",
+    message: `${folder} has no room for a second index, so restic deletes the index first and then writes it again`,
+    hint: `if this is interrupted, run: ${repair}`,
+  });
+  let config = "";
+  await runLocalRestic(run, undefined, ["cat", "config", "--no-lock"], (chunk) => (config += String(chunk)));
+  const id = String(getAt(parseJson(config), "id"));
+  await prune(run, `--unsafe-recover-no-free-space=${id}`).catch((error: unknown) => {
+    if (!lacksRoom(error) || !error.message.includes("<index/")) throw error;
+    throw new CastleError("backup/place", {
+      message: `restic has deleted the index in ${folder}, and found no room for the new one. ${risk}, but no data is lost`,
+      hint: `free some space there, for example in its snapshots or recycle bin, then run: ${repair}`,
+      cause: error,
+    });
+  });
+}
+
+/** restic tolerates this much unused data. */
+const MAX_UNUSED_PERCENT = 5;
+/** restic prints this before it starts, and without a percentage if nothing remains. */
+const FORECAST = /unused size after prune: (.+) \((?:([\d.]+)%)?/;
+
+/** The rest of a partly used pack is copied before the pack is deleted, so each pass makes room for a larger one. */
+async function repack(run: FreeRun, folder: string): Promise<void> {
+  const warn = (place: string, data: string, hint: string) =>
+    run.report({
+      type: "warning",
+      message: `${place} has too little room for restic to delete ${data} that is mixed with data in use`,
+      hint: `${hint}; then run castle backup prune again`,
+    });
+  const makeRoom = "keep fewer backups with --keep N, or free some space there";
+  for (let before = Infinity; ; ) {
+    const { bavail, bsize } = await statfs(folder);
+    const args = ["prune", `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`];
+    let output = "";
+    try {
+      await retryPrune(run, args, (chunk) => (output += String(chunk)));
+    } catch (error) {
+      if (!lacksRoom(error)) throw error;
+      // Deletes the packs that the failed pass has written.
+      await prune(run, "--max-repack-size=0").catch(ignoreFailure);
+      return error.code === "command/disk-full"
+        ? warn("The temporary folder", "unused data", "set TMPDIR to a folder with more space")
+        : warn(folder, "unused data", makeRoom);
+    }
+    const [, size, percent = "0"] = FORECAST.exec(output) ?? [];
+    if (Number(percent) <= MAX_UNUSED_PERCENT) return;
+    if (Number(percent) >= before) return warn(folder, `${size} of data`, makeRoom);
+    before = Number(percent);
+  }
+}

@@ -1,0 +1,128 @@
+import { backupFileName } from "../../cluster/backup/files/file-name.ts";
+import { sendPing, warnOfPing } from "../../cluster/backup/files/ping.ts";
+import type { Retention } from "../../cluster/backup/files/retention.ts";
+import { assertAccepted, locateUsualFolder } from "../../cluster/context/backup-folder.ts";
+import { type BackupLocation, openBackupStorage } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { loadUserIdentity, openSecretStore, openStoreFile } from "../../cluster/context/secret-store.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import {
+  assertBackupPossible,
+  createBackup,
+  type CreatedBackup,
+  openSecrets,
+  previewRetention,
+} from "../../cluster/backup/create-backup.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import type { Castle } from "../../spec/castle.ts";
+import { expandValues } from "../../spec/locked-files.ts";
+import { ignoreInGit } from "../../support/git-ignore.ts";
+import { checkSecrets } from "../../cluster/context/current-secrets.ts";
+import { recordRecipient, resolveRecipients } from "../../cluster/context/recipients.ts";
+import { formatRecoveryList, takeRecoveryList } from "./recovery-list.ts";
+import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
+
+/** Each overrides the section `backup` of castle.yaml. */
+export interface BackupOptions {
+  readonly to?: string;
+  readonly keep?: number;
+  readonly keepDays?: number;
+}
+
+/**
+ * Writes a backup, and deletes those that the retention rules no longer keep.
+ * @param run the operation that the backup is part of, if any
+ * @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/…
+ */
+export async function takeBackup(
+  context: CastleContext,
+  options: BackupOptions,
+  run?: CastleRun,
+): Promise<BackupLocation & CreatedBackup> {
+  const { castle, text: spec, report, now, signal } = run === undefined ? context : { ...context, ...run };
+  const { storage, retention, isUsual } = openTarget(context, options);
+  const infrastructure = run?.infrastructure ?? (await requireInfrastructure(context));
+  if (run === undefined) await checkSecrets(context);
+  const store = run?.store ?? openSecretStore(context, report);
+  await openSecrets({ castle, infrastructure, store, signal });
+  const created = await createBackup({
+    castle,
+    infrastructure,
+    store,
+    recipient: await resolveRecipients(context, store, storage),
+    spec,
+    identity: await loadUserIdentity(context),
+    storage,
+    retention,
+    report,
+    now,
+    signal,
+  });
+  warnOfUntested(context, created.versions);
+  if (isUsual && castle.backup?.to === undefined) await ignoreInGit(storage.description);
+  // The key that opens the file is a recipient anyway, so a backup does not write to the checkout for that.
+  await (openStoreFile(context)?.archive() ?? recordRecipient(context, store, true));
+  const recovery = formatRecoveryList(await takeRecoveryList(context, storage.description));
+  if (recovery.length > 0) report({ type: "warning", message: recovery.join("\n") });
+  if (isUsual) await ping({ castle, report, signal }, created);
+  return { ...created, storage };
+}
+
+/** With a schedule only its Job pings, so that a backup by hand does not hide that it has stopped. */
+async function ping(
+  { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
+  backup: CreatedBackup,
+) {
+  if (castle.backup?.ping === undefined || castle.backup.schedule !== undefined) return;
+  try {
+    const token = castle.backup.pingToken && expandValues(castle, castle.backup.pingToken);
+    const result = await sendPing(expandValues(castle, castle.backup.ping), backup, signal, token);
+    if ("reason" in result) report(warnOfPing(result));
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    report(warnOfPing({ state: "failed", reason: error.message }));
+  }
+}
+
+/** Where `takeBackup` would write, and the backups that it would delete. */
+export async function planBackup(
+  context: CastleContext,
+  options: BackupOptions,
+): Promise<BackupLocation & Pick<CreatedBackup, "removed">> {
+  const { castle, now } = context;
+  const { storage, retention } = openTarget(context, options);
+  const name = backupFileName({ castle: castle.name, taken: now() });
+  await checkSecrets(context);
+  const store = openSecretStore(context, context.report);
+  await assertBackupPossible({ ...context, store, infrastructure: await requireInfrastructure(context) });
+  await resolveRecipients(context, store, storage);
+  const removed = await previewRetention({ castle, storage, retention, now, store }, () =>
+    loadUserIdentity(context, name),
+  );
+  return { storage, name, removed };
+}
+
+export function openTarget(context: CastleContext, options: BackupOptions) {
+  if (options.to === undefined) assertAccepted(locateUsualFolder(context));
+  const storage = openBackupStorage(context, options.to);
+  const isUsual = options.to === undefined || describeUsualPlace(context) === storage.description;
+  return {
+    storage,
+    isUsual,
+    retention: resolveRetention(isUsual ? context.castle.backup : undefined, options),
+  };
+}
+
+/** Needs no S3 key. */
+function describeUsualPlace(context: CastleContext): string {
+  const to = context.castle.backup?.to;
+  return to?.startsWith("s3://") === true ? to.replace(/\/+$/, "") : locateUsualFolder(context).path;
+}
+
+/** @param backup undefined for another location, such as an archive, where only flags delete backups */
+function resolveRetention(backup: Castle["backup"], { keep, keepDays }: BackupOptions): Retention {
+  const count = keep ?? backup?.keep;
+  const days = keepDays ?? backup?.keepDays;
+  return { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) };
+}

@@ -1,0 +1,201 @@
+import { type BackupClaim, describeOmitted, listClaims } from "../../../cluster/backup/files/claims.ts";
+import type { BackupContents } from "../../../cluster/backup/files/contents.ts";
+import { openStoredBackup } from "../../../cluster/backup/files/rotated-secrets.ts";
+import type { EtcdHistory } from "../../../cluster/backup/files/snapshot/history.ts";
+import { createSnapshotApi } from "../../../cluster/backup/files/snapshot/objects.ts";
+import type { BackupStorage } from "../../../cluster/backup/files/storage/storage.ts";
+import { removeProof, writeProof } from "../../../cluster/backup/files/stored-backups.ts";
+import { type BackupLocation, readBackup } from "../../../cluster/context/backups.ts";
+import type { CastleContext } from "../../../cluster/context/context.ts";
+import { findRestic } from "../../../cluster/context/programs.ts";
+import { loadUserIdentity } from "../../../cluster/context/secret-store.ts";
+import { type ObjectsVerification, verifyObjects } from "./verify-objects.ts";
+import { verifyVolumes, type VolumesVerification } from "../../../cluster/backup/verify-volumes.ts";
+import { parseHistory } from "../../../cluster/backup/read-etcd.ts";
+import { castleHome } from "../../../cluster/infrastructure/home.ts";
+import { sha256 } from "../../../support/sha256.ts";
+import { openRestoreSource } from "../../../cluster/backup/volumes/restore-source.ts";
+import { createThrowawaySpec, withThrowawayCastle } from "./throwaway-castle.ts";
+import { minorOf, type Versions } from "../../../spec/versions.ts";
+import { listRequiredParts, openCastleParts } from "../../../cluster/context/parts.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
+import { findKernelProblems, hostKernel } from "../../../lab/host-kernel.ts";
+import { isOptional } from "../../../parts/part.ts";
+import { findReleases } from "../../../parts/releases.ts";
+import { listForeignVolumes } from "../../../cluster/volumes/foreign.ts";
+
+interface RestoredCluster extends ObjectsVerification {
+  readonly level: "cluster";
+  /** What the temporary cluster ran, if the lab lacks the backup's own versions. */
+  readonly versions?: Versions | undefined;
+}
+
+export type Verification = {
+  /** In the backup's snapshot. */
+  readonly objects: number;
+  readonly volumes?: VolumesVerification | undefined;
+  readonly claims: readonly BackupClaim[];
+} & (RestoredCluster | { readonly level: "data"; readonly reason: string });
+
+interface VerificationOptions {
+  readonly installTools: boolean;
+  readonly timeout?: number | undefined;
+  /** The caller's reason to start no cluster. */
+  readonly withoutLab?: string | undefined;
+}
+
+/** Whether every check of its level has passed. */
+export function isVerified(verification: Verification): boolean {
+  if ((verification.volumes?.failed ?? []).length > 0) return false;
+  if (verification.level === "data") return true;
+  const { missing, changed, added } = verification.difference;
+  const { refused, unseen } = verification.served;
+  return [missing, changed, added, refused, unseen].every(({ length }) => length === 0);
+}
+
+/**
+ * Reads all of a backup's data, restores it into a temporary cluster if this machine can run a lab, and records the
+ * result. A backup that turns out to be damaged loses its earlier record.
+ */
+export async function verifyBackup(
+  context: CastleContext,
+  options: VerificationOptions,
+  location: BackupLocation,
+): Promise<Verification> {
+  const { storage, name } = location;
+  const encrypted = await readBackup(location);
+  // A read-only location must not hide the damage behind another error.
+  const forget = () => removeProof(storage, name).catch(ignoreFailure);
+  try {
+    const backup = await openStoredBackup(location, encrypted, await loadUserIdentity(context, name));
+    const verification = await verifyContents(context, options, location, backup);
+    const { level, objects, volumes } = verification;
+    if (isVerified(verification))
+      await writeProof(storage, name, {
+        sha256: sha256(encrypted),
+        at: context.now().toISOString(),
+        level,
+        objects,
+      });
+    else if ((volumes?.failed ?? []).length > 0) await forget();
+    return verification;
+  } catch (error) {
+    if (isFailure(error) && error.code === "backup/damaged") await forget();
+    throw error;
+  }
+}
+
+async function verifyContents(
+  context: CastleContext,
+  options: VerificationOptions,
+  { storage, name }: BackupLocation,
+  backup: BackupContents,
+): Promise<Verification> {
+  const history = parseHistory(backup.snapshot, name);
+  const reason = options.withoutLab ?? (await explainNoLab(context, backup.manifest));
+  return {
+    objects: history.objects,
+    claims: await listAllClaims(context, backup, history),
+    volumes: await verifyHeldVolumes(context, storage, backup, reason === undefined),
+    ...(reason === undefined ? await restoreCluster(context, options, backup) : { level: "data", reason }),
+  };
+}
+
+async function restoreCluster(
+  context: CastleContext,
+  { installTools, timeout }: VerificationOptions,
+  backup: BackupContents,
+): Promise<RestoredCluster> {
+  // An earlier backup has earlier versions.
+  const { talos, kubernetes } = backup.manifest;
+  const castle = createThrowawaySpec({
+    ...context.castle,
+    talos: { ...context.castle.talos, version: talos },
+    kubernetes: { ...context.castle.kubernetes, version: kubernetes },
+  });
+  const versions = { talos: castle.talos.version, kubernetes: castle.kubernetes.version };
+  const options = {
+    castle,
+    folder: "proof",
+    command: "backup verify",
+    verb: "prove",
+    installTools,
+    timeout,
+  };
+  return {
+    level: "cluster",
+    ...(await withThrowawayCastle(context, options, (run) => verifyObjects(run, backup))),
+    versions: versions.talos === talos && versions.kubernetes === kubernetes ? undefined : versions,
+  };
+}
+
+/** The manifest of a backup that was taken without the Kubernetes API may list none, so the snapshot is read too. */
+async function listAllClaims(
+  { report, signal }: CastleContext,
+  { manifest: { volumes } }: BackupContents,
+  history: EtcdHistory,
+): Promise<readonly BackupClaim[]> {
+  const listed = listClaims(volumes);
+  const known = new Set([...listed, ...(volumes?.missing ?? [])].map(({ claim }) => claim));
+  const found = await listForeignVolumes(createSnapshotApi(history.keysAt()), signal).catch(ignoreFailure);
+  if (found === undefined) {
+    const message =
+      "castle cannot read the snapshot's PersistentVolumes, so the backup may lack claims that it does not list";
+    report({ type: "warning", message, hint: "castle volumes lists the cluster's claims" });
+    return listed;
+  }
+  const others = found.filter(({ claim, object }) => object.status?.phase === "Bound" && !known.has(claim));
+  return [...listed, ...others.map(describeOmitted)];
+}
+
+/** A volume that could not be backed up fails verification too. */
+async function verifyHeldVolumes(
+  context: CastleContext,
+  storage: BackupStorage,
+  backup: BackupContents,
+  restores: boolean,
+): Promise<VolumesVerification | undefined> {
+  if (backup.manifest.volumes === undefined) return undefined;
+  const { held, missing } = backup.manifest.volumes;
+  const gaps = missing.map(({ claim = "*", node }) => ({
+    claim,
+    reason: `it was not backed up${node === "" ? "" : ` from ${node}`}`,
+  }));
+  if (held.length === 0) return { same: [], failed: gaps };
+  const repository = await openRestoreSource(storage, backup, held);
+  const folder = restores ? (await castleHome(context.folder, context.castle.name)).folder : undefined;
+  const { same, failed } = await verifyVolumes(
+    { ...context, repository, folder, restic: await findRestic(context) },
+    held,
+  );
+  return { same, failed: [...failed, ...gaps] };
+}
+
+/** Why this machine cannot start a cluster from a backup of these versions; undefined if it can. */
+export async function explainNoLab(
+  { uid }: Pick<CastleContext, "uid">,
+  versions: Versions,
+  kernel = hostKernel,
+): Promise<string | undefined> {
+  const nearest = findReleases(versions);
+  // Neither etcd nor the API server is sure to read the data of a later minor version.
+  if (
+    minorOf(nearest.talos) < minorOf(versions.talos) ||
+    minorOf(nearest.kubernetes) < minorOf(versions.kubernetes)
+  )
+    return `A lab has no release as new as Talos ${versions.talos} with Kubernetes ${versions.kubernetes}`;
+  const [problem] = await findKernelProblems(nearest.talos, kernel);
+  return problem?.message ?? (uid === 0 ? undefined : "Only root can start a lab");
+}
+
+/** The same for the cluster's own versions, and a command that does not build parts. */
+export async function explainNoReadyLab(context: CastleContext): Promise<string | undefined> {
+  const { talos, kubernetes } = context.castle;
+  const reason = await explainNoLab(context, { talos: talos.version, kubernetes: kubernetes.version });
+  if (reason !== undefined) return reason;
+  const castle = createThrowawaySpec(context.castle);
+  const store = openCastleParts(context, castle);
+  const parts = listRequiredParts(context, castle, []).filter((name) => !isOptional(store.part(name)));
+  if ((await store.missing(parts)).length === 0) return undefined;
+  return "The lab's parts are not built; castle backup verify builds them";
+}

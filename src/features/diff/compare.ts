@@ -1,0 +1,174 @@
+import type { Charts } from "../../manifests/read/charts/release.ts";
+import { hideValues } from "../../clients/kubernetes/helm.ts";
+import { listUnknownData, predictData } from "./data/predict.ts";
+import { findNewFindings } from "./findings.ts";
+import { settleGaps } from "./gaps.ts";
+import { compareObjects } from "./objects.ts";
+import type { ClusterChange } from "./owner.ts";
+import type { RenderTools } from "./render/builder.ts";
+import { renderTrees, type TreePair } from "./render/render.ts";
+import {
+  findChangedOwners,
+  indexOwners,
+  type RenderedCluster,
+  type RenderedOwner,
+} from "./render/rendered.ts";
+import type { DiffReport, Problem, Unrendered } from "./report.ts";
+import { findDatabaseUpgrades } from "./rules/databases.ts";
+import { findRefusals } from "./rules/refused.ts";
+import { listImageChanges, listRestarts } from "./rules/restarts.ts";
+import { findUnreadFiles } from "./unread-files.ts";
+import { findLostVariables } from "./variables.ts";
+
+export interface Comparison {
+  readonly report: DiffReport;
+  /** `affected` has the names of the owners that are changed, added, or removed. */
+  readonly clusters: readonly (ClusterChange & { name: string; affected: readonly string[] })[];
+}
+
+/** Predicts what going from one tree of a Flux or Argo CD repository to another does to its clusters. */
+export async function compareTrees(trees: TreePair, tools: RenderTools): Promise<Comparison> {
+  const { clusters, sources } = await renderTrees(trees, tools);
+  const results = await Promise.all(
+    clusters.map((cluster) => compareCluster(settleGaps(cluster, sources[1]), tools.charts)),
+  );
+  const secrets = listSecrets(clusters);
+  const collect = <T extends object>(select: (report: DiffReport) => readonly T[]): readonly T[] => {
+    const all = results.flatMap(({ cluster: { name }, report }) =>
+      select(report).map((entry) =>
+        hideSecrets(clusters.length > 1 ? { ...entry, cluster: name } : entry, secrets),
+      ),
+    );
+    return [...new Map(all.map((entry) => [JSON.stringify(entry), entry])).values()];
+  };
+  return {
+    clusters: results.map(({ cluster }) => cluster),
+    report: {
+      data: collect(({ data }) => data),
+      problems: collect(({ problems }) => problems),
+      restarts: collect(({ restarts }) => restarts),
+      images: collect(({ images }) => images),
+      objects: collect(({ objects }) => objects),
+      findings: collect(({ findings }) => findings),
+      unrendered: [
+        ...collect(({ unrendered }) => unrendered),
+        ...findUnreadFiles(clusters, sources, trees.changed),
+      ],
+    },
+  };
+}
+
+async function compareCluster({ cluster, unrendered }: ReturnType<typeof settleGaps>, charts: Charts) {
+  const changed = findChangedOwners(cluster);
+  const old = indexOwners(cluster.before);
+  const unchecked: Unrendered[] = [];
+  const ofOwners = await Promise.all(
+    cluster.after
+      .filter(({ name }) => changed.has(name))
+      .map((owner) => checkOwner(old.get(owner.name), owner, charts, unchecked)),
+  );
+  const problems = [
+    ...findRefusals(cluster),
+    ...findDatabaseUpgrades(cluster),
+    ...findLostVariables(cluster, changed),
+    ...ofOwners.flat(),
+  ];
+  const withHooks = addHooks(cluster);
+  const objects = compareObjects(withHooks);
+  const doctor = objects.length === 0 ? { findings: [], problems: [] } : findNewFindings(cluster, objects);
+  const report: DiffReport = {
+    data: predictData(cluster),
+    problems: [
+      ...problems,
+      ...doctor.problems.filter(
+        ({ rule, place }) => !problems.some((one) => one.rule === rule && one.place === place),
+      ),
+    ],
+    restarts: listRestarts(cluster),
+    images: listImageChanges(withHooks),
+    objects,
+    findings: doctor.findings,
+    unrendered: [...unrendered, ...unchecked, ...listUnknownData(cluster)],
+  };
+  const touched = new Set([
+    ...objects.flatMap(({ object, owner }) => [object, owner]),
+    ...unrendered.map(({ object }) => object),
+  ]);
+  const affected = [...changed].filter((name) => touched.has(name) || name.startsWith("HelmRelease "));
+  return { report, cluster: { ...cluster, affected } };
+}
+
+function addHooks({ before, after }: RenderedCluster): ClusterChange {
+  const partial = new Set(
+    [...before, ...after].filter(({ gaps }) => gaps.length > 0).map(({ name }) => name),
+  );
+  const add = (owner: RenderedOwner) =>
+    partial.has(owner.name) ? owner : { ...owner, objects: [...owner.objects, ...(owner.hooks ?? [])] };
+  return { before: before.map(add), after: after.map(add) };
+}
+
+/** @param unchecked gets the releases whose values could not all be tried */
+async function checkOwner(
+  before: RenderedOwner | undefined,
+  after: RenderedOwner,
+  charts: Charts,
+  unchecked: Unrendered[],
+): Promise<readonly Problem[]> {
+  const { name: object, manifest } = after;
+  const faults = after.faults
+    .filter(({ message }) => !before?.faults.some((one) => one.message === message))
+    .map(
+      ({ place, message, fix = "correct it; until then, nothing of it is applied" }): Problem => ({
+        rule: "build-fails",
+        object,
+        place,
+        message,
+        fix,
+      }),
+    );
+  if (before === undefined || faults.length > 0) return faults;
+  const ignored = await Promise.all(
+    after.releases.map(async (release): Promise<readonly Problem[]> => {
+      const named = before.releases.filter(({ name }) => name === release.name);
+      const base =
+        named.length === 1 ? named[0] : before.releases.find(({ chart }) => chart === release.chart);
+      const reason = `the new version of the chart ${release.chart} differs too much to try all values on it`;
+      const onLimit = () => unchecked.push({ object, place: manifest.origin, reason, isAffected: true });
+      const paths =
+        base === undefined || base.key === release.key
+          ? []
+          : await charts.findIgnoredValues(base, release, onLimit);
+      if (paths.length === 0) return [];
+      return [
+        {
+          rule: "ignored-value",
+          object,
+          place: manifest.origin,
+          message: `the new version of the chart ${release.chart} ignores ${paths.join(", ")}`,
+          fix: "look up the new keys in the chart's values.yaml, and move or remove the values in the same commit",
+        },
+      ];
+    }),
+  );
+  return ignored.flat();
+}
+
+/** A chart can put a value from a Secret into a name or an image. A word that plain manifests have too is no secret. */
+function listSecrets(clusters: readonly RenderedCluster[]): readonly string[] {
+  const owners = clusters.flatMap(({ before, after }) => [...before, ...after]);
+  const secrets = new Set(owners.flatMap(({ releases }) => releases.flatMap((release) => release.secrets)));
+  if (secrets.size === 0) return [];
+  const written = owners.flatMap(({ releases, objects }) => (releases.length === 0 ? objects : []));
+  const plain = JSON.stringify(written.map(({ kind, name, body }) => (kind === "Secret" ? name : body)));
+  return [...secrets].filter((secret) => !plain.includes(secret));
+}
+
+function hideSecrets<T extends object>(entry: T, secrets: readonly string[]): T {
+  if (secrets.length === 0) return entry;
+  const hidden: unknown = JSON.parse(JSON.stringify(entry), (key, value: unknown) =>
+    typeof value === "string" && !/^(?:fate|rule|change|place)$/.test(key)
+      ? hideValues(value, secrets)
+      : value,
+  );
+  return Object.assign({}, entry, hidden);
+}

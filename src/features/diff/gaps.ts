@@ -1,0 +1,164 @@
+import { isDeepStrictEqual } from "node:util";
+import { selectMap } from "../../manifests/read/objects/fields.ts";
+import { listUnreadable } from "../../manifests/read/repository/build.ts";
+import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
+import { formatObject, identify, indexObjects } from "./owner.ts";
+import {
+  findChangedOwners,
+  indexOwners,
+  locateFile,
+  type RenderedCluster,
+  type RenderedOwner,
+  SECRETS_ONLY,
+} from "./render/rendered.ts";
+import type { Unrendered } from "./report.ts";
+import { findHiddenChanges } from "./variables.ts";
+
+/** Decides which omissions can hide a change, and keeps what they hide from looking deleted. */
+export function settleGaps(
+  rendered: RenderedCluster,
+  files: SourceFiles,
+): {
+  cluster: RenderedCluster;
+  unrendered: readonly Unrendered[];
+} {
+  const cluster = { ...rendered, after: [...rendered.after, ...keepBrokenRoots(rendered, files)] };
+  const changed = findChangedOwners(cluster);
+  const [old, next] = [indexOwners(cluster.before), indexOwners(cluster.after)];
+  const unrendered: Unrendered[] = [];
+  const after = cluster.after.map((owner) => {
+    const base = old.get(owner.name);
+    const { gaps, notes } = compareOmissions(owner, base, changed.has(owner.name));
+    const subject = { object: owner.name, place: owner.manifest.origin };
+    // A broken build still yields the objects of its other files, and those are compared.
+    const isRepaired = base !== undefined && base.faults.length > 0 && base.objects.length > 0;
+    const inBase = base === undefined || gaps.length > 0 ? [] : findUnmatched(base, owner);
+    unrendered.push(
+      ...gaps.map((reason) => ({ ...subject, reason, isAffected: true })),
+      ...inBase.map(({ reason, isUnseen = false }) => ({
+        ...subject,
+        reason: `in the base, ${reason}`,
+        isAffected: isUnseen || !isRepaired,
+      })),
+      ...notes.map((reason) => ({ ...subject, reason, isAffected: false })),
+    );
+    return addGaps(owner, gaps);
+  });
+  const before = cluster.before.map((owner) => addGaps(owner, listUnmatched(owner, next.get(owner.name))));
+  unrendered.push(...findChangedSets(cluster));
+  unrendered.push(...listDoubtfulClaims(before, after));
+  return { cluster: { ...cluster, before, after: keepHidden(before, after) }, unrendered };
+}
+
+/** Flux Operator expands a ResourceSet's templates, and prunes what they no longer yield. */
+function findChangedSets({ before, after }: RenderedCluster): readonly Unrendered[] {
+  const applied = indexObjects(after);
+  return before.flatMap(({ name, objects }) =>
+    objects
+      .filter(({ kind }) => kind.startsWith("ResourceSet"))
+      .flatMap((object) => {
+        const next = applied.get(identify(object));
+        if (
+          next?.owner.name === name &&
+          isDeepStrictEqual(selectMap(object.body, "spec"), selectMap(next.object.body, "spec"))
+        )
+          return [];
+        return {
+          object: formatObject(object),
+          place: object.origin,
+          reason: "castle does not evaluate ResourceSets",
+          isAffected: true,
+        };
+      }),
+  );
+}
+
+/** A root whose file has a syntax error in the new tree, `files`, is not removed. */
+function keepBrokenRoots({ before, after }: RenderedCluster, files: SourceFiles): readonly RenderedOwner[] {
+  return before.flatMap((owner) => {
+    if (owner.parents.length > 0 || after.some(({ name }) => name === owner.name)) return [];
+    const file = locateFile(files, owner.manifest.origin);
+    const faults = files.isFile(file) ? listUnreadable(files, file) : [];
+    const omissions = faults.map(({ place, message }) => ({ reason: `${place} ${message}`, key: place }));
+    return faults.length === 0 ? [] : [{ ...owner, key: "", omissions }];
+  });
+}
+
+function listUnmatched(owner: RenderedOwner, other: RenderedOwner | undefined): readonly string[] {
+  return findUnmatched(owner, other).map(({ reason }) => reason);
+}
+
+function findUnmatched(owner: RenderedOwner, other: RenderedOwner | undefined): RenderedOwner["omissions"] {
+  return owner.omissions
+    .filter(({ lacksValues }) => other !== undefined || lacksValues !== true)
+    .filter(({ key }) => key !== SECRETS_ONLY && !other?.omissions.some((one) => one.key === key));
+}
+
+function addGaps(owner: RenderedOwner, gaps: readonly string[]): RenderedOwner {
+  const { isDraft, releases, release, omissions } = owner;
+  const omitted = omissions.filter(({ key }) => key !== SECRETS_ONLY);
+  if (isDraft && releases.length > 0)
+    return { ...owner, omitted, gaps: [...gaps, "its chart is unchanged and was not rendered"] };
+  const hasFailed = release !== undefined && release.chartName === undefined;
+  return { ...owner, omitted, gaps: hasFailed ? omitted.map(({ reason }) => reason) : gaps };
+}
+
+function compareOmissions(owner: RenderedOwner, base: RenderedOwner | undefined, isChanged: boolean) {
+  const hidden = base !== undefined && isChanged ? findHiddenChanges(base, owner) : [];
+  const gaps = new Set([
+    ...listUnmatched(owner, base),
+    ...hidden.filter(({ isDecisive }) => isDecisive).map(({ reason }) => reason),
+  ]);
+  if (base !== undefined && base.destination !== owner.destination)
+    gaps.add("its destination changes, and its data does not move to another cluster");
+  if (
+    base !== undefined &&
+    base.revision !== owner.revision &&
+    (owner.manifest.kind === "Application" || (base.revision !== "" && owner.revision !== ""))
+  )
+    gaps.add("its source moves to another branch, tag, or repository, which castle does not fetch");
+  const notes = isChanged
+    ? [...[...owner.omissions, ...hidden].map(({ reason }) => reason), ...owner.doubts]
+    : [];
+  return { gaps: [...gaps], notes: notes.filter((reason) => !gaps.has(reason)) };
+}
+
+/** Accepting a chart that cannot be rendered must not also accept the removal of a claim beside it. */
+function listDoubtfulClaims(
+  before: readonly RenderedOwner[],
+  after: readonly RenderedOwner[],
+): readonly Unrendered[] {
+  const [old, applied] = [indexOwners(before), indexObjects(after)];
+  return after
+    .filter(({ gaps, faults, objects }) => gaps.length > 0 && faults.length === 0 && objects.length > 0)
+    .flatMap(({ name }) =>
+      (old.get(name)?.objects ?? [])
+        .filter((one) => /^(?:PersistentVolume|Namespace$)/.test(one.kind) && !applied.has(identify(one)))
+        .map((one) => ({
+          object: formatObject(one),
+          place: one.origin,
+          isAffected: true,
+          reason: `${name} no longer applies it, unless it is in the part that was not rendered`,
+        })),
+    );
+}
+
+/** An owner with a gap keeps the objects that it seems to lose, and the owners among them. */
+function keepHidden(
+  before: readonly RenderedOwner[],
+  after: readonly RenderedOwner[],
+): readonly RenderedOwner[] {
+  const [old, next, applied] = [indexOwners(before), indexOwners(after), indexObjects(after)];
+  const kept = after.map((owner) => {
+    const missing = owner.gaps.length === 0 ? [] : (old.get(owner.name)?.objects ?? []);
+    return { ...owner, objects: [...owner.objects, ...missing.filter((one) => !applied.has(identify(one)))] };
+  });
+  const hidden = before.filter(({ name, parents, generator }) => {
+    if (next.has(name)) return false;
+    const nearest = [...parents, ...(generator ? [formatObject(generator)] : [])].findLast((one) =>
+      next.has(one),
+    );
+    return (next.get(nearest ?? "")?.gaps.length ?? 0) > 0;
+  });
+  return [...kept, ...hidden];
+}

@@ -1,0 +1,63 @@
+import { mergeCopies, type StoredCopy } from "../../cluster/backup/files/copies.ts";
+import { readRecords } from "../../cluster/backup/files/kept-copies.ts";
+import {
+  type BackupSearch,
+  mayBeUnread,
+  type NewestBackups,
+  readNewestBackups,
+} from "../../cluster/backup/files/newest-backups.ts";
+import type { BackupPlace } from "../../cluster/backup/files/rotated-secrets.ts";
+import { cacheReads } from "../../cluster/backup/files/storage/listed-files.ts";
+import { matchesPattern } from "../../support/pattern.ts";
+import type { SurveyedClaim } from "../../cluster/backup/volumes/selection.ts";
+
+export interface LiveBackups extends NewestBackups {
+  readonly copies: readonly StoredCopy[];
+}
+
+export interface ClaimSearch {
+  /** NAMESPACE/NAME, with wildcards. */
+  readonly patterns: readonly string[];
+  /** The cluster's claims; undefined if they cannot be read. */
+  readonly bound: Promise<readonly Pick<SurveyedClaim, "claim" | "request">[] | undefined>;
+  /** Gets the error that has ended the search among the older backups. */
+  readonly warn: (error: unknown) => undefined;
+}
+
+const [FIRST_COUNT, GROWTH] = [3, 4];
+
+/** Reads from the newest backup until it has a copy of each claim that matches a pattern, or knows that there is none. */
+export async function searchBackups(
+  { storage: uncached, castle }: BackupPlace,
+  search: Pick<BackupSearch, "reader" | "now" | "select">,
+  wanted: ClaimSearch,
+): Promise<LiveBackups> {
+  const storage = cacheReads(uncached);
+  const read = async (count: number): Promise<LiveBackups> => {
+    const found = await readNewestBackups({ storage, castle }, { ...search, count, forClaims: true });
+    // They have the last full copy of a claim that lost its data before the backups that were read.
+    const kept = (await readRecords(storage, castle)).filter(({ origin }) =>
+      found.backups.some((one) => origin !== undefined && one.origin?.hypervisor === origin.hypervisor),
+    );
+    return { ...found, copies: mergeCopies(found.backups, kept) };
+  };
+  let found = await read(FIRST_COUNT);
+  for (let count = FIRST_COUNT * GROWTH; !(await isAnswered(found, wanted)); count *= GROWTH) {
+    const more = await read(count).catch(wanted.warn);
+    if (more === undefined) break;
+    found = more;
+  }
+  return found;
+}
+
+async function isAnswered(found: LiveBackups, { patterns, bound }: ClaimSearch): Promise<boolean> {
+  const { copies, unreadBefore } = found;
+  if (unreadBefore === undefined) return true;
+  // An older copy, such as the verified one, may not be the claim's newest.
+  const recent = copies.filter(({ taken }) => new Date(taken) >= unreadBefore);
+  const saved = new Set(recent.flatMap(({ claim, covers = [] }) => [claim, ...covers]));
+  if (patterns.some((pattern) => !pattern.includes("*") && !saved.has(pattern))) return false;
+  return ((await bound) ?? [])
+    .filter(({ claim }) => patterns.some((pattern) => matchesPattern(claim, pattern)))
+    .every((one) => saved.has(one.claim) || !mayBeUnread(found, one));
+}

@@ -1,0 +1,124 @@
+import { isDeepStrictEqual } from "node:util";
+import type { YamlFile } from "../../../manifests/read/objects/yaml-documents.ts";
+import { isFluxApp } from "../../../manifests/read/repository/flux.ts";
+import { findRoots } from "../../../manifests/read/repository/roots.ts";
+import { SourceFiles } from "../../../manifests/read/repository/source-files.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { mapLimit } from "../../../support/map-limit.ts";
+import { indexObjects } from "../owner.ts";
+import { Builder, type RenderTools } from "./builder.ts";
+import { findClusters } from "./clusters.ts";
+import { Entry, type Shared } from "./entry.ts";
+import { findChangedOwners, type RenderedCluster, type RenderedOwner } from "./rendered.ts";
+import { ASSUMED_ROOT } from "./tasks.ts";
+
+export interface TreePair {
+  /** The absolute root of each tree. */
+  readonly before: string;
+  readonly after: string;
+  /** Relative paths of the files that differ. */
+  readonly changed: readonly string[];
+}
+
+/** Variables that define each other never settle. */
+const MAX_PASSES = 20;
+
+/**
+ * Renders both trees. Every owner starts as a draft. Those that differ between the trees, and those that the difference
+ * can reach, are then rendered with the real programs, until nothing more differs.
+ */
+export async function renderTrees({ before, after, changed }: TreePair, tools: RenderTools) {
+  const parsed = new Map<string, YamlFile>();
+  const open = (root: string) => new SourceFiles(".", root, { parsed });
+  const sources = [open(before), open(after)] as const;
+  const builders = sources.map((files) => new Builder(files, changed, tools));
+  const here = builders.flatMap(({ apps }) =>
+    [...apps.here].filter(([, certainty]) => certainty === "certain"),
+  );
+  const shared: Shared = {
+    needed: new Set(),
+    managed: new Set(),
+    here: new Set(here.map(([source]) => source)),
+  };
+  const [old = [], next = []] = await Promise.all(builders.map((builder) => renderEntries(builder, shared)));
+  for (let pass = 0; pass < MAX_PASSES; pass += 1) {
+    const clusters = findClusters(old, next);
+    for (const name of clusters.flatMap(listNeeded)) shared.needed.add(name);
+    const results = await Promise.all(
+      [old, next].map((entries) => mapLimit(entries, 2, (entry) => entry.render())),
+    );
+    if (!results.flat().includes(true)) return { clusters, sources };
+  }
+  throw new CastleError("command/usage", {
+    message: "The repository renders differently every time, because its variables depend on themselves",
+    hint: "set kustomize.toolkit.fluxcd.io/substitute: disabled on the ConfigMap that defines them",
+  });
+}
+
+/** A root that another root deploys belongs to that one's cluster. */
+async function renderEntries(builder: Builder, shared: Shared): Promise<readonly Entry[]> {
+  const groups = findRoots(builder.apps.folders, builder.apps.nested);
+  const instances = groups.filter((roots) =>
+    roots.some(({ object, isLeftOver }) => !isLeftOver && object.body["kind"] === "FluxInstance"),
+  );
+  let entries: readonly Entry[] = [];
+  for (const roots of new Set([...instances, ...groups])) {
+    const entry = new Entry(roots, builder, shared);
+    if (entries.some((other) => entry.isDeployedBy(other))) continue;
+    // Beside a root that is certain, a Kustomization that nothing applies is disabled or archived.
+    const isUnused = entry.isLeftOver && roots.every(({ object }) => isFluxApp(object));
+    if (
+      isUnused &&
+      entries.some((other) => !other.isLeftOver && other.owners[0]?.manifest.name !== ASSUMED_ROOT)
+    )
+      continue;
+    await entry.render();
+    // A FluxInstance is often written twice: for the first installation, and for Flux itself.
+    if (instances.includes(roots) && entries.some(({ owners }) => owners[0]?.key === entry.owners[0]?.key))
+      continue;
+    entries = [...entries.filter((other) => !other.isDeployedBy(entry)), entry];
+  }
+  return entries;
+}
+
+function listNeeded(cluster: RenderedCluster): readonly string[] {
+  const changed = findChangedOwners(cluster);
+  const after = indexObjects(cluster.after);
+  const namespaces = new Set<string>();
+  const mentioned = new Set<string>();
+  let isAllNeeded = false;
+  for (const [id, { object, owner }] of indexObjects(
+    cluster.before.filter(({ name }) => changed.has(name)),
+  )) {
+    const { kind, name, namespace, body } = object;
+    const next = after.get(id);
+    const isAtRisk = !cluster.after.some(
+      (one) =>
+        one.name === owner.name &&
+        isSameInstallation(one, owner) &&
+        one.objects.some((kept) => kept.kind === kind && kept.name === name),
+    );
+    if (!isAtRisk && isDeepStrictEqual(body, next?.object.body)) continue;
+    if (kind === "CustomResourceDefinition") isAllNeeded ||= isAtRisk;
+    else if (kind === "Namespace" && isAtRisk) namespaces.add(name);
+    else if (kind === "PersistentVolumeClaim" && isAtRisk) namespaces.add(namespace);
+    else if (kind === "ConfigMap" || kind === "Secret") mentioned.add(JSON.stringify(name));
+  }
+  return [...cluster.before, ...cluster.after].flatMap(({ name, manifest, releases, parents }) => {
+    const isReached =
+      releases.length > 0 &&
+      (isAllNeeded ||
+        releases.some(({ namespace }) => namespaces.has(namespace)) ||
+        [...mentioned].some((one) => JSON.stringify(manifest.body).includes(one)));
+    if (!changed.has(name) && !isReached) return [];
+    // A draft of its parent may have patched a release only approximately.
+    return manifest.kind === "HelmRelease" ? [name, ...parents.slice(-1)] : [name];
+  });
+}
+
+function isSameInstallation(...owners: readonly RenderedOwner[]): boolean {
+  const keys = owners.map(({ parents, release }) =>
+    [...parents, release?.name, release?.namespace, release?.storageNamespace, release?.chartName].join(),
+  );
+  return new Set(keys).size === 1;
+}

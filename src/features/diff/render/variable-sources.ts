@@ -1,0 +1,79 @@
+import { selectMap, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
+import { type Fields, fieldsOf, textOf } from "../../../manifests/read/repository/objects.ts";
+import { sha256 } from "../../../support/sha256.ts";
+
+export interface Variable {
+  /** For a secret one, only a digest of what the repository has. */
+  readonly value: string;
+  readonly isSecret: boolean;
+  readonly source: string;
+}
+
+/** A Kustomization's `postBuild`. */
+export interface VariableSources {
+  readonly values: ReadonlyMap<string, Variable>;
+  /** `opaque`: a controller fills it, with unknown keys. `absent`: it can only have been created by hand. */
+  readonly sources: readonly { name: string; isOptional: boolean; state: "known" | "opaque" | "absent" }[];
+}
+
+export function readVariableSources(
+  kustomization: Fields,
+  find: (kind: string, name: string) => Fields | undefined,
+): VariableSources {
+  const values = new Map<string, Variable>();
+  const sources = selectValues(kustomization, "spec.postBuild.substituteFrom")
+    .map(fieldsOf)
+    .map(({ kind, name, optional }) => {
+      const source = `${textOf(kind)} ${textOf(name)}`;
+      const body = find(textOf(kind), textOf(name));
+      const isSecret = kind === "Secret" || body?.["sops"] !== undefined;
+      const pairs = Object.entries({ ...selectMap(body, "data"), ...selectMap(body, "stringData") });
+      for (const [key, value] of pairs)
+        values.set(key, { value: isSecret ? sha256(textOf(value)) : textOf(value), isSecret, source });
+      const isOpaque = pairs.length === 0 && (isSecret || isReplicated(body));
+      const state = isOpaque ? ("opaque" as const) : ("known" as const);
+      return {
+        name: source,
+        isOptional: optional === true,
+        state: body === undefined ? ("absent" as const) : state,
+      };
+    });
+  for (const [key, value] of Object.entries(selectMap(kustomization, "spec.postBuild.substitute")))
+    values.set(key, { value: textOf(value), isSecret: false, source: "postBuild.substitute" });
+  return { values, sources };
+}
+
+/** Whether a controller copies it from or to other namespaces. */
+export function isReplicated(body: unknown): boolean {
+  return Object.keys(selectMap(body, "metadata.annotations")).some((key) => /reflect|replicat/.test(key));
+}
+
+/** The Secret that a controller creates for an object. It has no data if its keys are unknown. */
+export function predictSecret(body: Fields): { name: string; body: Fields } | undefined {
+  if (!/^(?:(?:External|Sealed|VaultStatic|Bitwarden)Secret|OnePasswordItem)$/.test(textOf(body["kind"])))
+    return undefined;
+  const [name = ""] = [
+    "spec.target.name",
+    "spec.destination.name",
+    "spec.secretName",
+    "metadata.name",
+  ].flatMap((path) => selectStrings(body, path));
+  const listed = selectValues(body, "spec.data")
+    .map(fieldsOf)
+    .map(({ secretKey, remoteRef }) => [textOf(secretKey), JSON.stringify(remoteRef)]);
+  const templated = {
+    ...selectMap(body, "spec.target.template.data"),
+    ...selectMap(body, "spec.encryptedData"),
+  };
+  const isReplaced =
+    Object.keys(templated).length > 0 &&
+    !selectStrings(body, "spec.target.template.mergePolicy").includes("Merge");
+  if (isReplaced) return { name, body: { data: templated } };
+  return {
+    name,
+    body:
+      selectValues(body, "spec.dataFrom").length > 0
+        ? {}
+        : { data: { ...Object.fromEntries(listed), ...templated } },
+  };
+}

@@ -1,0 +1,94 @@
+import { selectString, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
+import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
+import { readDocuments } from "../../../manifests/read/objects/yaml-documents.ts";
+import { type Fields, fieldsOf, isFields, textOf } from "../../../manifests/read/repository/objects.ts";
+import type { ClusterChange, ObjectPair, Owner } from "../owner.ts";
+import { qualifyKind, readPath } from "./fields.ts";
+
+export interface ImageUse {
+  /** The container's name, or the path of the field. */
+  readonly name: string;
+  /** Starts with a colon if the values have only a tag. */
+  readonly image: string;
+  /** The maps around the field, innermost first. */
+  readonly parents: readonly Fields[];
+}
+
+/** Undefined unless the object is a pod or a built-in workload. */
+export function readPodSpec(object: Manifest): unknown {
+  const kind = qualifyKind(object);
+  if (kind === "Pod") return readPath(object.body, "spec");
+  if (kind === "CronJob.batch") return readPath(object.body, "spec.jobTemplate.spec.template.spec");
+  return /\.(apps|batch)$|^Rollout\./.test(kind) ? readPath(object.body, "spec.template.spec") : undefined;
+}
+
+/** These mention images without running them. */
+const RUNS_NOTHING =
+  /\.(fluxcd\.io|fluxcd\.controlplane\.io|k8s\.io|kyverno\.io)$|^Application(Set)?\.|^\w+$/;
+
+/** Of a workload, or of an operator's custom resource. */
+export function listImages(object: Manifest): readonly ImageUse[] {
+  const pod = readPodSpec(object);
+  if (pod === undefined)
+    return RUNS_NOTHING.test(qualifyKind(object))
+      ? []
+      : searchImages(readPath(object.body, "spec"), ["spec"]);
+  return ["initContainers", "containers", "volumes"]
+    .flatMap((key) => selectValues(pod, key))
+    .flatMap((item) => {
+      const image = selectString(item, "image") ?? selectString(item, "image.reference");
+      return image === undefined ? [] : [{ name: selectString(item, "name") ?? "", image, parents: [] }];
+    });
+}
+
+function formatImage(value: unknown): string {
+  if (!isFields(value)) return typeof value === "string" ? value : "";
+  const { registry, name, repository = name, tag, digest } = value;
+  const path = [registry, repository].map(textOf).filter(Boolean).join("/");
+  return `${path}${textOf(tag) && `:${textOf(tag)}`}${textOf(digest) && `@${textOf(digest)}`}`;
+}
+
+function searchImages(
+  value: unknown,
+  path: readonly string[],
+  outer: readonly Fields[] = [],
+): readonly ImageUse[] {
+  if (Array.isArray(value))
+    return value.flatMap((item, index) =>
+      searchImages(item, [...path, selectString(item, "name") ?? String(index)], outer),
+    );
+  if (!isFields(value) || value["enabled"] === false) return [];
+  const parents = [value, ...outer];
+  return Object.entries(value).flatMap(([key, inner]) => {
+    if (/^(env|extraEnv\w*|secrets?|stringData)$/.test(key)) return [];
+    const image = /^(image|imageName|[a-z]+Image)$/.test(key) ? formatImage(inner) : "";
+    return /^[\w${}./:@+-]+$/.test(image) && !image.includes("://")
+      ? [{ name: [...path, key].join("."), image, parents }]
+      : searchImages(inner, [...path, key], parents);
+  });
+}
+
+/** The images in the values that a HelmRelease or an Application states itself. */
+export function listInlineImages({ body }: Manifest): readonly ImageUse[] {
+  const helm = ["spec.source.helm", "spec.sources.helm"].flatMap((path) => selectValues(body, path));
+  return [
+    readPath(body, "spec.values"),
+    ...selectStrings(helm, "values").map((text) => readDocuments(text).documents[0]?.body),
+    ...selectValues(helm, "valuesObject"),
+  ].flatMap((values) => searchImages(fieldsOf(values), []));
+}
+
+function lacksWorkloads({ gaps, objects }: Owner): boolean {
+  return gaps.length > 0 && objects.every((object) => listImages(object).length === 0);
+}
+
+/** The manifests of the owners whose workloads are unknown in at least one tree. */
+export function pairUnrendered({ before, after }: ClusterChange): readonly ObjectPair[] {
+  const owners = new Map(before.map((owner) => [owner.name, owner]));
+  return after.flatMap((owner) => {
+    const old = owners.get(owner.name);
+    return old && [old, owner].some(lacksWorkloads)
+      ? [{ before: old.manifest, after: owner.manifest, owner }]
+      : [];
+  });
+}

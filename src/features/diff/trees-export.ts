@@ -1,0 +1,141 @@
+import {
+  linkSync,
+  mkdirSync,
+  realpathSync,
+  symlinkSync,
+  truncateSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { isFile, parseContents, type TreeEntry } from "../../clients/git/tree-entry.ts";
+import { formatBytes } from "../../support/format.ts";
+import { type Checkout, createPartialCloneError, readGit, runGit } from "./trees-git.ts";
+
+export const LINK = "120000";
+export const SUBMODULE = "160000";
+export const MAX_FILE_BYTES = 16 * 1024 ** 2;
+/** In place of the ID of an uncommitted file that is too large to read. */
+export const OVERSIZED = "oversized";
+
+const MAX_FILES = 200_000;
+const MAX_TOTAL_BYTES = 2 * 1024 ** 3;
+const BATCH_BYTES = 32 * 1024 ** 2;
+
+/** By path. */
+export type Tree = ReadonlyMap<string, TreeEntry>;
+
+/** @throws CastleError diff/too-large */
+export function assertWithinLimits(files: number, bytes = 0): void {
+  if (files <= MAX_FILES && bytes <= MAX_TOTAL_BYTES) return;
+  throw new CastleError("diff/too-large", {
+    message:
+      files > MAX_FILES
+        ? `The repository has ${files} files; the limit is ${MAX_FILES}`
+        : `The repository's files have ${formatBytes(bytes)}; the limit is ${formatBytes(MAX_TOTAL_BYTES)}`,
+    hint: "add generated files to .gitignore, or keep the manifests in a repository of their own",
+  });
+}
+
+/**
+ * Writes trees as Git stores them, which is how a cluster receives them. Synchronous calls are faster for small files.
+ * @param trees by the folder to create
+ * @param objects the object folder that has the uncommitted files
+ * @returns the IDs of the files that are too large. Their copies are too large for any reader too, but take no space.
+ */
+export async function exportTrees(
+  checkout: Checkout,
+  trees: ReadonlyMap<string, Tree>,
+  objects: string,
+): Promise<ReadonlySet<string>> {
+  const targets = createFolders(trees);
+  const env = { GIT_ALTERNATE_OBJECT_DIRECTORIES: JSON.stringify(objects) };
+  const input = [...targets.keys()].filter((id) => id !== OVERSIZED).join("\n");
+  const { batches, oversized } = planBatches(
+    await readGit(checkout, ["cat-file", "--batch-check", "--buffer"], { input, env }),
+  );
+  const links: (Target & { readonly content: Buffer })[] = [];
+  for (const ids of batches) {
+    const output = await runGit(checkout, ["cat-file", "--batch", "--buffer"], {
+      input: ids.join("\n"),
+      env,
+    });
+    for (const [id, content] of parseContents(output)) {
+      let first: string | undefined;
+      for (const target of targets.get(id) ?? []) {
+        if (!isFile(target)) links.push({ ...target, content });
+        else if (!attempt(() => first !== undefined && linkSync(first, target.path))) {
+          writeFileSync(target.path, content);
+          first = target.path;
+        }
+      }
+    }
+  }
+  for (const { path } of [...oversized].flatMap((id) => targets.get(id) ?? [])) {
+    writeFileSync(path, "");
+    truncateSync(path, MAX_FILE_BYTES + 1);
+  }
+  // Links come last, so that nothing is written through one. None may lead to this machine's files.
+  const created = links.filter(({ content, path }) => attempt(() => symlinkSync(content, path)));
+  for (const { root, path } of created)
+    if (!attempt(() => `${realpathSync.native(path)}/`.startsWith(`${root}/`))) unlinkSync(path);
+  return oversized;
+}
+
+/** An entry with an absolute path. */
+interface Target extends TreeEntry {
+  readonly root: string;
+}
+
+/** @returns the files and links to create, by the ID of their content */
+function createFolders(trees: ReadonlyMap<string, Tree>): ReadonlyMap<string, readonly Target[]> {
+  const targets = new Map<string, Target[]>();
+  const folders = new Set<string>();
+  for (const [root, tree] of trees) {
+    assertWithinLimits(tree.size);
+    // The repository reader finds the root by it.
+    folders.add(join(root, ".git"));
+    for (const entry of tree.values()) {
+      // Git refuses to check out these paths, but a commit can contain them.
+      if (/(?:^|\/)(?:\.{0,2}|\.git)(?:\/|$)/i.test(entry.path)) continue;
+      const path = join(root, entry.path);
+      folders.add(entry.mode === SUBMODULE ? path : dirname(path));
+      if (entry.mode === SUBMODULE) continue;
+      if (!targets.has(entry.id)) targets.set(entry.id, []);
+      targets.get(entry.id)?.push({ ...entry, root, path });
+    }
+  }
+  for (const folder of folders) mkdirSync(folder, { recursive: true });
+  return targets;
+}
+
+/** @param listing a line "ID TYPE SIZE" or "ID missing" for each object */
+function planBatches(listing: string) {
+  const batches = new Map<number, string[]>();
+  const oversized = new Set([OVERSIZED]);
+  let total = 0;
+  for (const line of listing.split("\n").filter(Boolean)) {
+    const [id = "", , size] = line.split(" ");
+    if (size === undefined) throw createPartialCloneError();
+    if (Number(size) > MAX_FILE_BYTES) {
+      oversized.add(id);
+      continue;
+    }
+    total += Number(size);
+    const index = Math.floor(total / BATCH_BYTES);
+    if (!batches.has(index)) batches.set(index, []);
+    batches.get(index)?.push(id);
+  }
+  assertWithinLimits(0, total);
+  return { batches: batches.values(), oversized };
+}
+
+/** Whether the work neither throws nor returns false. */
+function attempt(work: () => unknown): boolean {
+  try {
+    return work() !== false;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,45 @@
+import { hideValues } from "../../clients/kubernetes/helm.ts";
+import type { DoctorInput } from "./disease.ts";
+import type { Diagnosis } from "../../manifests/read/finding.ts";
+import { openCommand } from "../../manifests/read/remedy.ts";
+
+/** What installs a chart. It has the same place as the chart's objects. */
+const RELEASE = /^(?:HelmRelease|Application(?:Set)?|Helm (?:chart|values))\b/;
+
+/** Points the findings in rendered objects at the release's values, and hides values that come from Secrets. */
+export function traceToValues(
+  { unseen = [] }: DoctorInput,
+  found: readonly Diagnosis[],
+): readonly Diagnosis[] {
+  const charts = unseen.filter(({ isRendered }) => isRendered === true);
+  return found.flatMap((one) => {
+    const cited = charts.filter(({ origin }) => cites(one, origin));
+    if (cited.length === 0 || RELEASE.test(one.object)) return [one];
+    const chart = cited.find(({ origin }) => one.command === openCommand(origin));
+    // These rules also read the values themselves.
+    const isRepeated =
+      chart !== undefined &&
+      one.disease !== "refused-object" &&
+      found.some(
+        (other) => other.disease === one.disease && RELEASE.test(other.object) && cites(other, chart.origin),
+      );
+    if (isRepeated) return [];
+    const secrets = cited.flatMap((each) => each.secrets ?? []);
+    const hide = (text: string) =>
+      text.replace(/^(\S+:\d+: )?(.*)/s, (_, place = "", rest) => `${place}${hideValues(rest, secrets)}`);
+    const fix = [one.fix, chart && "a Helm chart renders this object, so change it in the release's values"];
+    return [
+      {
+        ...one,
+        object: hide(one.object),
+        message: hide(one.message),
+        evidence: one.evidence.map(hide),
+        fix: hide(fix.filter(Boolean).join("; ")),
+      },
+    ];
+  });
+}
+
+function cites({ evidence, command }: Diagnosis, origin: string): boolean {
+  return command === openCommand(origin) || evidence.some((line) => line.includes(`${origin}: `));
+}

@@ -1,0 +1,110 @@
+import { z } from "zod";
+import { isFetchingSource } from "../../../clients/flux/readiness.ts";
+import { conditions, findCondition, text } from "../../../clients/kubernetes/model/meta.ts";
+import { listComponents } from "../../../manifests/platform/components.ts";
+import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
+import type { Check } from "../check.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+import { endpointsOf } from "../../../manifests/read/objects/endpoints.ts";
+import { fluxObjects, keepsFlux } from "../../../manifests/read/objects/flux-objects.ts";
+import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
+import { services } from "../../../manifests/read/objects/services.ts";
+import { quoteMessage } from "../../../support/quote.ts";
+import { isPlatform, nameApplication } from "./application-name.ts";
+
+/** Milliseconds that an order may take. */
+const ORDER_TIMEOUT_MS = 10 * 60_000;
+
+/** Application workloads and load balancers are covered by other checks. */
+export const applications: Check = {
+  id: "applications",
+  title: "No application has a failed Flux object, certificate, webhook or API service",
+  judge: ({ castle, objects, at }) => {
+    if (objects.silent !== undefined) return { unknown: objects.silent };
+    const all = objects.objects;
+    const components = new Set(
+      listComponents(castle, keepsFlux(all)).map((name) => `Kustomization ${FLUX_NAMESPACE}/${name}`),
+    );
+    const failed = [...fluxObjects(all, "Kustomization"), ...fluxObjects(all, "HelmRelease")]
+      .filter(
+        ({ object, suspended, verdict }) => verdict.kind === "false" && !suspended && !components.has(object),
+      )
+      .filter(({ manifest, verdict }) => !isFetchingSource(verdict, measureUnready(manifest, at)))
+      .map(
+        ({ manifest, object, verdict, releaseError }): Finding => ({
+          severity: "critical",
+          object,
+          message: `it is not Ready: ${quoteMessage(releaseError ?? verdict.words)}`,
+          fix: "castle doctor",
+          application: nameApplication(manifest, all),
+        }),
+      );
+    const others = all.flatMap((one) => {
+      if (isPlatform(one)) return [];
+      const finding = checkCertificate(one, at) ?? checkApiService(one) ?? checkWebhooks(one, all);
+      return finding === undefined ? [] : [{ ...finding, application: nameApplication(one, all) }];
+    });
+    return [...failed, ...others];
+  },
+};
+
+const statusShape = z.object({ status: z.object({ conditions }) });
+
+function findFalseCondition({ body }: Manifest, type: string) {
+  return findCondition(statusShape.safeParse(body).data, type, "False");
+}
+
+/** Milliseconds since the object stopped being Ready. */
+function measureUnready(manifest: Manifest, at: Date): number {
+  return at.getTime() - Date.parse(findFalseCondition(manifest, "Ready")?.lastTransitionTime ?? "") || 0;
+}
+
+function checkCertificate(manifest: Manifest, at: Date): Finding | undefined {
+  const ready = manifest.kind === "Certificate" ? findFalseCondition(manifest, "Ready") : undefined;
+  if (ready === undefined || measureUnready(manifest, at) < ORDER_TIMEOUT_MS) return undefined;
+  const message = `it is not issued: ${quoteMessage(ready.message ?? "")}`;
+  return { severity: "warning", object: objectName(manifest), message, fix: "castle certs" };
+}
+
+function checkApiService(manifest: Manifest): Finding | undefined {
+  const available = manifest.kind === "APIService" ? findFalseCondition(manifest, "Available") : undefined;
+  if (available === undefined) return undefined;
+  return {
+    severity: "critical",
+    object: `APIService ${manifest.name}`,
+    message: `it is not available, so Kubernetes cannot finish deleting any namespace: ${quoteMessage(available.message ?? "")}`,
+    fix: `repair its pods, or remove the application and run: castle kubectl -- delete apiservice ${manifest.name}`,
+  };
+}
+
+const webhooksShape = z.object({
+  webhooks: z.array(
+    z.object({
+      name: z.string(),
+      failurePolicy: text,
+      clientConfig: z.object({ service: z.object({ namespace: text, name: text }).optional() }),
+      rules: z.array(z.object({ resources: z.array(z.string()).default([]) })).default([]),
+    }),
+  ),
+});
+
+function checkWebhooks({ kind, name, body }: Manifest, all: readonly Manifest[]): Finding | undefined {
+  if (!kind.endsWith("WebhookConfiguration")) return undefined;
+  for (const { clientConfig, failurePolicy, rules, ...webhook } of webhooksShape.safeParse(body).data
+    ?.webhooks ?? []) {
+    if (clientConfig.service === undefined || failurePolicy === "Ignore" || rules.length === 0) continue;
+    const wanted = objectName({ kind: "Service", ...clientConfig.service });
+    const isServed = services(all.filter((one) => objectName(one) === wanted)).some(
+      (service) => service.type === "ExternalName" || endpointsOf(service, all).some(({ ready }) => ready),
+    );
+    if (isServed) continue;
+    const resources = [...new Set(rules.flatMap((rule) => rule.resources))].join(", ");
+    return {
+      severity: "critical",
+      object: `${kind} ${name}`,
+      message: `${wanted} has no ready pod, so Kubernetes rejects every change that the webhook ${webhook.name} checks (${resources})`,
+      fix: `repair its pods, or remove the application and run: castle kubectl -- delete ${kind.toLowerCase()} ${name}`,
+    };
+  }
+  return undefined;
+}

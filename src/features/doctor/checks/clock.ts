@@ -1,0 +1,55 @@
+import type { Check } from "../check.ts";
+import { reachableNodes } from "../examination.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+import { describeSkew } from "../clock-skew.ts";
+
+/** Kubelets renew their leases every ten seconds, so a clock that is ahead shows up in the lease. */
+const MAX_SKEW_MS = 5_000;
+const FIX = "check the time servers in network.ntp in castle.yaml";
+
+export const clock: Check = {
+  id: "clock",
+  title: "Node clocks are synchronized",
+  requires: "nodes",
+  judge: (examination) => [
+    ...reachableNodes(examination).flatMap(({ node, clock: state }): Finding[] =>
+      state === "not synchronized"
+        ? [
+            {
+              severity: "warning",
+              object: node.name,
+              message: "its clock is not synchronized",
+              fix: FIX,
+            },
+          ]
+        : [],
+    ),
+    ...reachableNodes(examination).flatMap(({ node, skew }): Finding[] => {
+      const message = describeSkew(skew);
+      return message === undefined ? [] : [{ severity: "critical", object: node.name, message, fix: FIX }];
+    }),
+    ...findClocksAhead(examination),
+  ],
+};
+
+/** Uses leases to check the nodes that did not report their clock. */
+function findClocksAhead(examination: Parameters<Check["judge"]>[0]): Finding[] {
+  const { cluster, at } = examination;
+  if (cluster.silent !== undefined) return [];
+  const reported = new Set(
+    reachableNodes(examination).flatMap(({ node, skew }) => (skew === undefined ? [] : [node.name])),
+  );
+  return cluster.nodes.flatMap(({ name, renewed }): Finding[] => {
+    if (reported.has(name)) return [];
+    const skew = (renewed?.getTime() ?? 0) - at.getTime();
+    if (skew <= MAX_SKEW_MS) return [];
+    return [
+      {
+        severity: "critical",
+        object: name,
+        message: `its clock is ${Math.round(skew / 1000)} s ahead of this machine's`,
+        fix: FIX,
+      },
+    ];
+  });
+}

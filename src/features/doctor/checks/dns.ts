@@ -1,0 +1,53 @@
+import type { Check } from "../check.ts";
+import { describeWrongTarget } from "../diseases/site-name.ts";
+import { CLUSTER_DNS_SERVICE, findClusterDns, listReadyDnsPods, findWrongAnswers } from "../cluster-dns.ts";
+import type { Examination } from "../examination.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+
+export const dns: Check = {
+  id: "dns",
+  title: "Site hosts resolve to the ingress, and cluster DNS responds",
+  judge: (examination) => {
+    const { castle, lan, objects, nameServers } = examination;
+    const outside = lan.silent === undefined ? lan.names : [];
+    const findings = [
+      ...outside.flatMap((name): Finding[] => {
+        const wrong = name.failed === undefined ? describeWrongTarget(castle, name) : undefined;
+        return wrong === undefined ? [] : [criticalFinding(name.host, wrong)];
+      }),
+      ...checkClusterDns(examination),
+    ];
+    if (findings.length > 0) return findings;
+    if (objects.silent !== undefined) return { unknown: objects.silent };
+    if (lan.silent !== undefined) return { unknown: lan.silent };
+    const unreachedServer = nameServers.find(({ unreached }) => unreached !== undefined);
+    if (unreachedServer !== undefined)
+      return { unknown: `${unreachedServer.server}: ${unreachedServer.unreached}` };
+    const mute = lan.names.find(({ failed }) => failed !== undefined);
+    return mute === undefined ? [] : { unknown: `name server ${mute.server}: ${mute.failed}` };
+  },
+};
+
+/** The objects' state and, if they are healthy, the name servers' own responses. */
+function checkClusterDns({ castle, objects, nameServers }: Examination): readonly Finding[] {
+  if (objects.silent !== undefined || objects.unread.has("EndpointSlice")) return [];
+  // The user's own name server may have another Service.
+  if (!castle.network.coreDns && findClusterDns(objects.objects) === undefined) return [];
+  if (listReadyDnsPods(objects.objects).length === 0) {
+    return [
+      criticalFinding(
+        CLUSTER_DNS_SERVICE,
+        findClusterDns(objects.objects) === undefined
+          ? "it does not exist"
+          : "no CoreDNS pod is ready, so pods cannot resolve names",
+      ),
+    ];
+  }
+  return findWrongAnswers(objects.objects, nameServers).map(({ server, message }) =>
+    criticalFinding(server, message),
+  );
+}
+
+function criticalFinding(object: string, message: string): Finding {
+  return { severity: "critical", object, message, fix: "castle doctor" };
+}

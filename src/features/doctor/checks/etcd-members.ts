@@ -1,0 +1,72 @@
+import { controlPlanes } from "../../../spec/control-planes.ts";
+import type { Check } from "../check.ts";
+import { type Examination, reachableControlPlanes } from "../examination.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+
+/** Unlike `talosctl health`, this also detects an unknown member that has a control plane's address. */
+export const etcdMembers: Check = {
+  id: "etcd-members",
+  title: "etcd members match the control planes in castle.yaml, can vote, and agree on the member list",
+  requires: "control planes",
+  judge: (examination) => {
+    const lists = collectMemberLists(examination);
+    const first = lists[0];
+    if (first === undefined) return { unknown: "no control plane returned the etcd member list" };
+    return [...findDisagreement(lists), ...compareWithSpec(examination, first)];
+  },
+};
+
+interface MemberList {
+  readonly reporter: string;
+  readonly members: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly learner: boolean;
+    readonly peerUrls: readonly string[];
+  }[];
+}
+
+function collectMemberLists(examination: Examination): readonly MemberList[] {
+  return reachableControlPlanes(examination).flatMap(({ node, etcd }) =>
+    etcd === undefined ? [] : [{ reporter: node.name, members: etcd.members }],
+  );
+}
+
+function findDisagreement(lists: readonly MemberList[]): Finding[] {
+  const texts = lists.map(({ reporter, members }) => ({
+    reporter,
+    text: members
+      .map(({ id }) => id)
+      .sort()
+      .join(" "),
+  }));
+  if (new Set(texts.map(({ text }) => text)).size <= 1) return [];
+  return texts.map(({ reporter, text }) => ({
+    severity: "critical",
+    object: reporter,
+    message: `its etcd member list differs from the others: ${text}`,
+    fix: "castle ghosts",
+  }));
+}
+
+function compareWithSpec({ castle }: Examination, { members }: MemberList): Finding[] {
+  const expected = controlPlanes(castle);
+  const missing = expected.filter(
+    ({ name }) => !members.some((member) => member.name === name && !member.learner),
+  );
+  const strange = members.filter(({ name }) => !expected.some((node) => node.name === name));
+  return [
+    ...missing.map(({ name }) => ({
+      severity: "critical" as const,
+      object: name,
+      message: "it is not a voting etcd member",
+      fix: "castle ghosts",
+    })),
+    ...strange.map(({ id, name, peerUrls }) => ({
+      severity: "critical" as const,
+      object: name === "" ? id : name,
+      message: `etcd has a member that is not in castle.yaml: ${id}, peer ${peerUrls.join(", ")}`,
+      fix: "castle ghosts --cure",
+    })),
+  ];
+}

@@ -1,0 +1,108 @@
+import { listExpectedComponents } from "../../../manifests/platform/components.ts";
+import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
+import type { Check } from "../check.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+import { type FluxObject, fluxObjects } from "../../../manifests/read/objects/flux-objects.ts";
+import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
+
+export const flux: Check = {
+  id: "flux",
+  title: "Flux has fetched and applied the latest commit",
+  explainSkip: ({ castle }) => castle.gitops === undefined && "castle.yaml has no gitops section",
+  judge: ({ castle, objects, git }) => {
+    if (castle.gitops === undefined) return [];
+    if (objects.silent !== undefined) return { unknown: objects.silent };
+    const unread = objects.unread.get("GitRepository") ?? objects.unread.get("Kustomization");
+    if (unread !== undefined) return { unknown: unread };
+    const wanted = git === undefined || git.silent !== undefined ? undefined : git.revision;
+    const sources = indexByName(objects.objects, "GitRepository");
+    const kustomizations = indexByName(objects.objects, "Kustomization");
+    const names = listExpectedComponents(castle, sources);
+    const fetched = names.flatMap((name) => sources.get(name)?.revision ?? []);
+    const findings = [
+      ...oncePerMessage(
+        names.flatMap((name) =>
+          checkSource(`GitRepository ${FLUX_NAMESPACE}/${name}`, sources.get(name), { wanted, fetched }),
+        ),
+      ),
+      ...names.flatMap((name) =>
+        checkKustomization(
+          `Kustomization ${FLUX_NAMESPACE}/${name}`,
+          kustomizations.get(name),
+          sources.get(name),
+        ),
+      ),
+    ];
+    if (findings.length === 0 && git?.silent !== undefined) return { unknown: `Git: ${git.silent}` };
+    return findings;
+  },
+};
+
+/** All sources track one repository, so a fetch error is reported once. */
+function oncePerMessage(findings: readonly Finding[]): readonly Finding[] {
+  const messages = [...new Set(findings.map(({ message }) => message))];
+  return messages.flatMap((message) => {
+    const [first, ...more] = findings.filter((one) => one.message === message);
+    if (first === undefined) return [];
+    return [more.length === 0 ? first : { ...first, message: `${message} (and ${more.length} more)` }];
+  });
+}
+
+interface GitState {
+  /** The branch tip as a Flux revision, if known. */
+  readonly wanted: string | undefined;
+  /** The revisions that the sources have fetched. */
+  readonly fetched: readonly string[];
+}
+
+function checkSource(
+  object: string,
+  source: FluxObject | undefined,
+  { wanted, fetched }: GitState,
+): readonly Finding[] {
+  if (source === undefined) return [missingFinding(object)];
+  const { verdict, revision, suspended } = source;
+  if (verdict.kind === "false") return [notReadyFinding(object, verdict.words)];
+  // A release refreshes only one source. The others catch up at their next interval.
+  const isDue = !suspended && wanted !== undefined && fetched.includes(wanted);
+  return wanted === undefined || revision === wanted || isDue
+    ? []
+    : [outdatedFinding(object, revision, wanted)];
+}
+
+function checkKustomization(
+  object: string,
+  kustomization: FluxObject | undefined,
+  source: FluxObject | undefined,
+): readonly Finding[] {
+  if (kustomization === undefined) return [missingFinding(object)];
+  if (kustomization.verdict.kind === "false") return [notReadyFinding(object, kustomization.verdict.words)];
+  return kustomization.revision === source?.revision
+    ? []
+    : [outdatedFinding(object, kustomization.revision, source?.revision)];
+}
+
+function missingFinding(object: string): Finding {
+  return { severity: "critical", object, message: "it does not exist", fix: "castle up" };
+}
+
+function notReadyFinding(object: string, words: string): Finding {
+  return { severity: "critical", object, message: `it is not Ready: ${words}`, fix: "castle doctor" };
+}
+
+function outdatedFinding(object: string, has: string | undefined, wanted: string | undefined): Finding {
+  return {
+    severity: "warning",
+    object,
+    message: `its revision is ${has ?? "none"}, expected ${wanted ?? "none"}`,
+    fix: "castle reconcile",
+  };
+}
+
+function indexByName(
+  manifests: readonly Manifest[],
+  kind: "GitRepository" | "Kustomization",
+): ReadonlyMap<string, FluxObject> {
+  const own = fluxObjects(manifests, kind).filter(({ manifest }) => manifest.namespace === FLUX_NAMESPACE);
+  return new Map(own.map((one) => [one.manifest.name, one]));
+}

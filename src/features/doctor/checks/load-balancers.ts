@@ -1,0 +1,58 @@
+import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../../manifests/platform/traefik.ts";
+import type { Check } from "../check.ts";
+import type { ExposedPort } from "../examination.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+import { services } from "../../../manifests/read/objects/services.ts";
+import { objectName } from "../../../manifests/read/objects/manifest.ts";
+import { markApplication } from "./application-name.ts";
+
+export const NO_ADDRESS = "it has no address";
+const INGRESS = `Service ${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
+
+/** Follows a request hop by hop, and stops at the first failure. */
+export const loadBalancers: Check = {
+  id: "load-balancers",
+  title: "Every load balancer address responds to ARP, TCP, TLS and HTTP",
+  judge: ({ castle, lan, objects }) => {
+    if (lan.silent !== undefined) return { unknown: lan.silent };
+    const { holders, exposedPorts } = lan;
+    const pending = objects.silent === undefined ? services(objects.objects) : [];
+    const mark = (finding: Finding, service = finding.object) =>
+      service === INGRESS ? finding : markApplication(finding, objects, service);
+    const findings = [
+      ...pending
+        .filter(({ type, addresses }) => type === "LoadBalancer" && addresses.length === 0)
+        .map(({ manifest }) => mark(criticalFinding(objectName(manifest), NO_ADDRESS))),
+      ...exposedPorts.flatMap((port) => {
+        const answers = holders?.get(port.address)?.length ?? 1;
+        // No machine answers ARP for an address that is routed, as with BGP.
+        const machines = answers === 0 && castle.loadBalancer?.provider === "external" ? 1 : answers;
+        const isFirst = port === exposedPorts.find(({ address }) => address === port.address);
+        const answer = machines === 0 ? "no machine responds" : `${machines} machines respond`;
+        return [
+          ...(isFirst && machines !== 1 ? [criticalFinding(port.address, `${answer} to ARP for it`)] : []),
+          ...(machines === 0 ? [] : checkPort(port)),
+        ].map((finding) => mark(finding, `Service ${port.service}`));
+      }),
+    ];
+    if (findings.length > 0) return findings;
+    const unknown = objects.silent ?? lan.late;
+    return unknown === undefined ? [] : { unknown };
+  },
+};
+
+function checkPort({ address, port, service, refused, pages }: ExposedPort): readonly Finding[] {
+  if (refused !== undefined)
+    return [criticalFinding(`${address}:${port}`, `Service ${service} does not respond: ${refused}`)];
+  return pages.flatMap(({ host, status, failed }) => {
+    const object = `https://${host}/`;
+    if (failed !== undefined) return [criticalFinding(object, failed)];
+    return status === undefined || status >= 400
+      ? [criticalFinding(object, `it returns ${status ?? "no status"}`)]
+      : [];
+  });
+}
+
+function criticalFinding(object: string, message: string): Finding {
+  return { severity: "critical", object, message, fix: "castle doctor" };
+}

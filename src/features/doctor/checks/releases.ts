@@ -1,0 +1,51 @@
+import { hasLabels, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
+import { Pods } from "../../../clients/kubernetes/model/pod.ts";
+import { SITE, siteNamespace } from "../../../manifests/platform/site-names.ts";
+import type { Check } from "../check.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
+import { podTemplates } from "../../../manifests/read/objects/pods.ts";
+import { objectName } from "../../../manifests/read/objects/manifest.ts";
+
+export const releases: Check = {
+  id: "releases",
+  title: "Every site runs the release specified in Git",
+  explainSkip: ({ castle }) =>
+    (castle.gitops === undefined || (castle.sites ?? []).length === 0) && "castle.yaml has no sites",
+  judge: ({ castle, git, objects }) => {
+    if (castle.gitops === undefined || git === undefined) return [];
+    if (git.silent !== undefined) return { unknown: git.silent };
+    if (objects.silent !== undefined) return { unknown: objects.silent };
+    const unread = objects.unread.get("Deployment") ?? objects.unread.get("Pod");
+    if (unread !== undefined) return { unknown: unread };
+    const templates = podTemplates(objects.objects);
+    const pods = selectObjects(objects.objects, Pods).filter((pod) => !isTerminating(pod));
+    return (castle.sites ?? []).flatMap(({ name }): Finding[] => {
+      const wanted = git.images.get(name);
+      if (wanted === undefined) return [];
+      const namespace = siteNamespace(name);
+      const deployment = `Deployment ${namespace}/${SITE}`;
+      const template = templates.find(({ manifest }) => objectName(manifest) === deployment);
+      if (template === undefined) return [wrongReleaseFinding(deployment, "it does not exist")];
+      const own = pods.filter(
+        ({ manifest }) => manifest.namespace === namespace && hasLabels(manifest.labels, template.labels),
+      );
+      const findWrongRelease = ({ manifest, spec }: typeof template | (typeof pods)[number]) => {
+        const runs = spec.containers.find((one) => one.name === SITE)?.image;
+        if (runs === wanted) return [];
+        return [
+          wrongReleaseFinding(
+            objectName(manifest),
+            `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`,
+          ),
+        ];
+      };
+      const findings = findWrongRelease(template);
+      return findings.length > 0 ? findings : own.flatMap(findWrongRelease);
+    });
+  },
+};
+
+function wrongReleaseFinding(object: string, message: string): Finding {
+  return { severity: "warning", object, message, fix: "castle reconcile" };
+}

@@ -1,0 +1,62 @@
+import type { Network } from "../../../spec/castle.ts";
+import type { Check } from "../check.ts";
+import type { ClusterExamination } from "../examination.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+import {
+  describeReadiness,
+  findSystemWorkload,
+  INSTALL_NETWORK,
+  lacksNetwork,
+  listAgents,
+  nameWorkload,
+  POD_NETWORK,
+  type SystemWorkload,
+} from "../pod-network.ts";
+
+const CILIUM_OPERATOR = "cilium-operator";
+
+/** The workloads that all other pods depend on. */
+export function listSystemWorkloads(
+  network: Network,
+  cluster: ClusterExamination,
+): readonly SystemWorkload[] {
+  const expect = (isConfigured: boolean, kind: SystemWorkload["kind"], name: string) =>
+    isConfigured
+      ? [findSystemWorkload(cluster, kind, name)]
+      : cluster.workloads.filter(
+          (one) => one.namespace === "kube-system" && one.name === name && one.wanted > 0,
+        );
+  return [
+    ...expect(network.kubeProxy, "DaemonSet", "kube-proxy"),
+    ...listAgents(network, cluster),
+    ...expect(network.cni === "cilium", "Deployment", CILIUM_OPERATOR),
+    ...expect(network.coreDns, "Deployment", "coredns"),
+  ];
+}
+
+export const systemWorkloads: Check = {
+  id: "system-workloads",
+  title: "The pod network, Services and cluster DNS are ready",
+  judge: ({ castle: { network }, cluster }) => {
+    if (cluster.silent !== undefined) return { unknown: cluster.silent };
+    if (lacksNetwork(network, cluster)) {
+      return [
+        { severity: "critical", object: POD_NETWORK, message: "no CNI is running", fix: INSTALL_NETWORK },
+      ];
+    }
+    return listSystemWorkloads(network, cluster).flatMap((workload): Finding[] => {
+      const { kind, namespace, name, ready, wanted } = workload;
+      // The Cilium chart requests two operators, but each node can run only one.
+      const possible = name === CILIUM_OPERATOR ? Math.min(wanted, cluster.nodes.length) : wanted;
+      if (ready > 0 && ready >= possible) return [];
+      return [
+        {
+          severity: ready === 0 ? "critical" : "warning",
+          object: nameWorkload(workload),
+          message: describeReadiness(workload),
+          fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
+        },
+      ];
+    });
+  },
+};

@@ -1,0 +1,40 @@
+import type { Check } from "../check.ts";
+import { reachableNodes } from "../examination.ts";
+import { apiAddress } from "../../../spec/control-planes.ts";
+
+export const vipHolder: Check = {
+  id: "vip-holder",
+  title: "Exactly one control plane holds the VIP",
+  requires: "nodes",
+  appliesTo: ({ network }) => network.vip !== undefined,
+  judge: (examination) => {
+    const vip = apiAddress(examination.castle);
+    const reachable = reachableNodes(examination);
+    const holders = reachable.filter(({ addresses }) => addresses.includes(vip)).map(({ node }) => node.name);
+    if (holders.length === 1) return [];
+    if (holders.length === 0) {
+      const candidates = examination.nodes
+        .filter(({ node, silent }) => node.role === "controlplane" && silent !== undefined)
+        .map(({ node }) => node.name)
+        .filter((name) => !["stopped", "missing"].includes(examination.powers?.get(name) ?? "unknown"));
+      if (candidates.length > 0)
+        return { unknown: `${candidates.join(", ")} did not respond, and may hold it` };
+      return [
+        {
+          severity: "critical",
+          object: `VIP ${vip}`,
+          message: "no node holds it; Talos takes up to 60 s to move it after a crash",
+          fix: "castle kubeconfig --lan provides direct access to every control plane",
+        },
+      ];
+    }
+    return [
+      {
+        severity: "critical",
+        object: `VIP ${vip}`,
+        message: `${holders.length} nodes hold it: ${holders.join(", ")}`,
+        fix: "castle doctor shows which machine responds to it on the LAN",
+      },
+    ];
+  },
+};

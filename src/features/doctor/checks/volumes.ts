@@ -1,0 +1,75 @@
+import { describeProtection, SELECTION_HINT } from "../../../cluster/volumes/claim-text.ts";
+import type { Hold } from "../../../cluster/backup/volumes/holds.ts";
+import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
+import type { Check } from "../check.ts";
+import type { Examination } from "../examination.ts";
+import type { Finding } from "../../../manifests/read/finding.ts";
+
+const UNREAD = { silent: "the claims were not read" };
+
+export const volumeHolds: Check = {
+  id: "volume-holds",
+  title: "No volume waits for an unfinished command",
+  judge: ({ volumes = UNREAD }) =>
+    "silent" in volumes ? { unknown: volumes.silent } : volumes.holds.map(describeHold),
+};
+
+export function describeHold({ claim, command, recovery }: Hold): Finding & { readonly fix: string } {
+  return {
+    severity: "critical",
+    // Not named as the claim, because the doctor would omit it for a diagnosis of the pending claim.
+    object: `Volume ${formatClaim(claim)}`,
+    message: recovery
+      ? "its pods cannot start until its data is restored"
+      : "its pods are stopped for a command that is running or was interrupted",
+    fix: command || "castle up",
+  };
+}
+
+export const volumeBackups: Check = {
+  id: "volume-backups",
+  title: "Every claim is selected for backups or excluded, and none is known to have lost data",
+  explainSkip: (examination) => listLosses(examination).length === 0 && explainSkip(examination),
+  explainLimit: (examination) => {
+    const { at, volumes = UNREAD } = examination;
+    const hasFindings = explainSkip(examination) === false;
+    const groups = new Map<string, readonly string[]>();
+    for (const state of "silent" in volumes ? [] : volumes.claims) {
+      if (state.protection === "backed-up" && state.reason === undefined) continue;
+      if (state.finding !== undefined || (state.protection === "unprotected" && hasFindings)) continue;
+      const text = describeProtection(state, at);
+      groups.set(text, [...(groups.get(text) ?? []), state.claim]);
+    }
+    return [...groups].map(([text, claims]) => `${claims.join(", ")} (${text})`).join("; ") || undefined;
+  },
+  judge: (examination) => {
+    const { at, volumes = UNREAD } = examination;
+    if ("silent" in volumes) return { unknown: volumes.silent };
+    const unprotected = volumes.claims
+      .filter(({ protection }) => protection === "unprotected" && explainSkip(examination) === false)
+      .map(
+        (state): Finding => ({
+          severity: "warning",
+          object: `Volume ${state.claim}`,
+          message: describeProtection(state, at),
+          fix: SELECTION_HINT,
+        }),
+      );
+    return [...listLosses(examination), ...unprotected];
+  },
+};
+
+function listLosses({ volumes = UNREAD }: Examination): readonly Finding[] {
+  return ("silent" in volumes ? [] : volumes.claims).flatMap(({ claim, finding }) =>
+    finding === undefined
+      ? []
+      : { severity: "critical", object: `Volume ${claim}`, message: finding.message, fix: finding.hint },
+  );
+}
+
+/** The selection that `init` and `adopt` write does not yet mean that the owner relies on backups. */
+function explainSkip({ castle: { backup }, backups }: Examination): string | false {
+  if (backup === undefined) return "castle.yaml has no backup section";
+  const hasNone = backups !== undefined && "place" in backups && backups.newest === undefined;
+  return backup.isSelectionOnly === true && hasNone && "the cluster has no backup yet";
+}

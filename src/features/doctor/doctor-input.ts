@@ -1,0 +1,18 @@
+import type { DoctorInput } from "./disease.ts";
+import type { Examination } from "./examination.ts";
+import type { ClusterObjects } from "../../manifests/read/objects/cluster-objects.ts";
+
+/** The input for a running cluster. If its Kubernetes API does not respond, node data may still be available. */
+export function createDoctorInput(
+  objects: ClusterObjects | { readonly silent: string },
+  examination: Examination | undefined,
+  at = examination?.at,
+): DoctorInput {
+  return {
+    manifests: objects.silent === undefined ? objects.objects : [],
+    others: [],
+    ...(at === undefined ? {} : { at }),
+    ...(objects.silent === undefined ? { unread: objects.unread, details: objects.details } : {}),
+    ...(examination === undefined ? {} : { examination, castle: examination.castle }),
+  };
+}

@@ -1,0 +1,26 @@
+import { z } from "zod";
+import type { DoctorInput } from "./disease.ts";
+import { editCommand, openCommand } from "../../manifests/read/remedy.ts";
+
+/** The values of a chart, as they are written. */
+export interface HelmValues {
+  readonly values: unknown;
+  /** FILE:LINE, or the cluster. */
+  readonly origin: string;
+  /** A command that opens or finds their source. */
+  readonly command: string;
+}
+
+const Release = z.object({ kind: z.literal("HelmRelease"), spec: z.object({ values: z.unknown() }) });
+
+/** Collects values from standalone files, embedded YAML and HelmReleases. */
+export function collectHelmValues(input: DoctorInput): readonly HelmValues[] {
+  return [
+    ...input.others.map(({ body, origin }) => ({ values: body, origin, command: openCommand(origin) })),
+    ...input.manifests.flatMap((manifest) => {
+      const values = Release.safeParse(manifest.body).data?.spec.values;
+      const { origin } = manifest;
+      return values === undefined ? [] : [{ values, origin, command: editCommand(input, manifest) }];
+    }),
+  ];
+}

@@ -1,0 +1,26 @@
+import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { CheckResult } from "./health.ts";
+
+/** The health findings that no diagnosis explains, so that symptoms are not reported twice. */
+export function findUnexplained(
+  checks: readonly CheckResult[],
+  diagnoses: readonly Diagnosis[],
+): readonly Diagnosis[] {
+  const explained = new Set(diagnoses.flatMap(({ object, symptoms = [] }) => [object, ...symptoms]));
+  return checks.flatMap(({ id, title, findings }) =>
+    findings
+      .filter(({ object }) => !explained.has(object))
+      .map((finding) => ({
+        disease: id,
+        evidence: [`failed check: ${title}`],
+        ...finding,
+        ...extractCommand(finding.fix),
+      })),
+  );
+}
+
+/** A check's fix may be a command, or a sentence that begins with one: "castle status shows …". */
+function extractCommand(fix: string | undefined): { readonly command?: string } {
+  const command = /^castle .*?(?=$|[,;]| (?:shows|issues|provides) )/.exec(fix ?? "")?.[0];
+  return command === undefined ? {} : { command };
+}

@@ -1,0 +1,254 @@
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { join, posix } from "node:path";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import type { ErrorCode } from "../../../support/errors/catalogue.ts";
+import { sha1 } from "../../../support/sha1.ts";
+import { sha256 } from "../../../support/sha256.ts";
+import { sniffMediaType } from "../pack/media-types.ts";
+import type { ReleaseFile } from "../release.ts";
+import { isIgnoredFile, warnOfHiddenFiles, warnOfSimilarFolders } from "./output-rules.ts";
+import { findSecrets, hasCredentialName, SECRET_FILE_RULE } from "./secret-rules.ts";
+
+export interface OutputFile extends ReleaseFile {
+  /** Hex; SPDX identifies files by it. */
+  readonly sha1: string;
+  /** Media type, if only the content shows it. */
+  readonly sniffedType?: string | undefined;
+}
+
+/** The checked output of a site's program, sorted by path in byte order. */
+export interface OutputTree {
+  readonly folder: string;
+  readonly files: readonly OutputFile[];
+  /** Links with a target inside the site. */
+  readonly links: readonly { readonly path: string; readonly target: string }[];
+  /** Warnings about files that were left out, and about folders that differ only in case. */
+  readonly warnings: readonly string[];
+}
+
+interface OutputOptions {
+  readonly folder: string;
+  /** The subfolder that the site was moved into for its base URL. Paths in the other options may omit it. */
+  readonly prefix?: string;
+  /** Paths of this machine that must not appear in a page. */
+  readonly machinePaths: readonly string[];
+  /** "PATH: RULE" for findings that are not secrets. */
+  readonly notSecret?: readonly string[];
+  /** Top-level names that belong to the repository and not to the site. */
+  readonly leftOut?: ReadonlySet<string>;
+}
+
+/**
+ * Lists, hashes and checks the files to publish. Synchronous, because for thousands of small files, waiting would take
+ * longer than reading.
+ * @throws CastleError build/secret, build/hidden-file, build/unsafe-file, build/case-collision, build/machine-path
+ */
+export function readOutput(options: OutputOptions): OutputTree {
+  const { folder, machinePaths } = options;
+  const found: FoundOutput = { files: [], links: [], hidden: [], faults: [] };
+  // A missing folder is reported later, as a site without pages.
+  if (existsSync(folder)) walkFolder(options, "", found);
+  addLinkedHiddenPages(options, found);
+  for (const path of found.hidden) checkHiddenEntry(options, path, found);
+  const redirects = new Set<string>();
+  const files = found.files.map((path): OutputFile => {
+    const content = readFileSync(join(folder, path));
+    if (isRedirect(path, content)) redirects.add(path);
+    found.faults.push(...toSecretFaults(options, path, findSecrets(path, content)));
+    if (machinePaths.some((name) => content.includes(name))) {
+      found.faults.push({ code: "build/machine-path", path, why: "contains the path of its build folder" });
+    }
+    const sniffedType = sniffMediaType(path, content);
+    return { path, sha256: sha256(content), sha1: sha1(content), bytes: content.byteLength, sniffedType };
+  });
+  // A redirect may differ from its target in case only: both lead to the same page.
+  const own = found.files.filter((path) => !redirects.has(path));
+  const { faults, folders } = findCollisions([...own, ...found.links.map(({ path }) => path)]);
+  found.faults.push(...faults);
+  const [first, ...others] = found.faults.toSorted((a, b) => byBytes(a.path, b.path));
+  if (first !== undefined) throw outputError([first, ...others]);
+  return {
+    folder,
+    files: files.toSorted(byPath),
+    links: found.links.toSorted(byPath),
+    warnings: [
+      ...warnOfHiddenFiles(found.hidden.filter((path) => !isIgnoredFile(posix.basename(path)))),
+      ...warnOfSimilarFolders(folders),
+    ],
+  };
+}
+
+/** Bytes; redirect pages are smaller. */
+const MAX_REDIRECT_BYTES = 4096;
+
+/** Whether a page only redirects, as Hugo's aliases do. */
+function isRedirect(path: string, content: Buffer): boolean {
+  if (!/\.html?$/i.test(path) || content.byteLength > MAX_REDIRECT_BYTES) return false;
+  return /<meta[^>]*\shttp-equiv=["']?refresh/i.test(content.toString("latin1"));
+}
+
+interface FoundOutput {
+  readonly files: string[];
+  readonly links: { readonly path: string; readonly target: string }[];
+  /** Left out. */
+  hidden: string[];
+  readonly faults: OutputFault[];
+}
+
+function walkFolder(options: OutputOptions, below: string, found: FoundOutput): void {
+  for (const entry of readdirSync(join(options.folder, below), { withFileTypes: true })) {
+    const { name } = entry;
+    if ((below === "" || below === options.prefix) && options.leftOut?.has(name) === true) continue;
+    const path = below === "" ? name : `${below}/${name}`;
+    if (isIgnoredFile(name) || (name.startsWith(".") && name !== ".well-known")) {
+      found.hidden.push(path);
+    } else if (entry.isDirectory()) {
+      walkFolder(options, path, found);
+    } else if (entry.isSymbolicLink()) {
+      addLink(options.folder, path, found);
+    } else if (!entry.isFile()) {
+      found.faults.push({ code: "build/unsafe-file", path, why: "is a device, socket or pipe" });
+    } else if ((lstatSync(join(options.folder, path)).mode & 0o6000) !== 0) {
+      found.faults.push({ code: "build/unsafe-file", path, why: "is setuid or setgid" });
+    } else {
+      found.files.push(path);
+    }
+  }
+}
+
+/** A tag such as ".env" or ".NET" produces a hidden page, which belongs to the site if a page or sitemap links to it. */
+function addLinkedHiddenPages(options: OutputOptions, found: FoundOutput): void {
+  const inspect = (path: string) => lstatSync(join(options.folder, path));
+  const isLinked = (path: string) => {
+    const url = [path, stripPrefix(options, path)]
+      .map((name) => encodeURI(name).replaceAll(/[^\w/]/g, String.raw`\$&`))
+      .join("|");
+    const link = new RegExp(
+      String.raw`(?:href=["']?|<loc>)(?:(?:https?:)?//[^\s"'<>/]+/|(?:\.{0,2}/)*)(?:${url})[/"'<>\s]`,
+    );
+    return found.files.some(
+      (file) => /\.(?:html?|xml)$/.test(file) && link.test(readFileSync(join(options.folder, file), "utf8")),
+    );
+  };
+  const has = (path: string, name: string) => existsSync(join(options.folder, path, name));
+  // The page of a tag such as ".kube/config" is in a subfolder.
+  const hasLinkedPage = (path: string) =>
+    ["", ...readdirSync(join(options.folder, path))]
+      .map((name) => posix.join(path, name))
+      .some((page) => has(page, "index.html") && isLinked(page));
+  // A generated directory listing does not make a Git repository a page.
+  const pages = found.hidden.filter((path) =>
+    inspect(path).isDirectory()
+      ? !has(path, "HEAD") && hasLinkedPage(path)
+      : inspect(path).isFile() && /\.html?$/i.test(path) && isLinked(path),
+  );
+  for (const path of pages) {
+    found.hidden = found.hidden.filter((other) => other !== path);
+    if (inspect(path).isDirectory()) walkFolder(options, path, found);
+    else found.files.push(path);
+  }
+}
+
+/** Hidden files are never published, but credentials among them show that the build copies too much. */
+function checkHiddenEntry(options: OutputOptions, path: string, found: FoundOutput): void {
+  const [file, name] = [join(options.folder, path), posix.basename(path)];
+  const entry = lstatSync(file);
+  if (isIgnoredFile(name) || entry.isSymbolicLink()) return;
+  if (name.toLowerCase() === ".git") {
+    found.faults.push(...toSecretFaults(options, path, [SECRET_FILE_RULE]));
+  } else if (/^\..*\.html?$/i.test(name)) {
+    found.faults.push({ code: "build/hidden-file", path, why: "is a hidden page" });
+  } else if (hasCredentialName(path) && entry.isDirectory()) {
+    for (const child of readdirSync(file)) checkHiddenEntry(options, `${path}/${child}`, found);
+  } else if (hasCredentialName(path) && entry.isFile()) {
+    found.faults.push(...toSecretFaults(options, path, findSecrets(path, readFileSync(file))));
+  }
+}
+
+function toSecretFaults(options: OutputOptions, path: string, rules: readonly string[]): OutputFault[] {
+  const { notSecret = [] } = options;
+  return rules
+    .filter(
+      (rule) => ![path, stripPrefix(options, path)].some((name) => notSecret.includes(`${name}: ${rule}`)),
+    )
+    .map((rule) => ({ code: "build/secret", path, why: rule }));
+}
+
+function stripPrefix({ prefix = "" }: OutputOptions, path: string): string {
+  return path.startsWith(`${prefix}/`) ? path.slice(prefix.length + 1) : path;
+}
+
+function addLink(folder: string, path: string, { links, faults }: FoundOutput): void {
+  const target = readlinkSync(join(folder, path));
+  const end = posix.join(posix.dirname(path), target);
+  if (target.startsWith("/") || end === ".." || end.startsWith("../")) {
+    faults.push({ code: "build/unsafe-file", path, why: "links outside the site" });
+  } else {
+    links.push({ path, target });
+  }
+}
+
+/**
+ * Finds names that differ only in case. Where the file system ignores case, a build would overwrite such a file, which
+ * is a fault. Such folders would only be merged.
+ */
+export function findCollisions(paths: readonly string[]): { faults: OutputFault[]; folders: string[] } {
+  const files = new Set(paths);
+  const seen = new Map<string, string>();
+  const faults = new Map<string, OutputFault>();
+  const folders = new Set<string>();
+  for (const path of paths) {
+    const parts = path.split("/");
+    for (let length = 1; length <= parts.length; length += 1) {
+      const name = parts.slice(0, length).join("/");
+      const folded = name.normalize("NFC").toLowerCase();
+      const other = seen.get(folded) ?? name;
+      seen.set(folded, other);
+      if (other === name) continue;
+      if (files.has(name) || files.has(other))
+        faults.set(name, {
+          code: "build/case-collision",
+          path: name,
+          why: `differs from ${other} only in case`,
+        });
+      else if (posix.basename(other) !== posix.basename(name)) folders.add(other).add(name);
+    }
+  }
+  return { faults: [...faults.values()], folders: [...folders] };
+}
+
+function byPath(a: { readonly path: string }, b: { readonly path: string }): number {
+  return byBytes(a.path, b.path);
+}
+
+function byBytes(a: string, b: string): number {
+  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+}
+
+/** A file that must not be published. */
+interface OutputFault {
+  readonly code: Extract<ErrorCode, `build/${string}`>;
+  readonly path: string;
+  /** The broken rule, never the secret itself. */
+  readonly why: string;
+}
+
+const MAX_SHOWN_FAULTS = 10;
+
+/** Combines all faults into one error with the code of the first. */
+function outputError(faults: readonly [OutputFault, ...OutputFault[]]): CastleError {
+  const shown = faults.slice(0, MAX_SHOWN_FAULTS).map(({ path, why }) => `${path} (${why})`);
+  const more = faults.length > MAX_SHOWN_FAULTS ? ` and ${faults.length - MAX_SHOWN_FAULTS} more` : "";
+  const entries = faults
+    .filter(({ code }) => code === "build/secret")
+    .map(({ path, why }) => JSON.stringify(`${path}: ${why}`));
+  const allow =
+    entries.length === 0
+      ? ""
+      : `; if they contain no real secret, allow them in castle.lock: notSecret: [${entries.join(", ")}]`;
+  return new CastleError(faults[0].code, {
+    message: `the site's output cannot be published: ${shown.join(", ")}${more}. Nothing was pushed`,
+    hint: `fix or remove the files, then commit and push${allow}`,
+    details: { faults },
+  });
+}

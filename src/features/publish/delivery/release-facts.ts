@@ -1,0 +1,79 @@
+import { text } from "node:stream/consumers";
+import { z } from "zod";
+import { parseManifest } from "../../../clients/registry/layout-image.ts";
+import { parseSbomFiles } from "../pack/sbom.ts";
+import { type PackedRelease, releaseAnnotations, type ReleaseFile } from "../release.ts";
+import type { Delivery, ReleaseName } from "./delivery.ts";
+
+/** The data that proves a release, from the packed image or from the registry. */
+export interface ReleaseFacts extends ReleaseName {
+  /** Digests that a runtime may report for the image: of its manifest or its config. */
+  readonly imageIds: readonly string[];
+  /** Empty for an image that castle did not build. */
+  readonly files: readonly ReleaseFile[];
+  /** Its responses have a header with the release's tag. */
+  readonly isNamed: boolean;
+  readonly pages: number | undefined;
+}
+
+const annotated = z.object({ annotations: z.record(z.string(), z.string()).optional() });
+
+export function toReleaseFacts(release: PackedRelease, configDigest: string): ReleaseFacts {
+  const { commit, tag, digest, files, pages } = release;
+  return { commit, tag, digest, files, pages, imageIds: [digest, configDigest], isNamed: true };
+}
+
+/** @throws CastleError image/not-found, image/digest-mismatch, image/registry-* */
+export async function readReleaseFacts(
+  { registry, image: { repository } }: Pick<Delivery, "registry" | "image">,
+  name: ReleaseName,
+): Promise<ReleaseFacts> {
+  const { bytes } = await registry.manifest(repository, name.digest);
+  const annotations = annotationsOf(bytes);
+  const sbom = annotations[releaseAnnotations.sbom];
+  return {
+    ...name,
+    imageIds: [name.digest, ...configOf(bytes)],
+    files: sbom === undefined ? [] : await readFileList(registry, repository, sbom),
+    isNamed: annotations[releaseAnnotations.layout] !== undefined,
+    pages: parsePageCount(annotations),
+  };
+}
+
+/**
+ * Number of pages in a release; undefined if castle did not build it.
+ * @throws CastleError image/not-found, image/registry-*
+ */
+export async function readPageCount(
+  { registry, image }: Pick<Delivery, "registry" | "image">,
+  digest: string,
+): Promise<number | undefined> {
+  return parsePageCount(annotationsOf((await registry.manifest(image.repository, digest)).bytes));
+}
+
+export function annotationsOf(manifest: Uint8Array): Readonly<Record<string, string>> {
+  return annotated.parse(JSON.parse(Buffer.from(manifest).toString("utf8"))).annotations ?? {};
+}
+
+function parsePageCount(annotations: Readonly<Record<string, string>>): number | undefined {
+  const pages = Number(annotations[releaseAnnotations.pages]);
+  return Number.isInteger(pages) ? pages : undefined;
+}
+
+/** A multi-platform index has no config. */
+function configOf(bytes: Uint8Array): readonly string[] {
+  try {
+    return [parseManifest(bytes).config.digest];
+  } catch {
+    return [];
+  }
+}
+
+async function readFileList(
+  registry: Delivery["registry"],
+  repository: string,
+  digest: string,
+): Promise<readonly ReleaseFile[]> {
+  const files = parseSbomFiles(await registry.blob(repository, digest, text));
+  return [...files].map(([path, sha256]) => ({ path, sha256, bytes: 0 }));
+}

@@ -1,0 +1,186 @@
+import { LineCounter, parseDocument, stringify } from "yaml";
+import { z } from "zod";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { LAYOUT, type SiteBuild, type SiteLock, type SourceFacts } from "../release.ts";
+import { openSource, type SourceAccess } from "../source/source-repository.ts";
+
+/** The file in the site's folder. */
+export const LOCK_FILE = "castle.lock";
+
+const output = z
+  .string()
+  .regex(/^(?!\/)(?!.*(?:^|\/)\.\.(?:\/|$)).+$/, "a folder inside the repository, such as dist");
+
+/** Without quotes, YAML reads `PATH: RULE` as a mapping. */
+const finding = z.union(
+  [
+    z.string(),
+    z
+      .record(z.string(), z.string())
+      .transform((entry) => Object.entries(entry).map((pair) => pair.join(": "))),
+  ],
+  "PATH: RULE",
+);
+
+const shape = z
+  .strictObject({
+    layout: z.int("a layout number").positive("a layout number"),
+    base: z
+      .string("an image with its digest")
+      .regex(
+        /^[a-z0-9.-]+(?::[0-9]+)?\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/,
+        "an image with its digest: REGISTRY/REPOSITORY@sha256:…",
+      ),
+    build: z.union(
+      [z.enum(["hugo", "none"]), z.array(z.string()).min(1)],
+      "hugo, none, or a command as a list: [npm, run, build]",
+    ),
+    hugo: z
+      .string("a version in quotes")
+      .regex(/^\d+\.\d+\.\d+$/, "an exact version, such as 0.165.0")
+      .optional(),
+    output: output.optional(),
+    notSecret: z
+      .array(finding, "a list of PATH: RULE")
+      .transform((entries) => entries.flat())
+      .optional(),
+    remote: z
+      .array(
+        z
+          .string("a host")
+          .regex(
+            /^[a-z0-9-]+(?:\.[a-z0-9-]+)*(?::[0-9]{1,5})?$/i,
+            "a host without https://, such as github.com",
+          ),
+        "a list of hosts",
+      )
+      .min(1, "a list of hosts")
+      .optional(),
+  })
+  .refine(({ build, hugo }) => (build === "hugo") === (hugo !== undefined), {
+    path: ["hugo"],
+    error: "required with `build: hugo`, and not allowed otherwise",
+  })
+  .refine(({ build, remote }) => build === "hugo" || remote === undefined, {
+    path: ["remote"],
+    error: "only allowed with `build: hugo`; custom commands can reach any host",
+  })
+  .refine(({ build, output }) => Array.isArray(build) === (output !== undefined) || build === "none", {
+    path: ["output"],
+    error: "required with a build command, and not allowed with `build: hugo`",
+  });
+
+interface LockFault {
+  readonly line: number;
+  readonly message: string;
+}
+
+type ParsedLock =
+  | { readonly ok: true; readonly lock: SiteLock }
+  | { readonly ok: false; readonly faults: readonly LockFault[] };
+
+export function parseSiteLock(text: string): ParsedLock {
+  const lines = new LineCounter();
+  const document = parseDocument(text, { lineCounter: lines });
+  if (document.errors.length > 0) {
+    const faults = document.errors.map(({ pos, message }) => ({
+      line: lines.linePos(pos[0]).line,
+      message: message.split("\n")[0] ?? message,
+    }));
+    return { ok: false, faults };
+  }
+  const parsed = shape.safeParse(document.toJS());
+  if (!parsed.success) {
+    const faults = parsed.error.issues.map(({ path, message }) => {
+      const node: unknown = document.getIn(
+        path.map((key) => (typeof key === "number" ? key : String(key))),
+        true,
+      );
+      const range = hasRange(node) ? node.range : undefined;
+      return {
+        line: range === undefined ? 1 : lines.linePos(range[0]).line,
+        message: `${path.join(".") || "the file"}: ${message}`,
+      };
+    });
+    return { ok: false, faults };
+  }
+  const { build, output: folder, hugo, notSecret, remote, ...rest } = parsed.data;
+  return {
+    ok: true,
+    lock: {
+      ...rest,
+      build: siteBuild(build, folder ?? "."),
+      ...(hugo === undefined ? {} : { hugo }),
+      ...(notSecret === undefined ? {} : { notSecret }),
+      ...(remote === undefined ? {} : { remote }),
+    },
+  };
+}
+
+function siteBuild(build: "hugo" | "none" | string[], folder: string): SiteBuild {
+  if (build === "hugo") return { kind: "hugo" };
+  if (build === "none") return { kind: "none", output: folder };
+  return { kind: "command", command: build, output: folder };
+}
+
+function hasRange(node: unknown): node is { range: readonly [number, number, number] } {
+  return typeof node === "object" && node !== null && "range" in node && Array.isArray(node.range);
+}
+
+/** Renders the file for people; `parseSiteLock` reads it. */
+export function renderSiteLock({ build, ...lock }: SiteLock): string {
+  const fields = {
+    layout: lock.layout,
+    base: lock.base,
+    build: build.kind === "command" ? build.command : build.kind,
+    ...(lock.hugo === undefined ? {} : { hugo: lock.hugo }),
+    ...(build.kind === "hugo" ? {} : { output: build.output }),
+    ...(lock.notSecret === undefined ? {} : { notSecret: lock.notSecret }),
+    ...(lock.remote === undefined ? {} : { remote: lock.remote }),
+  };
+  return `# What a release of this site hangs on besides its commit. Written by castle publish --lock; commit it.\n${stringify(fields, { lineWidth: 0 })}`;
+}
+
+/**
+ * Reads the lock from the commit, not from the work tree.
+ * @throws CastleError source/lock-missing, source/lock-invalid
+ */
+export async function readSiteLock(
+  source: SourceFacts,
+  access: Omit<SourceAccess, "folder">,
+): Promise<SiteLock> {
+  const repository = await openSource({ ...access, folder: source.folder });
+  const { prefix, git } = repository;
+  const { exitCode, stdout } = await git.call(["show", `${source.commit}:${prefix}${LOCK_FILE}`]);
+  const short = source.commit.slice(0, 12);
+  if (exitCode !== 0) {
+    throw new CastleError("source/lock-missing", {
+      message: `commit ${short} of ${source.folder} has no ${LOCK_FILE}; nothing was built or pushed`,
+      hint: `castle publish --lock, then: git add ${LOCK_FILE} && git commit && git push`,
+    });
+  }
+  const parsed = parseSiteLock(stdout.toString("utf8"));
+  if (parsed.ok) return parsed.lock;
+  const faults = parsed.faults.map(({ line, message }) => `${LOCK_FILE}:${line}: ${message}`);
+  throw new CastleError("source/lock-invalid", {
+    message: `${LOCK_FILE} of commit ${short} is invalid: ${faults.join("; ")}. Nothing was built or pushed`,
+    hint: `fix it, or run castle publish --lock; then commit and push`,
+    details: { faults: parsed.faults },
+  });
+}
+
+/**
+ * Rejects a lock of another image format: the same commit would get a different digest than on other machines.
+ * @throws CastleError source/lock-layout
+ */
+export function assertSupportedLayout({ layout }: SiteLock): void {
+  if (layout === LAYOUT) return;
+  throw new CastleError("source/lock-layout", {
+    message: `${LOCK_FILE} pins layout ${layout}, but this version of castle builds layout ${LAYOUT}. Nothing was built or pushed`,
+    hint:
+      layout > LAYOUT
+        ? "upgrade castle"
+        : "castle publish --lock, then commit and push; to restore an existing release: castle rollback SITE COMMIT",
+    details: { layout },
+  });
+}

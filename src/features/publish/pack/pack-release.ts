@@ -1,0 +1,208 @@
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { type Descriptor, mediaTypes } from "../../../clients/registry/descriptor.ts";
+import { writeBlob, writeConfiguredLayout } from "../../../clients/registry/image-layout.ts";
+import { sha256 } from "../../../support/sha256.ts";
+import type { OutputTree } from "../build/output-tree.ts";
+import {
+  type PackedRelease,
+  releaseAnnotations,
+  type ReleaseLayer,
+  releaseTag,
+  SHORT_COMMIT,
+  type SiteLock,
+  type SourceFacts,
+} from "../release.ts";
+import { type BaseImage, readBaseImage, SITE_PORT } from "../../../clients/registry/base-image.ts";
+import { type CachedLayer, LayerCache } from "./layer-cache.ts";
+import { type LayerEntry, writeReleaseLayer } from "./release-layer.ts";
+import { renderSbom } from "./sbom.ts";
+import { renderServerConfiguration, SITE_ROOT } from "./server-configuration.ts";
+import { parentFolders, selectContent, siteEntries } from "./site-entries.ts";
+
+interface PackOptions {
+  readonly site: string;
+  readonly source: SourceFacts;
+  readonly lock: SiteLock;
+  /** OCI layout of the lock's base. */
+  readonly base: string;
+  readonly output: OutputTree;
+  /** Folder for the image's OCI layout; empty or missing. */
+  readonly layout: string;
+  readonly cache: string;
+}
+
+/**
+ * Adds the pages to the base image. The same pages and commit give the same digest on every machine.
+ * @throws CastleError build/base, image/layout-broken
+ */
+export async function packRelease(options: PackOptions): Promise<Omit<PackedRelease, "times" | "warnings">> {
+  const { source, lock, output, layout } = options;
+  const tag = releaseTag(options.site, source.commit);
+  const base = await readBaseImage(options.base);
+  const layers = await packSiteLayers(options, tag, base.port);
+  const pages = output.files.filter(({ path }) => isPage(path)).length;
+  await mkdir(join(layout, "blobs", "sha256"), { recursive: true });
+  const document = renderSbom({ tag, source, lock, files: output.files });
+  const spdx = await writeBlob(join(layout, "blobs", "sha256"), SPDX, document);
+  const annotations = buildAnnotations(options, { tag, pages, spdx });
+  const all = [...base.layers, ...layers.map(({ layer }) => layer)];
+  const manifest = await writeConfiguredLayout(layout, all, {
+    config: buildConfig(base, {
+      annotations,
+      committedAt: source.committedAt,
+      diffIds: all.map(({ diffId }) => diffId),
+    }),
+    annotations,
+  });
+  const referrer = await writeReferrer(layout, manifest, spdx);
+  return {
+    site: options.site,
+    commit: source.commit,
+    shortCommit: source.commit.slice(0, SHORT_COMMIT),
+    committedAt: source.committedAt,
+    tag,
+    digest: manifest.digest,
+    layout,
+    base: options.base,
+    layers: [
+      ...base.layers.map(
+        ({ descriptor, diffId }): ReleaseLayer => ({ ...descriptor, kind: "base", diffId, reused: true }),
+      ),
+      ...layers.map(
+        ({ kind, layer, reused }): ReleaseLayer => ({
+          ...layer.descriptor,
+          kind,
+          diffId: layer.diffId,
+          reused,
+        }),
+      ),
+    ],
+    files: output.files,
+    pages,
+    annotations,
+    ...referrer,
+  };
+}
+
+/** Whether a file is a page. */
+export function isPage(path: string): boolean {
+  return /\.html?$/.test(path);
+}
+
+interface SiteLayer extends CachedLayer {
+  readonly kind: "config" | "assets" | "html";
+}
+
+async function packSiteLayers(
+  { lock, output, cache }: PackOptions,
+  tag: string,
+  basePort: number,
+): Promise<readonly SiteLayer[]> {
+  const kept = new LayerCache(cache);
+  const texts = renderServerConfiguration({ release: tag, basePort, files: output.files });
+  const config = await kept.layer({ layout: lock.layout, texts }, (blobs) =>
+    writeReleaseLayer(blobs, textEntries(texts)),
+  );
+  const layers: SiteLayer[] = [{ kind: "config", ...config }];
+  for (const kind of ["assets", "html"] as const) {
+    const content = selectContent(kind, output);
+    // An empty layer would only cost a request.
+    if (content.files.length === 0 && content.links.length === 0) continue;
+    const made = await kept.layer({ layout: lock.layout, ...content }, (blobs) =>
+      writeReleaseLayer(blobs, siteEntries(output.folder, content)),
+    );
+    layers.push({ kind, ...made });
+  }
+  await kept.trim(new Date());
+  return layers;
+}
+
+function* textEntries(texts: Readonly<Record<string, string>>): Generator<LayerEntry> {
+  const known = new Set<string>();
+  for (const [path, text] of Object.entries(texts)) {
+    yield* parentFolders(path, known);
+    const content = Buffer.from(text);
+    yield { entry: { type: "file", path, mode: 0o644, content }, content };
+  }
+  // nginx needs the folder even if the release has no files of a kind.
+  yield* parentFolders(`${SITE_ROOT}/`, known);
+}
+
+interface Facts {
+  readonly tag: string;
+  readonly pages: number;
+  readonly spdx: Descriptor;
+}
+
+function buildAnnotations(
+  { site, source, lock }: PackOptions,
+  { tag, pages, spdx }: Facts,
+): Record<string, string> {
+  const [repository = "", digest = ""] = lock.base.split("@");
+  const { pages: pageCount, sbom: document, layout, selection } = releaseAnnotations;
+  const selected = [source.prefix ?? "", ...(source.skipSubmodules ?? []).toSorted()].join("\n");
+  return {
+    [layout]: String(lock.layout),
+    [pageCount]: String(pages),
+    [document]: spdx.digest,
+    ...(selected === "" ? {} : { [selection]: sha256(selected) }),
+    "org.opencontainers.image.base.digest": digest,
+    "org.opencontainers.image.base.name": repository,
+    "org.opencontainers.image.created": source.committedAt,
+    "org.opencontainers.image.ref.name": tag,
+    "org.opencontainers.image.revision": source.commit,
+    "org.opencontainers.image.title": site,
+    "org.opencontainers.image.version": tag,
+  };
+}
+
+interface ConfigFacts {
+  readonly annotations: Readonly<Record<string, string>>;
+  readonly committedAt: string;
+  readonly diffIds: readonly string[];
+}
+
+/** The base image's configuration with the site's layers; entry point, user and environment stay unchanged. */
+function buildConfig(
+  { document, layers }: BaseImage,
+  { annotations, committedAt, diffIds }: ConfigFacts,
+): object {
+  const { history = [], config } = document;
+  return {
+    ...document,
+    created: committedAt,
+    config: {
+      ...config,
+      ExposedPorts: { ...config.ExposedPorts, [`${SITE_PORT}/tcp`]: {} },
+      Labels: { ...config.Labels, ...annotations },
+    },
+    rootfs: { type: "layers", diff_ids: diffIds },
+    history: [
+      ...history,
+      ...diffIds.slice(layers.length).map(() => ({ created: committedAt, created_by: "castle publish" })),
+    ],
+  };
+}
+
+const SPDX = "application/spdx+json";
+const EMPTY = "application/vnd.oci.empty.v1+json";
+
+/** The SPDX document as an artifact that names the image as its subject. */
+async function writeReferrer(
+  layout: string,
+  subject: Descriptor,
+  spdx: Descriptor,
+): Promise<Pick<PackedRelease, "sbom" | "sbomBlobs">> {
+  const blobs = join(layout, "blobs", "sha256");
+  const config = await writeBlob(blobs, EMPTY, {});
+  const sbom = await writeBlob(blobs, mediaTypes.manifest, {
+    schemaVersion: 2,
+    mediaType: mediaTypes.manifest,
+    artifactType: SPDX,
+    config,
+    layers: [spdx],
+    subject,
+  });
+  return { sbom, sbomBlobs: [config, spdx] };
+}

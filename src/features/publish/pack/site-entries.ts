@@ -1,0 +1,73 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { TarEntry } from "../../../clients/registry/tar-entry.ts";
+import type { OutputTree } from "../build/output-tree.ts";
+import type { LayerKind, ReleaseFile } from "../release.ts";
+import { gzip, type LayerEntry } from "./release-layer.ts";
+import { contentTime, isCompressible, layerKind } from "./served-file.ts";
+import { SITE_ROOT } from "./server-configuration.ts";
+
+type SiteLayer = Extract<LayerKind, "assets" | "html">;
+
+/** The files of one layer, without their content. */
+interface SiteContent {
+  readonly files: readonly ReleaseFile[];
+  readonly links: OutputTree["links"];
+}
+
+export function selectContent(kind: SiteLayer, { files, links }: OutputTree): SiteContent {
+  const isOurs = ({ path }: { readonly path: string }) => layerKind(path) === kind;
+  return { files: files.filter(isOurs), links: links.filter(isOurs) };
+}
+
+/** The entries of a layer: folders first, each file followed by its compressed copy. */
+export function* siteEntries(folder: string, { files, links }: SiteContent): Generator<LayerEntry> {
+  const known = new Set<string>();
+  const names = new Set(files.map(({ path }) => path));
+  for (const file of files) {
+    yield* parentFolders(`${SITE_ROOT}/${file.path}`, known);
+    const content = readFileSync(join(folder, file.path));
+    if (isCompressible(file.path, file.bytes)) yield* packedEntries(file, content, names);
+    else yield plainEntry(file, content);
+  }
+  for (const { path, target } of links) {
+    yield* parentFolders(`${SITE_ROOT}/${path}`, known);
+    yield { entry: { type: "symlink", path: `${SITE_ROOT}/${path}`, target } };
+  }
+}
+
+function plainEntry({ path, sha256 }: ReleaseFile, content: Uint8Array): LayerEntry {
+  return {
+    entry: file(path, content, contentTime(sha256)),
+    content,
+    incompressible: layerKind(path) === "assets",
+  };
+}
+
+/** @param names all paths of the layer */
+function* packedEntries(
+  { path, sha256 }: ReleaseFile,
+  content: Uint8Array,
+  names: ReadonlySet<string>,
+): Generator<LayerEntry> {
+  const packed = gzip(content);
+  const modified = contentTime(sha256);
+  yield { entry: file(path, content, modified), content, packed };
+  // The site may contain its own compressed copy.
+  if (names.has(`${path}.gz`)) return;
+  yield { entry: file(`${path}.gz`, packed, modified), content: packed, incompressible: true };
+}
+
+function file(path: string, content: Uint8Array, modified: number): TarEntry {
+  return { type: "file", path: `${SITE_ROOT}/${path}`, mode: 0o644, content, modified };
+}
+
+/** The parent folders of a path, from the top and each once, because unpackers differ if they are missing. */
+export function* parentFolders(path: string, known: Set<string>): Generator<LayerEntry> {
+  for (let at = path.indexOf("/"); at > 0; at = path.indexOf("/", at + 1)) {
+    const folder = path.slice(0, at);
+    if (known.has(folder)) continue;
+    known.add(folder);
+    yield { entry: { type: "directory", path: folder, mode: 0o755 } };
+  }
+}

@@ -1,0 +1,183 @@
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import type { Tip } from "../../clients/git/repository.ts";
+import { readLayoutImage } from "../../clients/registry/layout-image.ts";
+import { listUnreadyPods, retryFailedPulls } from "../../clients/kubernetes/unready-pods.ts";
+import { formatBytes } from "../../support/format.ts";
+import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery/delivery.ts";
+import { assertForward } from "./delivery/live-release.ts";
+import { type ManifestCommit, runCommitPhase } from "./delivery/manifest-commit.ts";
+import { type PreflightResult, runPreflight } from "./delivery/preflight.ts";
+import { type Proof, proveRollout } from "./delivery/prove-rollout.ts";
+import { ensurePullAccess } from "./delivery/pull-access.ts";
+import { adoptPushedImage, assertStillTagged } from "./delivery/pushed-image.ts";
+import { createReceipt, type Receipt } from "./delivery/receipt.ts";
+import { pushRelease, type PushSummary } from "./delivery/registry-push.ts";
+import {
+  readPageCount,
+  readReleaseFacts,
+  type ReleaseFacts,
+  toReleaseFacts,
+} from "./delivery/release-facts.ts";
+import { DeliveryRun, NO_CLUSTER_REASON, ReleaseProgress } from "./delivery/run.ts";
+import { type PackedRelease, releaseTag, type SourceFacts } from "./release.ts";
+import { rollBackFailed } from "./rollback.ts";
+
+export interface PublishOptions {
+  readonly source: SourceFacts;
+  /** The manifests' last commit, if it was fetched a moment ago. */
+  readonly tip?: Tip | undefined;
+  /**
+   * Builds and packs the commit; only called if the release is not live yet. The number of live pages may still be
+   * loading.
+   */
+  readonly build: (readLivePages: Promise<number | undefined>) => Promise<PackedRelease>;
+  /** Repository in the same registry with the layers of the base image. */
+  readonly mountFrom?: string | undefined;
+  /** If the rollout fails, commit the previous release again. */
+  readonly autoRollback: boolean;
+}
+
+/**
+ * The release transaction. Before the commit in the manifests, nothing changes for visitors; after it, castle only
+ * checks. After an interruption, another run continues from the state of registry and Git.
+ * @throws CastleError whose exit code is that of the phase, and which says what is and what is not live
+ */
+export async function publish(delivery: Delivery, options: PublishOptions): Promise<Receipt> {
+  const { source } = options;
+  const run = new DeliveryRun(delivery, new ReleaseProgress(releaseTag(delivery.site.name, source.commit)));
+  const preflight = await run.phase({ phase: "source", step: "preflight", title: "Preflight" }, () =>
+    runPreflight(delivery, run, { commit: source.commit, tip: options.tip }),
+  );
+  const earlierWarnings = [...source.warnings, ...preflight.warnings];
+  for (const message of earlierWarnings) delivery.report({ type: "warning", message });
+  const {
+    release,
+    facts,
+    pushed,
+    warnings: built,
+  } = await ensureInRegistry(delivery, run, preflight, options);
+  const warnings = [...earlierWarnings, ...built];
+  await ensurePullAccess(delivery, run, { release, live: preflight.live });
+  const finish = (committed: ManifestCommit, proof: Proof | undefined): Receipt =>
+    createReceipt(delivery, run, { action: "publish", release, committed, proof, pushed, warnings });
+  const committed =
+    reuseCommit(run, preflight) ??
+    (await runCommitPhase(delivery, run, {
+      release,
+      kind: "publish",
+      subject: source.subject,
+      known: { tip: { commit: preflight.tip }, live: preflight.live },
+      guard: (live) =>
+        live.tag === release.tag
+          ? assertStillTagged(delivery, release)
+          : assertForward(release.commit, live.commit, delivery.ancestry),
+    }));
+  const { cluster } = delivery;
+  if (cluster === undefined) {
+    run.skip({ phase: "rollout", step: "rollout", title: "Rollout" }, NO_CLUSTER_REASON);
+    return finish(committed, undefined);
+  }
+  try {
+    if (!committed.pushed) await retryPulls(delivery, cluster, release, committed);
+    const proof = await proveRollout(delivery, cluster, run, {
+      facts: () => facts,
+      committed: { ...committed, release },
+      sync: preflight.sync,
+    });
+    return finish(committed, proof);
+  } catch (error) {
+    if (!options.autoRollback) throw error;
+    throw await rollBackFailed(delivery, run, { error, release });
+  }
+}
+
+/**
+ * Without a new commit there are no new pods, and the present ones may wait for an image or a login that was missing
+ * until now. Best effort, because the kubeconfig may not allow it: the rollout reports what still fails.
+ */
+async function retryPulls(
+  { signal }: Delivery,
+  { api }: DeliveryCluster,
+  { digest }: ReleaseName,
+  { place }: ManifestCommit,
+): Promise<void> {
+  const pods = (await listUnreadyPods(api, signal, place.object?.namespace).catch(ignoreFailure)) ?? [];
+  const own = pods.filter(({ missingImage }) => missingImage?.endsWith(digest) === true);
+  await retryFailedPulls(api, own, signal).catch(ignoreFailure);
+}
+
+/** The preflight has just read the commit, so there is no need to read it again. */
+function reuseCommit(run: DeliveryRun, { current, tip, live }: PreflightResult): ManifestCommit | undefined {
+  if (current === undefined || tip === undefined) return undefined;
+  run.skip({ phase: "gitops", step: "gitops", title: "GitOps repository" }, "already up to date");
+  run.progress.committed = tip;
+  return { commit: tip, previous: undefined, pushed: false, file: live.place.file, place: live.place };
+}
+
+interface PushedRelease {
+  readonly release: ReleaseName;
+  readonly facts: Promise<ReleaseFacts>;
+  readonly pushed: PushSummary | undefined;
+  /** Warnings of the build, which were reported already. */
+  readonly warnings: readonly string[];
+}
+
+async function ensureInRegistry(
+  delivery: Delivery,
+  run: DeliveryRun,
+  preflight: PreflightResult,
+  { build, mountFrom }: PublishOptions,
+): Promise<PushedRelease> {
+  const { current } = preflight;
+  if (current !== undefined) {
+    run.skip({ phase: "build", step: "build", title: "Build" }, `${current.tag} is already in the manifests`);
+    run.progress.pushed = current.tag;
+    const facts = readReleaseFacts(delivery, current);
+    facts.catch(() => {});
+    return { release: current, facts, pushed: undefined, warnings: [] };
+  }
+  const packed = await run.phase({ phase: "build", step: "build", title: "Build" }, async () => {
+    const pages = readLivePages(delivery, preflight).catch((error: unknown) => {
+      throw run.failed(error, "registry");
+    });
+    pages.catch(() => {});
+    const release = await build(pages);
+    return { ...release, detail: `${release.pages} pages, ${release.digest.slice(7, 19)}` };
+  });
+  // Reported before the push, so that the user can still stop it.
+  for (const message of packed.warnings) delivery.report({ type: "warning", message });
+  const { adopted, ...pushed } = await run.phase(
+    { phase: "registry", step: "registry", title: "Registry" },
+    async () => {
+      const { tagged, ...done } = await pushRelease(delivery, packed, {
+        mountFrom,
+        onProgress: (done, total) =>
+          delivery.report({ type: "progress", id: "publish-registry", message: "bytes", done, total }),
+      });
+      const adopted = tagged === packed.digest ? undefined : await adoptPushedImage(delivery, packed, tagged);
+      return { ...done, adopted, detail: describePush(done) };
+    },
+  );
+  run.progress.pushed = packed.tag;
+  const { config } = await readLayoutImage(packed.layout);
+  const facts = adopted?.facts ?? toReleaseFacts(packed, config.digest);
+  const warnings = [...packed.warnings, ...(adopted?.warnings ?? [])];
+  return { release: facts, facts: Promise.resolve(facts), pushed, warnings };
+}
+
+function describePush({ written, uploaded, mounted, present }: PushSummary): string {
+  if (!written) return "already has the release";
+  return `${uploaded.blobs} blobs uploaded (${formatBytes(uploaded.bytes)}), ${present} present, ${mounted} mounted`;
+}
+
+/** Number of pages in the live release; undefined for images that castle did not build. */
+async function readLivePages(delivery: Delivery, { live }: PreflightResult): Promise<number | undefined> {
+  if (live.digest === undefined) return undefined;
+  try {
+    return await readPageCount(delivery, live.digest);
+  } catch (error) {
+    if (error instanceof CastleError && error.code === "image/not-found") return undefined;
+    throw error;
+  }
+}

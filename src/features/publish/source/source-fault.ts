@@ -1,0 +1,34 @@
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import type { ErrorCode } from "../../../support/errors/catalogue.ts";
+
+/** A reason why a repository cannot be published as it is. */
+export interface SourceFault {
+  readonly code: Extract<ErrorCode, `source/${string}`>;
+  readonly message: string;
+  /** The command that fixes it. */
+  readonly hint: string;
+  readonly paths?: readonly string[];
+  readonly cause?: unknown;
+}
+
+const MAX_SHOWN_PATHS = 10;
+
+/** "a, b and 3 more" */
+export function formatPaths(paths: readonly string[]): string {
+  const more = paths.length - MAX_SHOWN_PATHS;
+  return paths.slice(0, MAX_SHOWN_PATHS).join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+/** Combines all faults into one error with the code of the first. */
+export function sourceError(folder: string, faults: readonly [SourceFault, ...SourceFault[]]): CastleError {
+  const [first] = faults;
+  return new CastleError(first.code, {
+    message: `Cannot publish from ${folder}: ${faults.map(({ message }) => message).join("; ")}. Nothing was built or pushed`,
+    hint: faults.map(({ hint }) => hint).join("; "),
+    cause: first.cause,
+    details: {
+      folder,
+      faults: faults.map(({ code, message, hint, paths }) => ({ code, message, hint, paths })),
+    },
+  });
+}

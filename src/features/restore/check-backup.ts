@@ -1,0 +1,104 @@
+import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import { assertRestorable, checkInstalledTalos, findRotated } from "../../cluster/backup/files/restorable.ts";
+import type { EtcdHistory } from "../../cluster/backup/files/snapshot/history.ts";
+import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
+import { type BackupLocation, selectBackups } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { runStep } from "../../support/journal/step.ts";
+import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { assertBackupCni } from "../../cluster/platform/pod-network/guard.ts";
+import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
+import { getVersion } from "../../clients/talos/machine.ts";
+import { type DataLoss, findDataLoss } from "./data-loss.ts";
+import { openNodeClients } from "./restore-secrets.ts";
+import { readStorageObjects, type StorageSource } from "./storage/check-storage.ts";
+
+/** Verifies the whole backup, and compares it with the running cluster to find out what a restore would lose. */
+export async function checkBackup(
+  context: CastleContext,
+  location: BackupLocation,
+  contents: BackupContents,
+  { allowOld, acceptDataLoss }: { readonly allowOld: boolean; readonly acceptDataLoss: boolean },
+): Promise<{ readonly loss: DataLoss; readonly storage: StorageSource }> {
+  const { castle, now, report, signal } = context;
+  const store = openSecretStore(context, report);
+  return runStep(report, { id: "backup", title: `Backup ${location.name}` }, async () => {
+    const history = parseHistory(contents.snapshot, location.name);
+    const [bundle, stored, backups] = [
+      contents.secrets.get("talos-secrets"),
+      await store.get("talos-secrets"),
+      selectBackups(context, await readBackups(location.storage, castle.name, 0), contents.manifest.cluster),
+    ];
+    if (bundle === undefined) {
+      throw new CastleError("backup/damaged", {
+        message: `${location.name} contains no Talos secrets, so a cluster cannot be restored from it`,
+        hint: "castle backup list shows the others",
+      });
+    }
+    const isRotated = (await findRotated(store, contents.secrets)) !== undefined;
+    assertRestorable(
+      { name: location.name, manifest: contents.manifest, identity: clusterIdentity(bundle) },
+      {
+        castle,
+        known: stored && clusterIdentity(isRotated ? bundle : stored),
+        newest: backups[0]?.taken,
+        now: now(),
+        allowOld,
+      },
+    );
+    const keys = history.keysAt();
+    assertBackupCni(castle, location.name, keys);
+    const { loss, live } = await compareWithCluster(context, location.name, contents, history);
+    const storage = {
+      keys,
+      backup: await readStorageObjects(keys, signal),
+      live: live && (await readStorageObjects(live, signal)),
+      taken: new Date(contents.manifest.taken),
+      acceptDataLoss,
+    };
+    return { loss, storage, detail: `${history.objects} objects from ${contents.manifest.taken}` };
+  });
+}
+
+async function compareWithCluster(
+  context: CastleContext,
+  name: string,
+  contents: BackupContents,
+  history: EtcdHistory,
+): ReturnType<typeof findDataLoss> {
+  const { castle, signal } = context;
+  const infrastructure = await findInfrastructure(context);
+  if (infrastructure === undefined) return { loss: { kind: "unknown", reason: "its lab is not up" } };
+  const run = { castle, infrastructure, store: openSecretStore(context), signal };
+  const [installed, loss] = await Promise.all([
+    readInstalledTalos(run, contents),
+    findDataLoss(run, history),
+  ]);
+  const warning = checkInstalledTalos({ name, manifest: contents.manifest }, installed);
+  if (warning !== undefined) context.report({ type: "warning", ...warning });
+  return loss;
+}
+
+/** Milliseconds for a node that may no longer exist to report its version. */
+const VERSION_TIMEOUT_MS = 2_000;
+
+/** The Talos versions of the nodes that respond. */
+async function readInstalledTalos(
+  run: Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">,
+  { secrets }: Pick<BackupContents, "secrets">,
+): Promise<readonly { readonly node: string; readonly talos: string }[]> {
+  const clients = await openNodeClients(run, secrets);
+  const settings = { signal: run.signal, deadline: VERSION_TIMEOUT_MS };
+  const versions = await Promise.all(
+    run.castle.nodes.map(async (node) => {
+      const version = await getVersion(await clients.trusted(node), settings).catch(ignoreFailure);
+      return version === undefined ? [] : [{ node: node.name, talos: version.talos }];
+    }),
+  ).finally(() => clients.close());
+  return versions.flat();
+}

@@ -1,0 +1,170 @@
+import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
+import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
+import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
+import { findLeftBehind } from "../../cluster/backup/files/retention.ts";
+import { readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
+import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
+import type { BackupLocation } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import type { Effect } from "../../cluster/infrastructure/effects.ts";
+import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { formatBytes } from "../../support/format.ts";
+import { listClaimsOf } from "../../cluster/backup/volumes/claims/copies.ts";
+import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import { sumBytes } from "../../cluster/backup/volumes/restore-plan.ts";
+import { openRestoreSource } from "../../cluster/backup/volumes/restore-source.ts";
+import { describeMissing } from "../../cluster/backup/volumes/write-backup.ts";
+import { createCopyReader } from "../../cluster/change/backup-copies.ts";
+import { decideRestores, listRestoreEffects } from "../../cluster/change/decide-restores.ts";
+import { listHeldClaims } from "../../cluster/change/hold-claims.ts";
+import { planDatabases } from "./plan-databases.ts";
+import type { VolumesToRestore } from "./restore-disks.ts";
+
+export interface VolumeFlags {
+  readonly overwriteVolumes: boolean;
+  readonly skipVolumes: boolean;
+}
+
+interface CheckedVolumes extends VolumesToRestore {
+  /** About the databases with a WAL archive. */
+  readonly notes: readonly string[];
+}
+
+const SKIP_HINT = "--skip-volumes restores the objects only";
+const GIB = 1024 ** 3;
+
+/**
+ * Checks the volumes of `castle restore` before anything is wiped, and warns of what the backup lacks.
+ * @returns undefined if no volume is to be restored
+ * @throws CastleError volume/no-storage, backup/…
+ */
+export async function checkVolumes(
+  context: CastleContext,
+  { storage, name }: BackupLocation,
+  contents: BackupContents,
+  { overwriteVolumes, skipVolumes }: VolumeFlags,
+): Promise<CheckedVolumes | undefined> {
+  if (skipVolumes) return undefined;
+  const { castle, report } = context;
+  const { missing = [] } = contents.manifest.volumes ?? {};
+  const { held, left, notes, hasOwnRecovery } = await planDatabases(
+    contents,
+    overwriteVolumes,
+    context.signal,
+  );
+  const path = `${storage.description}/${name}`;
+  const earlier = (await findEarlierCopies(context, path, contents)).filter(
+    ({ claim }) => !hasOwnRecovery(claim),
+  );
+  const isSupplied = (claim: string | undefined) =>
+    earlier.some((one) => one.claim === claim && one.copy !== undefined);
+  const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
+  for (const gap of missing.filter(({ claim = "" }) => !left.includes(claim)))
+    warn(
+      `This backup is missing ${describeMissing(gap)}`,
+      isSupplied(gap.claim)
+        ? "if its volume has no data, an earlier backup is used"
+        : `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
+    );
+  const origin = readOrigin(contents);
+  const backups = (await readBackups(storage, castle.name)).filter((one) => isSameOrigin(one.origin, origin));
+  const copies = await listCopies(storage, castle.name, backups);
+  for (const volume of held) {
+    const fuller = findFullerCopy(copies, {
+      ...volume,
+      taken: contents.manifest.taken,
+      backup: name,
+      origin,
+    });
+    if (fuller !== undefined) warn(fuller.message, fuller.hint);
+  }
+  for (const { claim, backup, taken } of findLeftBehind(
+    copies,
+    backups.find((one) => one.name === name),
+  ).filter(({ claim }) => !isSupplied(claim) && !left.includes(claim)))
+    warn(
+      `This backup lacks ${claim}, which the backup of ${taken} has`,
+      `castle volumes restore ${claim} --from ${backup}`,
+    );
+  for (const message of new Set(earlier.flatMap(({ warnings = [] }) => warnings)))
+    warn(message, "castle backup list");
+  const volumes = {
+    held,
+    notes,
+    earlier: [
+      ...listRestoreEffects(earlier).filter((one) => one.kind === "restore-volume"),
+      ...left.map((claim): Effect => ({ kind: "check-volume", claim })),
+    ],
+    claims: [
+      ...new Set([
+        ...listClaimsOf({ held, missing }),
+        ...earlier.map(({ claim }) => claim).filter(isSupplied),
+        ...left,
+      ]),
+    ],
+    backup: path,
+    overwrite: overwriteVolumes,
+  };
+  if (held.length === 0)
+    return volumes.claims.length === 0 ? undefined : { ...volumes, repository: undefined };
+  const onDisks = held.filter(({ source }) => (source?.storageClass ?? STORAGE_CLASS) === STORAGE_CLASS);
+  const capacity = listStorageNodes(castle).reduce((sum, node) => sum + (node.storage?.size ?? 0) * GIB, 0);
+  const size = `${name} contains ${formatBytes(sumBytes(onDisks))} of volumes`;
+  if (capacity === 0 && onDisks.length > 0) {
+    throw new CastleError("volume/no-storage", {
+      message: `${size}, but cluster ${castle.name} has no data disks; nothing was changed`,
+      hint: `add storage to castle.yaml; ${SKIP_HINT}`,
+    });
+  }
+  // Sparse files and hard links may still fit.
+  if (sumBytes(onDisks) > capacity)
+    warn(`${size}, but the data disks have ${formatBytes(capacity)}`, "increase storage.size first");
+  try {
+    return { ...volumes, repository: await openRestoreSource(storage, contents, held) };
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    throw new CastleError(error.code, {
+      message: `${error.message}; nothing was changed`,
+      hint: [error.hint ?? [], SKIP_HINT].flat().join("; "),
+      cause: error,
+    });
+  }
+}
+
+/** The copies in earlier backups of the claims that this one could not read, or did not select. */
+function findEarlierCopies(context: CastleContext, backup: string, { manifest }: BackupContents) {
+  const { missing = [], foreign = [] } = manifest.volumes ?? {};
+  const unselected = foreign.filter(
+    ({ excluded, reason = "" }) => excluded !== true && !reason.endsWith(NO_CLAIM),
+  );
+  const candidates = [...missing, ...unselected].flatMap(({ claim, storageClass }) =>
+    claim === undefined || storageClass === undefined ? [] : { claim, storageClass },
+  );
+  const open = createCopyReader(context, openSecretStore(context));
+  return decideRestores(() => open(backup), undefined, candidates);
+}
+
+export function formatVolumePlan(volumes: CheckedVolumes | undefined): readonly string[] {
+  if (volumes === undefined || volumes.held.length === 0) return volumes?.notes ?? [];
+  return [
+    `Volumes in the backup (${formatBytes(sumBytes(volumes.held))}): ${volumes.held.map(({ claim }) => claim).join(", ")}.`,
+    volumes.overwrite
+      ? "They replace the data on the disks: everything written to them since the backup is lost."
+      : "Volumes that have lost their data are restored. The others keep their data, unless you add --overwrite-volumes.",
+    ...volumes.notes,
+  ];
+}
+
+/** Those of the claims without data that neither a backup nor a WAL archive can fill. */
+export function omitRestored(
+  claims: readonly string[],
+  volumes: VolumesToRestore | undefined,
+): readonly string[] {
+  const restored = listClaimsOf({ held: [...(volumes?.held ?? [])], missing: [] });
+  const others = listHeldClaims(volumes?.earlier ?? []);
+  return claims.filter((claim) => !restored.includes(claim) && !others.includes(claim));
+}

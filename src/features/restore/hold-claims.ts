@@ -1,0 +1,98 @@
+import { type SavedClaim, savedPodShape } from "../../cluster/backup/files/contents.ts";
+import { pauseRemediation } from "../../clients/flux/remediation.ts";
+import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { objectPath } from "../../clients/kubernetes/model/kind.ts";
+import {
+  findOwner,
+  hasFinished,
+  listClaimNames,
+  type Pod,
+  Pods,
+  UNFINISHED,
+} from "../../clients/kubernetes/model/pod.ts";
+import { type Api, get, list } from "../../clients/kubernetes/model/read.ts";
+import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
+import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
+import { toRecovery } from "../../cluster/backup/recovery/restore-effects.ts";
+import { mergeClaims } from "../../cluster/backup/recovery/saved-claims.ts";
+import { nameSaved, readDefinitions } from "../../cluster/backup/volumes/claims/definitions.ts";
+import { listRecoveries, placeRecoveries, type Recovery } from "../../cluster/backup/volumes/holds.ts";
+import { TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
+import { resumeLeaders } from "../../cluster/backup/volumes/paused-workloads.ts";
+import type { RestoreSource } from "./plan.ts";
+
+const WholePods = { ...Pods, shape: savedPodShape };
+
+/**
+ * In a restored etcd, replaces the pauses of `pauseWorkloads` with holds.
+ * @param lost the claims whose nodes are new or wiped
+ */
+export async function holdRestoredClaims(
+  { effects = [], recovery: progress, signal }: RecoveryRun,
+  api: KubernetesApi,
+  { contents, volumes }: RestoreSource,
+  lost: readonly string[],
+): Promise<void> {
+  const names = volumes?.claims ?? [];
+  const earlier = (await listRecoveries(api, signal)).map(({ recovery }) => recovery);
+  // The pods of the class castle wait for their folders without a hold.
+  if (volumes?.held.some((volume) => volume.source === undefined)) await pauseRemediation(api, signal);
+  if (names.length + earlier.length === 0) return;
+  const pods = await list(api, Pods, { signal });
+  const paused = pods.filter(({ spec }) => listClaimNames(spec).some((name) => name !== name.toLowerCase()));
+  const definitions = [
+    ...(contents.manifest.claims?.definitions ?? []),
+    ...(await readDefinitions(api, signal)),
+  ].filter((one) => names.includes(nameSaved(one)));
+  // A backup that was taken without the API also lists the volumes of deleted claims.
+  for (const name of names)
+    if (definitions.every((one) => nameSaved(one) !== name)) progress?.checked.add(name);
+  const recoveries: Recovery[] = [];
+  for (const saved of mergeClaims(
+    definitions,
+    earlier.map((one) => one.saved),
+  )) {
+    const name = nameSaved(saved);
+    const bare =
+      earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
+      (await readBarePods(api, paused, saved, signal));
+    recoveries.push({
+      ...toRecovery(saved, effects),
+      // A claim that this backup lacks gets the data of an earlier one.
+      backup: volumes?.backup,
+      isLost: lost.includes(name),
+      pods: bare,
+    });
+  }
+  await placeRecoveries(api, recoveries, signal);
+  // Controllers may have created further pods, which the scheduler has not placed yet.
+  for (const pod of await list(api, Pods, { fieldSelector: UNFINISHED, signal })) {
+    const { metadata, spec } = pod;
+    if (listClaimNames(spec).some((name) => names.includes(`${metadata.namespace}/${name.toLowerCase()}`)))
+      await changeIfExists(api, {
+        method: "DELETE",
+        path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`,
+        signal,
+      });
+  }
+  await resumeLeaders(api, signal);
+}
+
+/** The claim's pods that no controller would create again. */
+async function readBarePods(api: Api, paused: readonly Pod[], { claim }: SavedClaim, signal: AbortSignal) {
+  const bare = paused.filter(
+    (pod) =>
+      findOwner(pod) === undefined &&
+      !hasFinished(pod) &&
+      !(TEMPORARY_LABEL in pod.metadata.labels) &&
+      pod.metadata.namespace === claim.metadata.namespace &&
+      listClaimNames(pod.spec).includes(claim.metadata.name.toUpperCase()),
+  );
+  const objects = await Promise.all(bare.map(({ metadata }) => get(api, WholePods, { ...metadata, signal })));
+  return objects.map((object) => savedPodShape.parse(JSON.parse(JSON.stringify(object, revert))));
+}
+
+function revert(key: string, value: unknown) {
+  if (key === "nodeName" || key === "ephemeralContainers") return undefined;
+  return key === "claimName" && typeof value === "string" ? value.toLowerCase() : value;
+}

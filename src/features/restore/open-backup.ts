@@ -1,0 +1,98 @@
+import { mkdir, writeFile } from "node:fs/promises";
+import { dirname, relative, resolve } from "node:path";
+import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import { openStoredBackup, readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { readSopsKeys } from "../../clients/secrets/own-keys.ts";
+import { editVersions } from "../../spec/edit/versions-edit.ts";
+import { assertUnlocked } from "../../spec/locked-files.ts";
+import { listFileBytes } from "../../spec/values.ts";
+import { exists } from "../../support/exists.ts";
+import { findBackup, findBackupFile, readBackup } from "../../cluster/context/backups.ts";
+import type { HostContext, SpecFile } from "../../cluster/context/context.ts";
+import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
+import { parseSpecFile, readBareSpec, readSpecText } from "../../cluster/context/spec-file.ts";
+import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
+
+const NO_SPEC_HINT = "without a castle.yaml, specify the backup file: castle restore FILE";
+
+/**
+ * Opens a backup and reads the spec. The backup stands in for the spec and its files where they do not exist. Writes
+ * nothing: `missing` has those files by their absolute paths.
+ * @throws CastleError backup/…, spec/…, secrets/…
+ */
+export async function openRestore(
+  context: HostContext,
+  backup: string,
+  { file, from }: { readonly file: string; readonly from?: string },
+) {
+  const hasSpec = await exists(resolve(context.cwd, file));
+  const location =
+    (await findBackupFile(context, backup)) ??
+    (await findBackup({ ...context, ...(await readBareSpec(context, file, NO_SPEC_HINT)) }, backup, from));
+  const { name } = location;
+  const contents = await openStoredBackup(
+    location,
+    await readBackup(location),
+    await loadUserIdentity(context, name),
+  );
+  const text = hasSpec ? await readSpecText(context, file) : contents.spec;
+  const keys = await readSopsKeys({ get: (secret) => Promise.resolve(contents.secrets.get(secret)) });
+  const saved = { ...contents, read: (one: string) => contents.files.get(one), keys };
+  const restored = { secrets: contents.secrets, hypervisor: readOrigin(contents).hypervisor };
+  const [restoring, versions] = [{ ...context, restored }, hasSpec ? contents.manifest : undefined];
+  // Before the spec's values are read, because the history may have newer ones.
+  const bare = await parseSpecFile(context, { file, text }, "skip", versions);
+  await fetchSecrets({ ...restoring, ...bare }, location.storage.description);
+  const read = await parseSpecFile(restoring, { file, text }, saved, versions);
+  assertUnlocked(read.castle);
+  const spec = hasSpec ? read : pinVersions(read, contents);
+  const missing = await findMissing(context, spec, contents);
+  if (!hasSpec) {
+    assertInside(context, spec, [...missing.keys()]);
+    missing.set(spec.path, Buffer.from(spec.text));
+  }
+  return { spec, location, contents, missing, restored };
+}
+
+/** The saved spec may leave its versions to defaults that have changed since. */
+function pinVersions(spec: SpecFile, { manifest: { talos, kubernetes } }: BackupContents): SpecFile {
+  const { castle, text, path } = spec;
+  if (castle.talos.version === talos && castle.kubernetes.version === kubernetes) return spec;
+  return { ...spec, ...editVersions(text, path, { talos, kubernetes }, castle.files) };
+}
+
+async function findMissing({ report }: HostContext, { castle, folder }: SpecFile, backup: BackupContents) {
+  const missing = new Map<string, Uint8Array>();
+  for (const [name, bytes] of listFileBytes(castle)) {
+    const path = resolve(folder, name);
+    if (!(await exists(path))) missing.set(path, bytes);
+    else if (Buffer.compare(bytes, backup.files.get(name) ?? bytes) !== 0) {
+      const hint = "to use the backup's copy, move the file away first";
+      report({
+        type: "warning",
+        message: `${name} has changed since the backup; the current version is used`,
+        hint,
+      });
+    }
+  }
+  return missing;
+}
+
+/** The user has not seen a spec that comes from the backup, so its paths must stay in the folders that they chose. */
+function assertInside({ cwd }: HostContext, { folder }: SpecFile, paths: readonly string[]): void {
+  const outside = paths.find((path) => [cwd, folder].every((root) => relative(root, path).startsWith("../")));
+  if (outside === undefined) return;
+  throw new CastleError("backup/place", {
+    message: `The backup's castle.yaml needs ${outside}, which is outside this folder; nothing was changed`,
+    hint: "for a path with ../, restore castle.yaml into a subfolder: -f cluster/castle.yaml; or put your castle.yaml here first",
+  });
+}
+
+/** Never replaces a file. */
+export async function writeMissingFiles(missing: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  for (const [path, bytes] of missing) {
+    await mkdir(dirname(path), { recursive: true });
+    await writeFile(path, bytes, { flag: "wx", mode: 0o600 });
+  }
+}

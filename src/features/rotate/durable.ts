@@ -1,0 +1,108 @@
+import { access, constants } from "node:fs/promises";
+import { dirname, relative } from "node:path";
+import { type CastleContext, resolvePaths } from "../../cluster/context/context.ts";
+import { nameOrigin, openBackupHistory, openLocalHistory } from "../../cluster/context/secret-history.ts";
+import { openStoreFile } from "../../cluster/context/secret-store.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { publishGeneration, readGeneration } from "../../cluster/infrastructure/generation.ts";
+import { type History, listVersionFiles, nameVersion } from "../../clients/secrets/history.ts";
+import { extendStore, type SecretStore } from "../../clients/secrets/store.ts";
+import type { Version } from "../../clients/secrets/version.ts";
+import { isCi } from "../../support/ci.ts";
+import { exists } from "../../support/exists.ts";
+import { Secret } from "../../support/secret.ts";
+import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
+import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
+import { openBackupStorage } from "../../cluster/context/backups.ts";
+
+export interface KeyLossFlags {
+  readonly acceptKeyLoss: boolean;
+}
+
+/** Checks that a new key would outlast this checkout and this job. Only reads. @throws CastleError secrets/not-durable */
+export async function assertDurable(
+  context: CastleContext,
+  flags: KeyLossFlags,
+  credential?: string,
+): Promise<void> {
+  if (flags.acceptKeyLoss) return;
+  if (credential === "age-identity" && isCi(context.env)) {
+    throw new CastleError("secrets/not-durable", {
+      message: "This is a CI job, and the new age identity would exist only on its disk",
+      hint: "rotate it on your own computer. --accept-key-loss is for a job that saves the identity file even if it fails",
+    });
+  }
+  const content = await openStoreFile(context)?.inspect();
+  if (content !== undefined && (await listDurable(context, content.version)).length === 0)
+    throw notDurableError(context);
+}
+
+/**
+ * The store for a rotation. Each write returns only when its copy is in a durable place, and every other computer can
+ * tell that it is outdated.
+ * @param command without "castle"
+ */
+export function createRotationStore(
+  context: CastleContext,
+  run: CastleRun,
+  flags: KeyLossFlags,
+  command: string,
+): SecretStore {
+  const { store } = run;
+  return extendStore(store, {
+    put: async (values) => {
+      await store.sync();
+      await store.put({ ...values, generation: new Secret(String((await readGeneration(store)) + 1)) });
+      await store.sync();
+      if (!flags.acceptKeyLoss) await assertCopied(context);
+      await publishGeneration(run, command);
+    },
+  });
+}
+
+async function assertCopied(context: CastleContext): Promise<void> {
+  const { version } = (await openStoreFile(context)?.inspect()) ?? {};
+  if (version === undefined) return;
+  const name = nameVersion(version, nameOrigin(context.castle));
+  for (const history of await listDurable(context, version))
+    if ((await history.read(name).catch(ignoreFailure)) !== undefined) return;
+  throw notDurableError(context);
+}
+
+async function listDurable(context: CastleContext, version: Version): Promise<readonly History[]> {
+  const { castle, env, folder } = context;
+  const local =
+    !isCi(env) && (await isWritable(resolvePaths(context).secrets)) ? [openLocalHistory(context)] : [];
+  const { to = "." } = castle.backup ?? {};
+  const history = await openBackupHistory(context, version);
+  const files = history && (await listVersionFiles(history).catch(ignoreFailure));
+  if (history === undefined || files === undefined) return local;
+  if (to.startsWith("s3://")) return [...local, history];
+  // A job may have created the folder on its own disk, with the one version that it has checked out.
+  const isOutside = relative(folder, locateUsualFolder(context).path).startsWith("..");
+  const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
+  return isLasting ? [...local, history] : local;
+}
+
+async function isWritable(path: string): Promise<boolean> {
+  if (!(await exists(path))) return isWritable(dirname(path));
+  return access(path, constants.W_OK).then(
+    () => true,
+    () => false,
+  );
+}
+
+function notDurableError(context: CastleContext): CastleError {
+  const { castle, env } = context;
+  const local = isCi(env) ? "this is a CI job" : `${resolvePaths(context).secrets} cannot be written`;
+  const to = castle.backup?.to;
+  const problem = to?.startsWith("s3://")
+    ? "cannot be written"
+    : "is not a writable folder outside the checkout that has backups";
+  return new CastleError("secrets/not-durable", {
+    message: `A new key would exist only in this checkout: ${local}, and ${to === undefined ? "castle.yaml has no backup.to" : `${to} ${problem}`}`,
+    hint: `rotate on your own computer, or with access to a backup location. --accept-key-loss is for a job that pushes ${castle.name}.secrets.age even if it fails`,
+  });
+}

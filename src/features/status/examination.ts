@@ -1,0 +1,157 @@
+import { type Examination, runningVersions } from "../doctor/examination.ts";
+import { examineClaims } from "../doctor/examine/examine.ts";
+import { selectObjects } from "../../manifests/read/objects/live-objects.ts";
+import type { PowerStates } from "../doctor/powered-off.ts";
+import { Nodes } from "../../clients/kubernetes/model/core.ts";
+import { homeOf } from "../../cluster/infrastructure/home.ts";
+import type { Infrastructure } from "../../cluster/infrastructure/infrastructure.ts";
+import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
+import { readMaintenance } from "../../cluster/infrastructure/maintenance.ts";
+import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { readPowers } from "../../cluster/infrastructure/power-control.ts";
+import type { MachineSources } from "../../cluster/infrastructure/providers.ts";
+import { locateNodes } from "../../cluster/infrastructure/zones.ts";
+import type { StatusSources } from "./status.ts";
+import { examineCastle as examine } from "../doctor/examine-castle.ts";
+import type { Maintenance } from "../../spec/maintenance.ts";
+import { abortAfter } from "../../support/abort-after.ts";
+import { readCredentials } from "../../clients/talos/talosconfig.ts";
+import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
+import { addStoredAccess, listWithinTimeout, summarizeBackups } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
+
+const POWER_TIMEOUT_MS = 1_000;
+const HOSTS_TIMEOUT_MS = 5_000;
+/** The number of newest backups whose lists of volumes are read. */
+const DETAILED_BACKUPS = 3;
+
+/** Opens what is needed to read a cluster's state: the running infrastructure and the stored credentials. */
+export async function openStatusSources(context: CastleContext): Promise<StatusSources> {
+  const { castle, now, signal } = context;
+  const infrastructure = await requireInfrastructure(context);
+  const store = openSecretStore(context);
+  const [talosconfig, kubeconfig] = await Promise.all([store.get("talosconfig"), store.get("kubeconfig")]);
+  return {
+    castle,
+    infrastructure,
+    credentials: talosconfig === undefined ? undefined : readCredentials(talosconfig),
+    kubeconfig: kubeconfig === undefined ? undefined : await localKubeconfig({ infrastructure }, kubeconfig),
+    now: now(),
+    signal,
+  };
+}
+
+interface ExaminationOptions {
+  /** Include what only a diagnosis needs. */
+  readonly thorough: boolean;
+  /** Sources that are being opened already. */
+  readonly sources?: Promise<StatusSources>;
+}
+
+/**
+ * Examines a cluster and its backups.
+ * @throws CastleError if the cluster does not exist or its lab is not running
+ */
+export async function examineCastle(
+  context: CastleContext,
+  { thorough, sources = openStatusSources(context) }: ExaminationOptions,
+): Promise<Examination> {
+  const { castle, infrastructure, credentials, kubeconfig, signal } = await sources;
+  const clients = credentials === undefined ? undefined : new NodeClients({ infrastructure }, credentials);
+  const store = openSecretStore(context);
+  const home = homeOf(context.folder, castle.name);
+  const { env: environment, now } = context;
+  try {
+    const [examination, data, hosts] = await Promise.all([
+      examine(
+        { castle, infrastructure, home, store, clients, kubeconfig, environment, now, signal },
+        thorough,
+      ),
+      addStoredAccess(context, store).then((withAccess) =>
+        examineData(withAccess, { castle, kubeconfig, thorough, signal }),
+      ),
+      examineHosts({ castle, infrastructure, signal }),
+    ]);
+    const running = runningVersions(examination);
+    warnOfUntested(
+      context,
+      ...running.Talos.map((talos) => ({ talos })),
+      ...running.Kubernetes.map((kubernetes) => ({ kubernetes })),
+    );
+    const [powers, maintenance] = await Promise.all([
+      readPowerStates(examination, infrastructure, signal),
+      examineMaintenance(examination, infrastructure, signal),
+    ]);
+    return { ...examination, ...data, hosts, powers, maintenance };
+  } finally {
+    clients?.close();
+  }
+}
+
+/** Compares the cluster's claims with its backups. */
+export async function examineData(
+  context: CastleContext,
+  probes: Parameters<typeof examineClaims>[0],
+): Promise<Pick<Examination, "backups" | "volumes">> {
+  const [listing, found] = await Promise.all([
+    listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true }),
+    examineClaims(probes),
+  ]);
+  if ("silent" in found) return { backups: summarizeBackups(listing, []), volumes: found };
+  const claims = found.claims.map((claim) => {
+    if ("silent" in listing) return findClaimState(claim, undefined);
+    const state = findClaimState(claim, listing.backups, listing.copies);
+    // Also a new claim may be in an older backup, if it was deleted and created again.
+    if (state.protection !== "selected" || state.backup !== undefined || listing.unreadBefore === undefined)
+      return state;
+    const unread = "none of the newest backups has it; castle volumes looks at all";
+    return { ...state, reason: state.reason === undefined ? unread : `${state.reason}; ${unread}` };
+  });
+  return { backups: summarizeBackups(listing, claims), volumes: { claims, holds: found.holds } };
+}
+
+async function examineHosts(sources: MachineSources): Promise<Examination["hosts"]> {
+  const signal = abortAfter(sources.signal, HOSTS_TIMEOUT_MS);
+  try {
+    return (await locateNodes({ ...sources, signal })) ?? "unknown";
+  } catch (error) {
+    if (sources.signal.aborted || !signal.aborted) throw error;
+    return "unknown";
+  }
+}
+
+/** Only if a node is off or cordoned. The Nodes answer if the hypervisor does not. */
+async function examineMaintenance(
+  { castle, nodes, cluster, objects }: Examination,
+  infrastructure: Infrastructure,
+  signal: AbortSignal,
+): Promise<Maintenance | undefined> {
+  const isCordoned = cluster.silent === undefined && cluster.nodes.some(({ unschedulable }) => unschedulable);
+  if (!isCordoned && nodes.every(({ silent }) => silent === undefined)) return undefined;
+  const registered = objects.silent === undefined ? selectObjects(objects.objects, Nodes) : undefined;
+  return readMaintenance(
+    { castle, infrastructure, signal },
+    () => Promise.resolve(registered),
+    POWER_TIMEOUT_MS,
+  );
+}
+
+/** Queries the hypervisor about the nodes that did not respond. Best effort: it may be down too. */
+export async function readPowerStates(
+  { nodes }: Examination,
+  infrastructure: Pick<Infrastructure, "provider">,
+  signal: AbortSignal,
+): Promise<PowerStates | undefined> {
+  const unreachable = nodes.flatMap(({ node, silent }) => (silent === undefined ? [] : [node]));
+  if (unreachable.length === 0) return undefined;
+  const timeout = AbortSignal.timeout(POWER_TIMEOUT_MS);
+  return readPowers({ infrastructure, signal: AbortSignal.any([signal, timeout]) }, unreachable).catch(
+    (error: unknown) => {
+      if (!timeout.aborted) throw error;
+      return undefined;
+    },
+  );
+}

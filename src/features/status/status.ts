@@ -1,0 +1,262 @@
+import { Nodes } from "../../clients/kubernetes/model/core.ts";
+import { list } from "../../clients/kubernetes/model/read.ts";
+import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
+import { needsAgent } from "../doctor/pod-network.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { type AgentCount, readNetworkAgents } from "../../clients/kubernetes/network-agents.ts";
+import { type ClusterNode, createClusterReader } from "../../clients/kubernetes/cluster.ts";
+import type { Castle, CastleNode, Role } from "../../spec/castle.ts";
+import { groupByHost, type HostInMaintenance, type Maintenance } from "../../spec/maintenance.ts";
+import type { Secret } from "../../support/secret.ts";
+import { etcdMembers, etcdStatus } from "../../clients/talos/etcd.ts";
+import { getVersion } from "../../clients/talos/machine.ts";
+import { machineState } from "../../clients/talos/stage.ts";
+import { holdsAddress } from "../../clients/talos/vip.ts";
+import type { Infrastructure } from "../../cluster/infrastructure/infrastructure.ts";
+import { readMaintenance } from "../../cluster/infrastructure/maintenance.ts";
+import { readPowers } from "../../cluster/infrastructure/power-control.ts";
+import { locateNodes } from "../../cluster/infrastructure/zones.ts";
+import { type PlatformStatus, readPlatformStatus } from "../../cluster/platform/status.ts";
+import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import type { Credentials } from "../../clients/talos/talosconfig.ts";
+import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+
+/** Milliseconds for each node: a dead one must not delay the status for long. */
+const NODE_TIMEOUT_MS = 2_500;
+
+export interface NodeStatus {
+  readonly name: string;
+  readonly role: Role;
+  readonly pool: string;
+  readonly address: string;
+  /** Where its machine is now; that of castle.yaml if the hypervisor does not report it. */
+  readonly host: string;
+  readonly machine: "running" | "stopped" | "missing" | "unknown";
+  /** The Talos stage, or why it is unknown. */
+  readonly talos: string;
+  readonly talosVersion: string | undefined;
+  readonly etcd: "leader" | "voter" | "learner" | undefined;
+  readonly vip: boolean;
+  readonly kubernetes: "ready" | "not-ready" | "missing" | "unknown";
+  readonly kubeletVersion: string | undefined;
+}
+
+interface Uncertain {
+  /** The control planes that did not answer this question, and are not known to be off. Absent: there are none. */
+  readonly unknown?: readonly string[];
+}
+
+export interface CastleStatus {
+  readonly castle: string;
+  /** Everything is healthy and matches the spec. */
+  readonly healthy: boolean;
+  /** Absent: no host is in maintenance. */
+  readonly maintenance?: readonly HostInMaintenance[];
+  readonly nodes: readonly NodeStatus[];
+  readonly etcd: Uncertain & { readonly voters: readonly string[]; readonly leader: string | undefined };
+  readonly vip: Uncertain & {
+    readonly address: string;
+    readonly holder: string | undefined;
+    readonly off?: true;
+  };
+  /** Undefined: the API does not respond. */
+  readonly kubernetes: string | undefined;
+  /** The agents of a CNI other than flannel. Nodes stay Ready without them. */
+  readonly podNetwork?: AgentCount;
+  /** Only with gitops, and if the API responds. */
+  readonly platform?: PlatformStatus;
+}
+
+export interface StatusSources {
+  readonly castle: Castle;
+  readonly infrastructure: Infrastructure;
+  readonly credentials: Credentials | undefined;
+  /** A kubeconfig for this machine. */
+  readonly kubeconfig: Secret | undefined;
+  readonly now: Date;
+  readonly signal: AbortSignal;
+}
+
+/** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as silent. */
+export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
+  const { castle } = sources;
+  const [maintenance, hosts, machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
+    readSourcesMaintenance(sources),
+    locateNodes(sources),
+    readPowers(sources, castle.nodes),
+    readTalos(sources),
+    readKubernetes(sources),
+  ]);
+  const nodes = castle.nodes.map((node, index): NodeStatus => {
+    const state = talos[index];
+    const member = state?.etcd;
+    const registered = cluster?.nodes.find(({ name }) => name === node.name);
+    return {
+      name: node.name,
+      role: node.role,
+      pool: node.pool,
+      address: node.address,
+      host: hosts?.get(node.name) ?? node.host,
+      // A physical machine shows its power only by responding.
+      machine:
+        node.metal && state && state.stage !== "silent" ? "running" : (machines?.get(node.name) ?? "unknown"),
+      talos: state?.stage ?? "unknown",
+      talosVersion: state?.version,
+      etcd: member === "unknown" ? undefined : member,
+      vip: state?.vip === true,
+      kubernetes: cluster === undefined ? "unknown" : kubernetesState(registered),
+      kubeletVersion: registered?.kubeletVersion,
+    };
+  });
+  const voters = nodes.flatMap(({ name, etcd }) => (etcd === "leader" || etcd === "voter" ? [name] : []));
+  const expectedVoters = controlPlanes(castle).length;
+  const holder = nodes.find(({ vip }) => vip)?.name;
+  return {
+    castle: castle.name,
+    ...(maintenance.size > 0 && { maintenance: groupByHost(maintenance) }),
+    healthy:
+      maintenance.size === 0 &&
+      nodes.every(
+        (node) => node.machine === "running" && node.talos === "running" && node.kubernetes === "ready",
+      ) &&
+      voters.length === expectedVoters &&
+      (castle.network.vip === undefined || holder !== undefined) &&
+      (castle.network.cni === "flannel" || isNetworkReady(castle, podNetwork)) &&
+      (castle.gitops === undefined || platform?.healthy === true),
+    nodes,
+    etcd: {
+      voters,
+      leader: nodes.find(({ etcd }) => etcd === "leader")?.name,
+      ...listUnknown(nodes, talos, "etcd"),
+    },
+    vip: {
+      address: apiAddress(castle),
+      holder,
+      ...(castle.network.vip === undefined ? { off: true } : listUnknown(nodes, talos, "vip")),
+    },
+    kubernetes: cluster?.version,
+    ...(podNetwork === undefined ? {} : { podNetwork }),
+    ...(platform === undefined ? {} : { platform }),
+  };
+}
+
+function listUnknown(
+  nodes: readonly NodeStatus[],
+  talos: readonly TalosState[],
+  question: "etcd" | "vip",
+): Uncertain {
+  const unknown = nodes
+    .filter((_, index) => talos[index] === undefined || talos[index][question] === "unknown")
+    .filter(({ role, machine }) => role === "controlplane" && machine !== "stopped" && machine !== "missing")
+    .map(({ name }) => name);
+  return unknown.length === 0 ? {} : { unknown };
+}
+
+export function readSourcesMaintenance(sources: Omit<StatusSources, "now">): Promise<Maintenance> {
+  const { kubeconfig, signal } = sources;
+  return readMaintenance(sources, async () => {
+    const api = kubeconfig && new KubernetesApi(kubeconfig);
+    return (
+      api &&
+      list(api, Nodes, { signal })
+        .catch(ignoreFailure)
+        .finally(() => api.close())
+    );
+  });
+}
+
+function isNetworkReady({ network }: Castle, agents: AgentCount | undefined): boolean {
+  return agents !== undefined && agents.ready >= Math.max(agents.wanted, needsAgent(network) ? 1 : 0);
+}
+
+interface TalosState {
+  readonly stage: string;
+  readonly version: string | undefined;
+  readonly etcd: NodeStatus["etcd"] | "unknown";
+  readonly vip: boolean | "unknown";
+}
+
+async function readTalos({
+  castle,
+  infrastructure,
+  credentials,
+  signal,
+}: StatusSources): Promise<readonly TalosState[]> {
+  if (credentials === undefined) return [];
+  const clients = new NodeClients({ infrastructure }, credentials);
+  try {
+    return await Promise.all(castle.nodes.map((node) => queryNode(node, castle, clients, signal)));
+  } finally {
+    clients.close();
+  }
+}
+
+async function queryNode(
+  node: CastleNode,
+  castle: Castle,
+  clients: NodeClients,
+  signal: AbortSignal,
+): Promise<TalosState> {
+  const settings = { deadline: NODE_TIMEOUT_MS, signal };
+  const client = await clients.trusted(node);
+  try {
+    const [{ stage }, running] = await Promise.all([
+      machineState(client, settings),
+      getVersion(client, settings),
+    ]);
+    if (node.role === "worker") return { stage, version: running.talos, etcd: undefined, vip: false };
+    const [vip, etcd] = await Promise.all([
+      castle.network.vip === undefined
+        ? undefined
+        : holdsAddress(client, castle.network.vip, settings).catch(ignoreFailure),
+      etcdRole(client, node, settings).catch((error: unknown) =>
+        isFailure(error) && error.code === "talos/unreachable" ? ("unknown" as const) : ignoreFailure(error),
+      ),
+    ]);
+    return { stage, version: running.talos, etcd, vip: vip ?? "unknown" };
+  } catch (error) {
+    ignoreFailure(error);
+    return { stage: stageOf(error), version: undefined, etcd: "unknown", vip: "unknown" };
+  }
+}
+
+function stageOf(error: unknown): string {
+  if (!(error instanceof CastleError) || error.code !== "talos/refused") return "silent";
+  return error.details["isExpired"] === true
+    ? "a certificate has expired, or a clock is wrong"
+    : "not ours, or in maintenance";
+}
+
+async function etcdRole(
+  client: Awaited<ReturnType<NodeClients["trusted"]>>,
+  node: CastleNode,
+  settings: { deadline: number; signal: AbortSignal },
+): Promise<NodeStatus["etcd"]> {
+  const [members, own] = await Promise.all([etcdMembers(client, settings), etcdStatus(client, settings)]);
+  const member = members.find(({ name }) => name === node.name);
+  if (member === undefined) return undefined;
+  if (member.learner) return "learner";
+  return own.leader === member.id ? "leader" : "voter";
+}
+
+async function readKubernetes({ castle, kubeconfig, now, signal }: StatusSources) {
+  if (kubeconfig === undefined) return undefined;
+  const api = new KubernetesApi(kubeconfig);
+  return Promise.all([
+    readCluster(api, signal).catch(ignoreFailure),
+    castle.network.cni === "flannel" ? undefined : readNetworkAgents(api, signal).catch(ignoreFailure),
+    castle.gitops && readPlatformStatus(castle, api, { now, signal }).catch(ignoreFailure),
+  ]).finally(() => api.close());
+}
+
+async function readCluster(api: KubernetesApi, signal: AbortSignal) {
+  const cluster = createClusterReader(api);
+  const [version, nodes] = await Promise.all([cluster.version(signal), cluster.nodes(signal)]);
+  return { version, nodes };
+}
+
+function kubernetesState(node: ClusterNode | undefined): NodeStatus["kubernetes"] {
+  if (node === undefined) return "missing";
+  return node.ready ? "ready" : "not-ready";
+}

@@ -1,0 +1,184 @@
+import { runStep, warnOnFailure } from "../../support/journal/step.ts";
+import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { describeApiAddress } from "../../spec/control-planes.ts";
+import type { Secret } from "../../support/secret.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { unmarkMaintenance } from "../../cluster/node/drain/cordon.ts";
+import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
+import { markCompleted } from "../../cluster/infrastructure/ledger/unfinished.ts";
+import { FluxWatcher } from "../../cluster/platform/flux/flux-wait.ts";
+import { warnOfUnreadyApps } from "../../cluster/platform/flux/unready-apps.ts";
+import { type PreparedPlatform, preparePlatform } from "../../cluster/platform/prepare-platform.ts";
+import {
+  restoreExternalVolumes,
+  saveExternalVolumes,
+} from "../../cluster/backup/recovery/external-volumes.ts";
+import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
+import { recreateClaims, saveClaims } from "../../cluster/backup/recovery/saved-claims.ts";
+import { uncordonLeftovers } from "../../cluster/node/change-node.ts";
+import { waitUntilHealthy } from "./health.ts";
+import { installManifests } from "./install-manifests.ts";
+import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./kubelets.ts";
+import { allNodesReady, waitForApi } from "./kubernetes.ts";
+import { applyLabelsAndTaints } from "./labels-and-taints.ts";
+import { installBootstrapList } from "../../cluster/platform/pod-network/bootstrap-list.ts";
+import { hasBootstrap, raisePodNetwork } from "./pod-network/raise.ts";
+import { spreadNameServers } from "./spread-name-servers.ts";
+import { saveKubeconfig, type TalosCluster } from "./talos-phases.ts";
+
+/* The phases of `up` from the Kubernetes API on. `up.ts` has their order. */
+
+interface OpenCluster extends TalosCluster {
+  readonly kubeconfig: Secret;
+  /** The client of all phases. */
+  readonly api: KubernetesApi;
+  /** The cluster accepts nodes, or the wait for them is over. Resolves to the nodes that have not registered by then. */
+  readonly admission: Promise<readonly CastleNode[]>;
+  /** Fires when the wait for the nodes is over. */
+  readonly nodeWait: AbortController;
+}
+
+export async function openAccess(run: CastleRun, cluster: TalosCluster): Promise<OpenCluster> {
+  const kubeconfig = await saveKubeconfig(run, cluster.clients);
+  const api = new KubernetesApi(kubeconfig);
+  const nodeWait = new AbortController();
+  const admission = waitForAdmission(run, api, AbortSignal.any([run.signal, nodeWait.signal]));
+  return { ...cluster, kubeconfig, api, admission, nodeWait };
+}
+
+/** @returns the time at which the API responded */
+export async function raiseApi(
+  run: CastleRun,
+  { api, clients, isEmpty }: OpenCluster,
+  elapsed: () => number,
+): Promise<number> {
+  const step = { id: "api", title: `Kubernetes API on ${describeApiAddress(run.castle)}` };
+  let respondedAt = 0;
+  await runStep(run.report, step, async () => {
+    await waitForApi(run);
+    respondedAt = elapsed();
+    await (isEmpty ? installManifests(run, clients, api) : resumeCluster(run, api));
+    return undefined;
+  });
+  return respondedAt;
+}
+
+/** Clears what a failed or interrupted run has left: cordons, and pods that wait to pull their image again. */
+async function resumeCluster(run: CastleRun, api: KubernetesApi): Promise<void> {
+  // A backup may have been created during a maintenance.
+  await withApiRetry(run, () => unmarkMaintenance(api, run.signal));
+  await uncordonLeftovers(run);
+  // The installation of the platform retries the pulls itself.
+  if (run.platform === undefined)
+    await withApiRetry(run, () => new FluxWatcher(api, run.signal).retryPulls());
+}
+
+/** Waits until all nodes are Ready and have a pod network, and restarts kubelets that would delay that. */
+export function raiseNodes(run: CastleRun, cluster: OpenCluster): Promise<unknown> {
+  const { api, clients, admission, nodeWait } = cluster;
+  const until = AbortSignal.any([run.signal, nodeWait.signal]);
+  const kubeletFixes = [
+    admission.then((late) => restartLateKubelets(clients, late, until)),
+    startStoppedKubelets(run, clients, until),
+  ];
+  const waitForNodes = async () => {
+    const ready = await allNodesReady(run, clients, api);
+    await applyLabelsAndTaints(run, api);
+    return ready;
+  };
+  return runStep(run.report, { id: "nodes", title: "All nodes Ready" }, async () => {
+    try {
+      if (run.castle.network.cni !== "flannel") {
+        await admission;
+        return await raisePodNetwork(run, cluster, waitForNodes);
+      }
+      const nodes = waitForNodes();
+      await Promise.race([admission, nodes]);
+      const [found] = await Promise.all([nodes, spreadNameServers(run, api, nodes)]);
+      return found;
+    } finally {
+      nodeWait.abort();
+      await Promise.allSettled(kubeletFixes);
+    }
+  });
+}
+
+/**
+ * Installs the list `bootstrap`. A restored cluster has its objects already.
+ * @param nodes resolves once pods can run, unless that depends on a pod network in the list
+ * @param prepared may refuse an entry that installs a second Flux
+ */
+export async function raiseBootstrap(
+  run: CastleRun,
+  cluster: OpenCluster,
+  { nodes, prepared }: Readonly<Record<"nodes" | "prepared", Promise<unknown> | undefined>>,
+): Promise<void> {
+  const { castle, report, snapshot } = run;
+  if (castle.bootstrap === undefined || snapshot !== undefined) return;
+  const mayHaveNetwork = castle.network.cni === "none" && !hasBootstrap(castle);
+  await Promise.all([prepared, mayHaveNetwork ? cluster.admission : nodes]);
+  await runStep(report, { id: "bootstrap-list", title: "Bootstrap list" }, async () => ({
+    detail: await installBootstrapList(run, cluster),
+  }));
+}
+
+/**
+ * Undefined: the cluster has no platform. An error ends the run only when the platform is awaited: meanwhile the
+ * machines boot, and the user can fix it.
+ * @param configured in a lab the nodes get the processors first; a running Flux gets no commit while nodes restart
+ */
+export function startPreparation(
+  run: CastleRun,
+  configured: Promise<unknown>,
+): Promise<PreparedPlatform> | undefined {
+  const { platform, infrastructure, report } = run;
+  if (platform === undefined) return undefined;
+  const prepare = () => {
+    const preparation = preparePlatform(run, platform);
+    warnOnFailure(report, preparation).catch(() => undefined);
+    return preparation;
+  };
+  const prepareInTurn = async () => {
+    if (infrastructure.lab !== undefined || (await run.store.get("kubeconfig")) !== undefined)
+      await configured;
+    return prepare();
+  };
+  const prepared = prepareInTurn();
+  // The run reports a node that cannot be configured.
+  prepared.catch(() => undefined);
+  return prepared;
+}
+
+/** Waits for health, records the completed run, and reviews the workloads. */
+export async function finishCluster(
+  run: CastleRun,
+  { api, clients, kubeconfig }: OpenCluster,
+): Promise<void> {
+  const { castle, isRestore = false } = run;
+  // A restore has its own wait, which tolerates workloads that cannot start.
+  if (!isRestore)
+    await runStep(run.report, { id: "healthy", title: "Health checks pass" }, async () => {
+      const environment = run.platform?.environment ?? {};
+      const infrastructure = await withRoots(run);
+      return waitUntilHealthy(run, { ...run, infrastructure, clients, environment, kubeconfig });
+    });
+  await markCompleted(run);
+  await Promise.all([
+    withApiRetry(run, () => saveExternalVolumes(run, api).then(() => saveClaims(run, api))),
+    castle.gitops === undefined || isRestore ? undefined : warnOfUnreadyApps(run, api),
+  ]);
+}
+
+/** A lab creates its certificate authority with the platform, after this run has read the lab's state. */
+async function withRoots({ infrastructure, platform }: CastleRun): Promise<CastleRun["infrastructure"]> {
+  const roots = platform === undefined ? undefined : (await infrastructure.platform()).acme?.roots;
+  return roots === undefined ? infrastructure : { ...infrastructure, roots };
+}
+
+/** Runs before anything creates claims or their pods. */
+export async function prepareClaims(run: RecoveryRun, { api, isEmpty }: OpenCluster): Promise<void> {
+  await withApiRetry(run, async () => run.recovery?.hold?.(api));
+  await restoreExternalVolumes(run, api);
+  await withApiRetry(run, () => recreateClaims(run, api, isEmpty));
+}

@@ -1,0 +1,42 @@
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { hasGuestAgent } from "../../spec/driver.ts";
+import { runsGuestAgent, waitsForAgentDevice } from "../../clients/talos/guest-agent.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import type { UpgradeStep } from "./path.ts";
+
+type Run = Pick<CastleRun, "castle" | "signal">;
+
+/** The nodes that do not finish booting only because their machines lack the guest agent's device. */
+export async function listNodesWithoutDevice(
+  { castle, signal }: Run,
+  clients: NodeClients,
+): Promise<readonly CastleNode[]> {
+  const isWaiting = async (node: CastleNode) => waitsForAgentDevice(await clients.trusted(node), { signal });
+  const waiting = await Promise.all(castle.nodes.map((node) => isWaiting(node).catch(ignoreFailure)));
+  return castle.nodes.filter((_, index) => waiting[index] === true);
+}
+
+/** Names of the nodes that need the guest agent's device before the installation, and of those that lose it afterward. */
+export interface DeviceChanges {
+  readonly add: readonly string[];
+  readonly remove: readonly string[];
+}
+
+export async function planDeviceChanges(
+  run: Run,
+  clients: NodeClients,
+  steps: readonly UpgradeStep[],
+): Promise<DeviceChanges> {
+  const { castle, signal } = run;
+  const waiting = steps.length === 0 ? [] : await listNodesWithoutDevice(run, clients);
+  const add = waiting.map(({ name }) => name);
+  const remove: string[] = [];
+  for (const node of castle.nodes) {
+    if (!steps.some(({ product, nodes }) => product === "talos" && nodes.includes(node.name))) continue;
+    const hasAgent = await runsGuestAgent(await clients.trusted(node), { signal });
+    if (hasAgent !== hasGuestAgent(node)) (hasAgent ? remove : add).push(node.name);
+  }
+  return { add, remove };
+}

@@ -1,0 +1,211 @@
+import type { Finding } from "../../manifests/read/finding.ts";
+import type { CheckResult } from "../doctor/health.ts";
+import { assessStep } from "../../cluster/infrastructure/quorum/plan.ts";
+import { controlPlanes } from "../../spec/control-planes.ts";
+import { isContainer } from "../../spec/driver.ts";
+import { minorOf } from "../../spec/versions.ts";
+import { formatBytes } from "../../support/format.ts";
+import { activeConfig } from "../../clients/talos/active-config.ts";
+import { ignoresKernelArgs } from "../../clients/talos/config-text.ts";
+import { readDiskSpace } from "../../clients/talos/free-space.ts";
+import { hasSecureBoot } from "../../clients/talos/extensions.ts";
+import { listMovers } from "../../cluster/volumes/mover.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { type ClusterAccess, requireApi } from "../../cluster/infrastructure/cluster-access.ts";
+import { findMember, readEtcdMembership } from "../../cluster/infrastructure/etcd/membership.ts";
+import { findBarePods } from "./bare-pods.ts";
+import { findRemovedApis } from "./deprecated-apis.ts";
+import { findBlockingBudgets } from "../../cluster/node/drain/disruption-budgets.ts";
+import { findRequiredProblems } from "./health.ts";
+import type { UpgradeStep } from "./path.ts";
+import { selectKernelArgs } from "./schematics.ts";
+import { findUnsupportedSettings } from "./removals.ts";
+import { hasSplitUpgrade } from "./talos-installer.ts";
+import { isSingleNode, listStorageNodes } from "../../spec/workload-nodes.ts";
+import { findOutdatedEtcd } from "./outdated-etcd.ts";
+import { findTupprUpgrades } from "./tuppr.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+
+/** Required free space in /var: one version's unpacked images, in addition to the current ones. */
+const MIN_FREE_BYTES = 2 * 1024 ** 3;
+const VAR = "/var";
+
+type Access = Pick<ClusterAccess, "clients" | "api">;
+
+interface Preflight {
+  readonly steps: readonly UpgradeStep[];
+  /** Whether a spare worker is added before the first step. */
+  readonly surge: boolean;
+  /** The checks of `castle health` that fail now. */
+  readonly failing: readonly CheckResult[];
+}
+
+/**
+ * Everything that would stop an upgrade halfway, found before anything is touched. Reads only.
+ * @throws CastleError if the cluster does not respond
+ */
+export async function findObstacles(
+  run: CastleRun,
+  access: Access,
+  { steps, surge, failing }: Preflight,
+): Promise<readonly Finding[]> {
+  if (steps.length === 0) return [];
+  const kubernetes = steps.flatMap(({ product, to }) => (product === "kubernetes" ? [to] : []));
+  const findings = await Promise.all([
+    findQuorumProblems(run, access, steps),
+    findOutdatedEtcd(run, access.clients, steps),
+    findTupprUpgrades(requireApi(run.castle.name, access.api), run.signal),
+    findFullDisks(run, access),
+    findRemovedSettings(run, access, steps),
+    kubernetes.length === 0 ? [] : findRemovedApis(run, Math.max(...kubernetes.map(minorOf))),
+    findIgnoredKernelArgs(run, access, steps),
+    findSecureBootChanges(run, access, steps),
+    findDrainProblems(run, access, { steps, surge }),
+  ]);
+  return [...findRequiredProblems(failing), ...findings.flat()];
+}
+
+/** Each control plane restarts, so etcd must keep quorum without any one of them. */
+async function findQuorumProblems(
+  run: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const membership = await readEtcdMembership(run, clients);
+  if (membership === undefined) {
+    const message = "no control plane reports its members";
+    return [{ severity: "critical", object: "etcd", message, fix: "castle status" }];
+  }
+  const restarts = ({ name }: CastleNode) =>
+    steps.some(({ product, nodes }) => product === "talos" && nodes.includes(name));
+  if (membership.members.length === 2 && controlPlanes(run.castle).some(restarts)) {
+    const message = "it has only two members and needs both for quorum";
+    return [{ severity: "critical", object: "etcd", message, fix: "castle scale --control-planes 3" }];
+  }
+  return controlPlanes(run.castle).flatMap((node): Finding[] => {
+    const member = findMember(membership, node);
+    if (member === undefined) return [];
+    const { verdict, reason } = assessStep(membership.electorate, { kind: "interrupt", member: member.id });
+    if (verdict !== "refused") return [];
+    return [{ severity: "critical", object: node.name, message: reason, fix: "castle status" }];
+  });
+}
+
+async function findFullDisks(run: CastleRun, { clients }: Access): Promise<readonly Finding[]> {
+  const { castle, signal } = run;
+  const found = await Promise.all(
+    castle.nodes.map(async (node): Promise<readonly Finding[]> => {
+      const free = (await readDiskSpace(await clients.trusted(node), VAR, { signal }))?.free;
+      if (free === undefined || free >= MIN_FREE_BYTES) return [];
+      return [
+        {
+          severity: "critical",
+          object: node.name,
+          message: `${VAR} has ${formatBytes(free)} free, but an upgrade needs ${formatBytes(MIN_FREE_BYTES)} for new images`,
+          fix: "give the node a larger disk in castle.yaml, then: castle up",
+        },
+      ];
+    }),
+  );
+  return found.flat();
+}
+
+/** The nodes' settings must fit every step, and castle.yaml must stay valid with the last one. */
+async function findRemovedSettings(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const found = await Promise.all(
+    castle.nodes.map(async (node) => {
+      const config = await activeConfig(await clients.trusted(node), { signal });
+      return findUnsupportedSettings(castle, node, config ?? "", steps);
+    }),
+  );
+  return found.flat();
+}
+
+/** The upgrade calls of Talos 1.13 and newer write the boot loader of an older configuration without these. */
+async function findIgnoredKernelArgs(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  if (!steps.some(({ product, from }) => product === "talos" && from.some(hasSplitUpgrade))) return [];
+  const found = await Promise.all(
+    castle.nodes.map(async (node): Promise<readonly Finding[]> => {
+      const config = await activeConfig(await clients.trusted(node), { signal });
+      const passed = await selectKernelArgs({ run: { castle, signal }, clients }, node);
+      if (!ignoresKernelArgs(config ?? "", passed ?? [])) return [];
+      const message =
+        "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
+      const fix = "move them to talos.kernelArgs, then: castle up";
+      return [{ severity: "critical", object: node.name, message, fix }];
+    }),
+  );
+  return found.flat();
+}
+
+/** The firmware would refuse an installer's unsigned kernel, and the TPM would not release its keys. */
+async function findSecureBootChanges(
+  { castle, signal }: CastleRun,
+  { clients }: Access,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const installed = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  const unsigned = castle.nodes.filter(
+    (node) => installed.has(node.name) && !node.secureBoot && !isContainer(castle, node),
+  );
+  const found = await Promise.all(
+    unsigned.map(async (node): Promise<readonly Finding[]> => {
+      if (!(await hasSecureBoot(await clients.trusted(node), { signal }))) return [];
+      const message =
+        "it runs with secure boot, so it would not boot the unsigned Talos that castle.yaml selects";
+      return [{ severity: "critical", object: node.name, message, fix: "set secureBoot: true for its pool" }];
+    }),
+  );
+  return found.flat();
+}
+
+async function findDrainProblems(
+  { castle, signal, ignoredBudgets: ignored = [] }: CastleRun,
+  access: Access,
+  { steps, surge }: Omit<Preflight, "failing">,
+): Promise<readonly Finding[]> {
+  const drained = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  if (drained.size === 0) return [];
+  const api = requireApi(castle.name, access.api);
+  return [
+    ...(isSingleNode(castle) ? [] : await findBlockingBudgets(api, { drained, surge, ignored, signal })),
+    ...(await findBarePods(api, signal)),
+  ];
+}
+
+export function blockedError(obstacles: readonly Finding[]): CastleError {
+  const lines = obstacles.map(
+    ({ object, message, fix }) => `  ${object}: ${message}${fix === undefined ? "" : `\n    → ${fix}`}`,
+  );
+  return new CastleError("lifecycle/upgrade-blocked", {
+    message: `Nothing was changed, because these problems would stop the upgrade halfway:\n${lines.join("\n")}`,
+    hint: "fix the listed problems, then run the same command again",
+    details: { findings: obstacles },
+  });
+}
+
+/** The backup before the first step needs every data disk. */
+export async function findUnreachableDisks(
+  { castle, signal }: CastleRun,
+  { api }: Access,
+): Promise<readonly Finding[]> {
+  const nodes = listStorageNodes(castle);
+  const movers = nodes.length === 0 ? [] : await listMovers(requireApi(castle.name, api), signal);
+  return nodes
+    .filter(({ name }) => !movers.some(({ node, ready }) => node === name && ready))
+    .map(({ name }) => ({
+      severity: "critical",
+      object: name,
+      message: "its data disk cannot be backed up, because no mover pod is ready there",
+      fix: "castle up",
+    }));
+}

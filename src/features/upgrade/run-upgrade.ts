@@ -1,0 +1,78 @@
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { assertLabVersions } from "../../cluster/context/lab.ts";
+import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { getLab } from "../../spec/lab.ts";
+import { withVersions } from "../../spec/versions.ts";
+import { type ChangeFlags, runChange } from "../../cluster/change/run-change.ts";
+import { type BackupSummary, createBackupTools } from "./backup.ts";
+import type { UpgradeOptions } from "./options.ts";
+import type { UpgradePlan } from "./plan.ts";
+import { reviewUpgrade, type UpgradeReview } from "./review.ts";
+import { createUpgradeTools } from "./tools.ts";
+import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
+import { upgradeCastle } from "./upgrade.ts";
+import { assertVersionsAllowed } from "../../cluster/change/version-guard.ts";
+
+export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
+  readonly noVerify: boolean;
+}
+
+export interface UpgradeOutcome {
+  readonly review: UpgradeReview;
+  /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
+  readonly plan: UpgradePlan | undefined;
+  /** Undefined if none is taken. */
+  readonly backup: BackupSummary | undefined;
+}
+
+const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
+
+/**
+ * `castle upgrade`. A dry run returns its obstacles instead of throwing them.
+ * @param waits whether the checks wait for a cluster that is still recovering
+ */
+export async function runUpgrade(
+  context: CastleContext,
+  request: UpgradeRequest,
+  waits = !request.dryRun,
+): Promise<UpgradeOutcome> {
+  const { castle } = context;
+  const change = { ...CHANGE, targets: request.wanted };
+  assertVersionsAllowed(context, change);
+  await assertConfigsValid(context);
+  const backups = createBackupTools(context, request);
+  const options = { ...request, tools: createUpgradeTools(context, backups), waits };
+  const {
+    plan: review,
+    review: { refusals },
+    result,
+  } = await runChange(context, request, {
+    ...change,
+    plan: async (run: CastleRun) => {
+      const found = await reviewUpgrade(run, options);
+      if (getLab(castle) !== undefined && found.upgrade !== undefined && found.upgrade.steps.length > 0)
+        assertLabVersions(withVersions(castle, found.upgrade.targets));
+      return found;
+    },
+    reports: () => true,
+    apply: (run, reviewed) => upgradeCastle(run, options, reviewed),
+  });
+  const plan = result ?? review.upgrade;
+  // A dry run lists refusals with the steps. Without steps, it would report that all is well.
+  if (refusals[0] !== undefined && plan?.steps.length === 0) throw refusals[0];
+  if (plan === undefined || plan.steps.length === 0) return { review, plan, backup: undefined };
+  const backup = await backups.summarize(withVersions(castle, plan.running), result === undefined);
+  return { review, plan, backup };
+}
+
+/** `castle upgrade --undo`. */
+export function runUndo(context: CastleContext, request: ChangeFlags & Pick<UpgradeOptions, "source">) {
+  const options = { source: request.source, tools: createUpgradeTools(context, undefined) };
+  return runChange(context, request, {
+    ...CHANGE,
+    plan: reviewUndo,
+    reports: ({ code }) => code === "lifecycle/drain-blocked",
+    apply: (run, reviewed) => undoUpgrade(run, options, reviewed),
+  });
+}

@@ -1,0 +1,99 @@
+import type { BuildSystem } from "./lab-installer.ts";
+import { type Versions, withVersions } from "../../spec/versions.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { assertLabVersions } from "../../cluster/context/lab.ts";
+import { openParts } from "../../cluster/context/parts.ts";
+import { loadPlatformInputs } from "../../cluster/context/platform-inputs.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { assertNoExtraDisks } from "../../cluster/infrastructure/data-disks.ts";
+import { registerSchematics } from "../../clients/talos/image-factory.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { updateImage } from "../../cluster/infrastructure/machines.ts";
+import { replaceNode } from "../nodes/replace.ts";
+import { resumeCommand } from "../../cluster/infrastructure/ledger/unfinished.ts";
+import { describeScale, findRemovedNodes, scaleCastle } from "../nodes/scale.ts";
+import { assertFolderReplaceable } from "../../cluster/platform/gitops/plan.ts";
+import { syncGuestAgent } from "../up/rolling-update.ts";
+import { findFailingChecks } from "./health.ts";
+import { renderImages, renderInstallers } from "./rendered-images.ts";
+import { ensureCastleParts } from "../../cluster/context/prerequisites.ts";
+import { listCreations } from "../up/effects.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import type { CastleNode } from "../../spec/castle.ts";
+import { requireApi, withApiRetry, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
+import { listLostVolumes } from "../../cluster/volumes/locations.ts";
+import type { UpgradeTools } from "./options.ts";
+
+export function createUpgradeTools(context: CastleContext, backups: UpgradeTools["backups"]): UpgradeTools {
+  return {
+    backups,
+    findFailingChecks: (run, clients) => findFailingChecks(run, clients, context.env),
+    renderImages,
+    renderInstallers,
+    registerExtensions: async ({ castle, infrastructure, signal }) => {
+      if (infrastructure.provideImages === undefined) await registerSchematics(castle, { signal });
+    },
+    updateImage,
+    syncGuestAgent,
+    replaceNode: async (run, node) => {
+      await assertNoExtraDisks(run, node);
+      const replacing = await withPlatform(context, run, `castle replace ${node.name} --overwrite`);
+      await run.extendPlan?.([
+        { kind: "delete-machine", node: node.name, temporary: true },
+        ...listCreations([node]),
+      ]);
+      return replaceNode(replacing, node);
+    },
+    scale: async (run, edit) => {
+      const [removed, command] = [findRemovedNodes(run, edit), resumeCommand(describeScale(run, edit))];
+      const overwrite = removed.length === 0 ? "castle up --yes" : `${command} --overwrite`;
+      for (const node of removed) await assertSpareEmpty(run, node, command);
+      return scaleCastle(await withPlatform(context, run, overwrite), edit);
+    },
+    buildSystem: (versions) => buildSystem(context, versions),
+  };
+}
+
+/** A provisioner may have created a volume on the spare worker. @param command removes the worker after a question */
+async function assertSpareEmpty(run: CastleRun, node: CastleNode, command: string): Promise<void> {
+  await assertNoExtraDisks(run, node, command, { isSpare: true });
+  const volumes = await withClusterAccess(run, ({ api }) =>
+    withApiRetry(run, () => listLostVolumes(requireApi(run.castle.name, api), run.signal, [node.name])),
+  );
+  if (volumes.length === 0) return;
+  throw new CastleError("volume/node-has-data", {
+    message: `${node.name}, the spare worker, was not removed because it has the data of ${volumes.join(", ")}`,
+    hint: `move that data, then run castle upgrade again; to discard it: ${command}`,
+    details: { node: node.name, volumes },
+  });
+}
+
+/**
+ * For operations that end with `castle up`. A machine that never installed the platform lacks its parts, but the nodes
+ * still get their pods.
+ * @param overwrite the command that overwrites castle's folder in Git, which an upgrade never does
+ * @throws CastleError platform/hand-edited, lifecycle/needs-yes
+ */
+async function withPlatform(context: CastleContext, run: CastleRun, overwrite: string): Promise<CastleRun> {
+  if (context.castle.gitops === undefined) return run;
+  const extended = { ...run, platform: await loadPlatformInputs(context, false).catch(ignoreFailure) };
+  await assertFolderReplaceable(extended, { command: overwrite });
+  return extended;
+}
+
+/**
+ * The lab's parts of these versions. Missing ones are built first, as by `castle up`.
+ * @throws CastleError lab/version, parts/…
+ */
+async function buildSystem(context: CastleContext, versions: Versions): ReturnType<BuildSystem> {
+  const wanted = withVersions(context.castle, versions);
+  assertLabVersions(wanted);
+  await ensureCastleParts({ ...context, castle: wanted }, false);
+  const parts = openParts(context, versions);
+  const [path, nodeImages, images] = await Promise.all([
+    parts.resolve("node-rootfs"),
+    parts.resolveOptional("node-images"),
+    parts.images(),
+  ]);
+  return { system: { version: parts.part("node-rootfs").version, path, nodeImages }, images };
+}
