@@ -50,7 +50,7 @@ export default defineConfig({
           maxWorkers: 2,
         },
       },
-      { test: { name: "e2e", include: ["test/e2e/**/*.test.ts"], ...withCluster } },
+      { test: { name: "e2e", include: ["test/{e2e,journeys}/**/*.test.ts"], ...withCluster } },
       { test: { name: "long", include: ["test/long/**/*.test.ts"], ...withCluster } },
     ],
   },

@@ -1,26 +1,31 @@
-// `npm test`, `test:cluster`, `test:suite`, `test:changed` and `test:all`: selects suites of test/suites.ts and runs them.
+// `npm test`, `test:cluster`, `test:release`, `test:changed` and `test:soak`: selects suites of test/suites.ts and runs them.
+import { basename } from "node:path";
 import { parseArgs } from "node:util";
 import { execa } from "execa";
 import { isFailure } from "../src/support/errors/failure.ts";
 import { canRunLab } from "../test/fixtures/parts.ts";
 import { isFullRun } from "../test/fixtures/sampling.ts";
 import { TEST_SEED } from "../test/fixtures/test-seed.ts";
-import { longSuites } from "../test/long-suites.ts";
+import { removeCluster } from "../test/journeys/shared-cluster.ts";
+import { releaseParts, selectParts } from "../test/release-parts.ts";
 import { runSuites, runVitest } from "../test/run-suites.ts";
-import { listTests, ROOT, selectSuites } from "../test/select-suites.ts";
 import { buildOlderReleases } from "../test/setup/build-older-releases.ts";
-import { downloadParts, listParts, openHost, provideTools } from "../test/setup/provide-tools.ts";
-import type { Suite } from "../test/suite.ts";
-import { suites, unitSuite } from "../test/suites.ts";
+import { buildSuiteParts } from "../test/setup/build-parts.ts";
+import { downloadParts, openHost, provideTools } from "../test/setup/provide-tools.ts";
+import { soakSuites } from "../test/soak-suites.ts";
+import { queueFiles, readHistory, recordDuration, takeTurn } from "../test/soak.ts";
+import { listTests, ROOT, selectFile, type Suite } from "../test/suite.ts";
+import { coreSuite, unitSuite } from "../test/suites.ts";
 
-const USAGE = `npm run test:suite -- NAME… [--dry-run]
-npm run test:changed -- [--since REF] [--long] [--dry-run]
-npm run test:all -- [--since REF] [--dry-run]
-Suites: ${joinNames(suites)}`;
+const USAGE = `npm run test:release -- [PART[/FILE]…] [--keep] [--dry-run]
+npm run test:changed -- [--since REF] [--keep] [--dry-run]
+npm run test:soak -- [SUITE[/FILE]…] [--keep] [--dry-run]
+Parts: ${joinNames(releaseParts)}
+Suites: ${joinNames(soakSuites)}`;
 const CLUSTER_HINT =
   "These tests create no cluster. To test with real Talos nodes, run as root on Linux: npm run test:cluster";
 
-const { selected, isDryRun, isFull } = await parseCommandLine().catch((error: Error) => {
+const { stage, selected, turn, isDryRun, isKept } = await parseCommandLine().catch((error: Error) => {
   console.error(`${error.message}\n\n${USAGE}`);
   process.exit(2);
 });
@@ -28,71 +33,90 @@ const { selected, isDryRun, isFull } = await parseCommandLine().catch((error: Er
 if (isDryRun) {
   for (const suite of selected) console.log([suite.name, ...listTests(suite)].join("\n  "));
 } else if (selected.length > 0) {
-  console.log(
-    `Suites: ${joinNames(selected)} (CASTLE_TEST_SEED=${TEST_SEED} CASTLE_TEST_FULL=${Number(isFull)})`,
-  );
-  await prepare(selected).catch((error: unknown) => {
-    if (!isFailure(error)) throw error;
-    console.error(`✗ ${error.message}\n  → ${error.hint ?? ""}\nnpm test needs only Node.js and Git.`);
-    process.exit(1);
-  });
+  console.log(`CASTLE_TEST_SEED=${TEST_SEED} CASTLE_TEST_FULL=${Number(isFullRun())}`);
+  // A cluster outlives its scenario, and `finish` deletes it.
+  process.env["CASTLE_TEST_KEEP"] = "1";
   await execa("npm", ["run", "--silent", "build"], { cwd: ROOT, stdio: "inherit" });
-  // A failure here does not stop the other suites. This one builds again when it needs the parts, and fails then.
-  if (canRunLab) for (const suite of selected) await buildOlderReleases(suite).catch(console.error);
-  const hasPassed = await runSuites(selected, {
-    runStage: runVitest,
+  const hasPassed = await runSuites(turn ?? selected, {
+    prepare,
+    runBatch: runVitest,
+    finish,
     print: console.log,
     maySkip: !canRunLab,
-    ...(selected.every((suite) => suite === unitSuite) && { next: CLUSTER_HINT }),
+    ...(stage === "soak" && { record: recordDuration }),
+    ...(stage === "unit" && { next: CLUSTER_HINT }),
   });
   process.exitCode = hasPassed ? 0 : 1;
 }
 
-async function prepare(chosen: readonly Suite[]): Promise<void> {
+async function prepare(suite: Suite): Promise<void> {
   const host = openHost();
-  await provideTools(chosen, host);
-  const [withParts, ...others] = chosen.filter((suite) => listParts(suite).length > 0);
-  if (withParts?.acceptsDownloads === true && others.length === 0) await downloadParts(withParts, host);
+  try {
+    await provideTools([suite], host);
+    if (suite.acceptsDownloads === true) await downloadParts(suite, host);
+  } catch (error) {
+    if (!isFailure(error)) throw error;
+    console.error(`✗ ${error.message}\n  → ${error.hint ?? ""}\nnpm test needs only Node.js and Git.`);
+    process.exit(1);
+  }
+  if (!canRunLab || suite === unitSuite) return;
+  await buildSuiteParts([suite]);
+  await buildOlderReleases(suite);
+}
+
+async function finish({ cluster }: Suite): Promise<void> {
+  if (cluster === undefined) return;
+  if (isKept) console.log(`${cluster} is kept for the next run. A run without --keep deletes it at its end.`);
+  else await removeCluster(cluster);
 }
 
 async function parseCommandLine() {
   const flag = { type: "boolean", default: false } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { all: flag, changed: flag, long: flag, "dry-run": flag, since: { type: "string" } },
+    options: { keep: flag, "dry-run": flag, since: { type: "string" } },
   });
+  const [name, ...names] = positionals;
   // Without "--" before it, npm takes this flag as its own.
-  const isDryRun = values["dry-run"] || process.env["npm_config_dry_run"] === "true";
-  const named = positionals.map(findSuite);
-  const isFull = isFullRun();
-  if (values.all) return { selected: isFull ? suites : await omitUnchanged(values.since), isDryRun, isFull };
-  if (values.changed) named.push(...(await selectChanged(values.since, values.long)));
-  else if (named.length === 0) throw new Error("Name at least one suite.");
-  return { selected: [...new Set(named)], isDryRun, isFull };
+  const flags = {
+    isDryRun: values["dry-run"] || process.env["npm_config_dry_run"] === "true",
+    isKept: values.keep,
+  };
+  const select = (suites: readonly Suite[]) => ({ stage: name, selected: suites, turn: undefined, ...flags });
+  if (name === "unit") return select([unitSuite]);
+  if (name === "core") return select([coreSuite]);
+  if (name === "changed") return select(selectParts(await listChanged(values.since)));
+  if (name === "release") return select(names.length === 0 ? releaseParts : findSuites(releaseParts, names));
+  if (name !== "soak") throw new Error(`There is no stage "${name}".`);
+  if (names.length > 0) return select(findSuites(soakSuites, names));
+  const queue = queueFiles(soakSuites, readHistory());
+  return { ...select(queue.map(({ suite }) => suite)), turn: takeTurn(queue) };
 }
 
-function findSuite(name: string): Suite {
-  const suite = suites.find((one) => one.name === name.toLowerCase());
-  if (suite === undefined) throw new Error(`There is no suite "${name}".`);
-  return suite;
+/** `home` is a whole suite, and `home/apps` its file apps.test.ts. Neighbors of one suite share its cluster. */
+function findSuites(suites: readonly Suite[], names: readonly string[]): readonly Suite[] {
+  const found: Suite[] = [];
+  for (const name of names) {
+    const suite = findSuite(suites, name);
+    const earlier = found.at(-1)?.name === suite.name ? found.pop() : undefined;
+    found.push({ ...suite, tests: [...(earlier?.tests ?? []), ...suite.tests] });
+  }
+  return found;
 }
 
-async function omitUnchanged(since: string | undefined): Promise<readonly Suite[]> {
-  const affected = await findAffected(since);
-  const omitted = suites.filter((suite) => suite.onlyIfChanged === true && !affected.includes(suite));
-  if (omitted.length > 0)
-    console.log(`Not affected, and run only with CASTLE_TEST_FULL=1: ${joinNames(omitted)}`);
-  return suites.filter((suite) => !omitted.includes(suite));
+function findSuite(suites: readonly Suite[], path: string): Suite {
+  const [name, fileName] = path.split("/");
+  const suite = suites.find((one) => one.name === name);
+  if (suite === undefined) throw new Error(`This stage has no "${name}".`);
+  if (fileName === undefined) return suite;
+  const files = listTests(suite);
+  const names = files.map((file) => basename(file, ".test.ts"));
+  const file = files[names.indexOf(fileName)];
+  if (file === undefined) throw new Error(`${name} has no "${fileName}", only: ${names.join(" ")}`);
+  return selectFile(suite, file);
 }
 
-async function selectChanged(since: string | undefined, withLong: boolean): Promise<readonly Suite[]> {
-  const affected = await findAffected(since);
-  const omitted = withLong ? [] : affected.filter((suite) => longSuites.includes(suite));
-  if (omitted.length > 0) console.log(`Also affected, and run only with -- --long: ${joinNames(omitted)}`);
-  return affected.filter((suite) => !omitted.includes(suite));
-}
-
-async function findAffected(since: string | undefined): Promise<readonly Suite[]> {
+async function listChanged(since: string | undefined): Promise<readonly string[]> {
   const base = since ?? (await git("rev-parse", "--abbrev-ref", "origin/main").catch(() => "main"));
   const tracked = await git("diff", "--name-only", "--no-renames", "-z", "--merge-base", base, "--");
   const untracked = await git("ls-files", "--others", "--exclude-standard", "-z");
@@ -100,7 +124,7 @@ async function findAffected(since: string | undefined): Promise<readonly Suite[]
   console.log(
     `Files changed since ${base}: ${changed.length}. To compare with another commit, add -- --since REF`,
   );
-  return selectSuites(changed);
+  return changed;
 }
 
 async function git(...args: readonly string[]): Promise<string> {

@@ -1,15 +1,19 @@
-import { join, relative } from "node:path";
+import { basename, join, relative } from "node:path";
 import { startVitest, type TestModule } from "vitest/node";
 import { FULL_RUN_ONLY } from "./fixtures/sampling.ts";
-import { listTests, ROOT } from "./select-suites.ts";
-import type { Suite } from "./suite.ts";
+import { listTests, ROOT, type Suite } from "./suite.ts";
 
 /** The projects of vitest.config.ts, the quickest first. */
-const STAGES = ["unit", "contract", "e2e", "long"] as const;
+const PROJECTS = {
+  unit: { pattern: /^(?:src|bench|test\/unit)\//, hasCluster: false },
+  contract: { pattern: /^test\/contract\//, hasCluster: false },
+  e2e: { pattern: /^test\/(?:e2e|journeys)\//, hasCluster: true },
+  long: { pattern: /^test\/long\//, hasCluster: true },
+};
 /** Characters from each end of a failure's message that the summary repeats. */
 const EXCERPT = 700;
 
-export interface StageResult {
+export interface Counts {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
@@ -19,8 +23,24 @@ export interface StageResult {
   readonly failures: readonly string[];
 }
 
+/** The files of one call of Vitest. */
+interface Batch {
+  readonly project: string;
+  readonly files: readonly string[];
+}
+
+export interface BatchResult extends Batch {
+  readonly hasPassed: boolean;
+  readonly seconds: number;
+}
+
 interface RunOptions {
-  readonly runStage: (project: string, files: readonly string[]) => Promise<StageResult>;
+  /** Installs and compiles what a suite needs. Its time is not part of the suite's duration. */
+  readonly prepare: (suite: Suite) => Promise<void>;
+  readonly runBatch: (project: string, files: readonly string[]) => Promise<Counts>;
+  /** Deletes what the suite's files have shared. */
+  readonly finish: (suite: Suite) => Promise<void>;
+  readonly record?: (result: BatchResult) => void;
   readonly print: (line: string) => void;
   /** Where a lab can run, a skipped test is a failure. */
   readonly maySkip: boolean;
@@ -28,38 +48,40 @@ interface RunOptions {
   readonly next?: string;
 }
 
-/** Runs each suite up to its first stage that fails, and prints a summary. @returns whether all passed */
-export async function runSuites(
-  suites: readonly Suite[],
-  { runStage, print, maySkip, next }: RunOptions,
-): Promise<boolean> {
-  const start = performance.now();
-  const results: StageResult[] = [];
+/** Runs every file, also after a failure, and prints a summary. @returns whether all passed */
+export async function runSuites(suites: Iterable<Suite>, options: RunOptions): Promise<boolean> {
+  const { print, maySkip, next } = options;
+  const results: Counts[] = [];
   const summary: string[] = [];
-  const isFailure = ({ passed, failed, skipped }: StageResult) =>
-    failed > 0 || (maySkip ? passed + skipped === 0 : skipped > 0 || passed === 0);
+  const isFailure = ({ passed, failed, skipped, omitted }: Counts) =>
+    failed > 0 || (maySkip ? passed + skipped === 0 : skipped > 0 || passed + omitted === 0);
   for (const suite of suites) {
-    let hasFailed = false;
-    const stages: string[] = [];
-    const suiteStart = performance.now();
-    for (const { project, files } of listStages(suite)) {
-      if (hasFailed) {
-        stages.push(`${project} not run`);
-        continue;
-      }
-      print(`\nSuite ${suite.name}, ${project}`);
-      const stageStart = performance.now();
-      const result = await runStage(project, files);
-      results.push(result);
-      hasFailed = isFailure(result);
-      stages.push(`${project} ${hasFailed ? "failed after " : ""}${secondsSince(stageStart)} s`);
+    const first = results.length;
+    const lines: string[] = [];
+    const succeeds = (step: (suite: Suite) => Promise<void>) =>
+      step(suite).then(
+        () => true,
+        (error: Error) =>
+          !results.push({ ...addResults([]), failed: 1, failures: [`FAILED ${suite.name}: ${error.stack}`] }),
+      );
+    const batches = (await succeeds(options.prepare)) ? listBatches(suite) : [];
+    const start = performance.now();
+    for (const batch of batches) {
+      const title = describeBatch(batch);
+      print(`\n${suite.name}: ${title}`);
+      const batchStart = performance.now();
+      const counts = await options.runBatch(batch.project, batch.files);
+      results.push(counts);
+      const result = { ...batch, hasPassed: !isFailure(counts), seconds: secondsSince(batchStart) };
+      options.record?.(result);
+      lines.push(`  ${title}: ${formatOutcome(result)}`);
     }
-    const verdict = hasFailed ? "FAILED" : "ok";
-    summary.push(`${suite.name}: ${verdict} in ${secondsSince(suiteStart)} s (${stages.join(", ")})`);
+    await succeeds(options.finish);
+    const hasPassed = !results.slice(first).some(isFailure);
+    summary.push(`${suite.name}: ${formatOutcome({ hasPassed, seconds: secondsSince(start) })}`, ...lines);
   }
   const { passed, failed, skipped, omitted, failures } = addResults(results);
   for (const line of [...failures, ...summary]) print(line);
-  if (suites.length > 1) print(`All suites: ${Math.round(secondsSince(start) / 60)} min`);
   if (omitted > 0) print(`Tests that run only with CASTLE_TEST_FULL=1: ${omitted}`);
   if (skipped > 0)
     print(
@@ -76,36 +98,42 @@ function secondsSince(start: number): number {
   return Math.round((performance.now() - start) / 1_000);
 }
 
-function listStages(suite: Suite) {
+function formatOutcome({ hasPassed, seconds }: Pick<BatchResult, "hasPassed" | "seconds">): string {
+  return `${hasPassed ? "ok in" : "FAILED after"} ${(seconds / 60).toFixed(1)} min`;
+}
+
+/** Files with a cluster run one at a time, in the suite's order. */
+function listBatches(suite: Suite): readonly Batch[] {
   const tests = listTests(suite);
-  return STAGES.map((project) => ({
-    project,
-    files: tests.filter((file) => findStage(file) === project),
-  })).filter(({ files }) => files.length > 0);
+  return Object.entries(PROJECTS).flatMap(([project, { pattern, hasCluster }]) => {
+    const files = tests.filter((file) => pattern.test(file));
+    if (hasCluster) return files.map((file) => ({ project, files: [file] }));
+    return files.length === 0 ? [] : [{ project, files }];
+  });
 }
 
-function findStage(file: string): string {
-  return STAGES.find((project) => file.startsWith(`test/${project}/`)) ?? "unit";
+function describeBatch({ project, files }: Batch): string {
+  return files.length === 1 ? basename(files[0] ?? "", ".test.ts") : `${files.length} ${project} files`;
 }
 
-/** Prints each file with its duration. Long tests are printed one by one, so that an interrupted run keeps its results. */
-export async function runVitest(project: string, files: readonly string[]): Promise<StageResult> {
+/** Tests with a cluster are printed one by one with their durations, so that an interrupted run keeps its results. */
+export async function runVitest(project: string, files: readonly string[]): Promise<Counts> {
   const paths = files.map((file) => join(ROOT, file));
   const { state } = await startVitest("test", paths, {
     root: ROOT,
     project,
     run: true,
-    reporters: [project === "long" ? "verbose" : "default"],
+    reporters: [project === "e2e" || project === "long" ? "verbose" : "default"],
   });
   const result = addResults(state.getTestModules().map(countTests));
   // A failed build of the parts or an unhandled error has no test to count; Vitest only sets the exit code.
   const failed = Math.max(result.failed, process.exitCode ? 1 : 0);
-  // With 0 here, Vitest would exit with 0 on a signal during the next stage.
+  // With 0 here, Vitest would exit with 0 on a signal during the next batch.
   process.exitCode = undefined;
   return { ...result, failed };
 }
 
-function countTests(module: TestModule): StageResult {
+function countTests(module: TestModule): Counts {
   const passed = [...module.children.allTests("passed")].length;
   const notRun = [...module.children.allTests("skipped")].map((test) => test.result());
   const omitted = notRun.filter((result) => "note" in result && result.note === FULL_RUN_ONLY).length;
@@ -121,7 +149,7 @@ function countTests(module: TestModule): StageResult {
   return { ...counts, failed: Math.max(failed.length, 1), failures: [failure] };
 }
 
-function addResults(results: readonly StageResult[]): StageResult {
+function addResults(results: readonly Counts[]): Counts {
   const sum = (key: "passed" | "failed" | "skipped" | "omitted") =>
     results.reduce((total, result) => total + result[key], 0);
   return {

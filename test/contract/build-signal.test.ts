@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { expect, it, onTestFinished } from "vitest";
 import { identify } from "../../src/support/process-identity.ts";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 
 it("a test run that is terminated while it builds parts stops the compiler", async () => {
   const folder = await mkdtemp(join(tmpdir(), "castle-build-"));

@@ -10,7 +10,7 @@ import { grafana } from "../../src/manifests/platform/monitoring/grafana.ts";
 import { GRAFANA } from "../../src/manifests/platform/monitoring/monitoring.ts";
 import { installNpmPackage } from "../fixtures/conda.ts";
 import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 
 const modules = await installNpmPackage("@grafana/schema", GRAFANA);
 const [, configMap] = grafana(parseCastle(RACK_SPEC), "grafana");

@@ -7,7 +7,7 @@ import { getNode } from "../../src/features/nodes/replace.ts";
 import type { Castle } from "../../src/spec/castle.ts";
 import { run } from "../../src/support/run.ts";
 import { part } from "../fixtures/parts.ts";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 import { testCastle, listCommonVolumes } from "./infra-castle.ts";
 import { editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
 

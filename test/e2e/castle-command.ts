@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
+import { parseDocument } from "yaml";
 import { z } from "zod";
 import { closeLab } from "../../src/lab/daemon/close.ts";
 import { type RunningLab, findLab } from "../../src/lab/daemon/launch.ts";
@@ -42,24 +43,21 @@ export class CastleCommand {
   static onFailure: ((castle: CastleCommand) => Promise<void>) | undefined;
   /** Once it is aborted, `run` throws. `remove` still works. */
   static signal: AbortSignal | undefined;
-  static readonly #prepared: CastleCommand[] = [];
+  /** The castles of this file. */
+  static readonly prepared: CastleCommand[] = [];
 
-  private constructor(folder: string, name: string, states = join(folder, "labs")) {
+  constructor(folder: string, name: string, states = join(folder, "labs")) {
     this.folder = folder;
     this.name = name;
     this.#states = states;
   }
 
   static async prepare(name: string): Promise<CastleCommand> {
-    await removeInterrupted(name);
+    // A run that was killed has left its lab, under the name that this one needs.
+    await removeLab(name);
     const castle = new CastleCommand(await mkdtemp(join(tmpdir(), `castle-${name}-`)), name);
-    CastleCommand.#prepared.push(castle);
+    CastleCommand.prepared.push(castle);
     return castle;
-  }
-
-  /** The castles of this file. */
-  static get prepared(): readonly CastleCommand[] {
-    return CastleCommand.#prepared;
   }
 
   /** The same castle from another machine, as far as one machine can be two: a home with nothing in it but the spec. */
@@ -94,6 +92,18 @@ export class CastleCommand {
       join(this.folder, "castle.yaml"),
       `castle: ${this.name}\nhypervisor: { lab: { name: ${this.name} } }\n${yaml}`,
     );
+  }
+
+  readSpec(): Promise<string> {
+    return readFile(join(this.folder, "castle.yaml"), "utf8");
+  }
+
+  /** Sets a key of castle.yaml, or deletes it if the value is undefined. */
+  async editSpec(path: readonly string[], value: unknown): Promise<void> {
+    const document = parseDocument(await this.readSpec());
+    if (value === undefined) document.deleteIn(path);
+    else document.setIn(path, value);
+    await writeFile(join(this.folder, "castle.yaml"), document.toString());
   }
 
   /** What its commands find in their environment beside that of the tests. */
@@ -190,8 +200,8 @@ async function describePressure(): Promise<string> {
   return `pressure: ${(await Promise.all(shares)).join(", ")}`;
 }
 
-/** A run that was killed has left its lab, under the name that this one needs. */
-async function removeInterrupted(lab: string): Promise<void> {
+/** Deletes the lab of this name with its disks, if there is one. */
+export async function removeLab(lab: string): Promise<void> {
   const states = await readOwner(labFolders("", lab));
   if (states !== undefined) await closeLab({ folders: labFolders(states, lab), keepDisks: false });
 }

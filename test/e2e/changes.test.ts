@@ -1,10 +1,7 @@
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import { enterNamespace } from "../../src/lab/lan/namespace.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
-import { tryPoll } from "../../src/support/poll.ts";
-import { Secret } from "../../src/support/secret.ts";
 import { talosComponents, versions } from "../../src/support/versions.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "./castle-command.ts";
@@ -35,14 +32,10 @@ const mirrors = {
 const login = {
   machine: { registries: { config: { [PRIVATE]: { auth: { username: "nodes", password: PASSWORD } } } } },
 };
-const file = {
-  machine: { files: [{ op: "create", path: "/var/greeting", content: "hello", permissions: 420 }] },
-};
 
 describe.skipIf(!canRunLab)("a cluster whose spec is edited", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
-  let proxmox: ProxmoxClient;
   const ended = new AbortController();
 
   const edit = (patches: readonly object[], { network = {}, workers = {} } = {}) =>
@@ -67,7 +60,6 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
   });
   afterAll(async () => {
     ended.abort();
-    await proxmox?.close();
     await castle.remove();
   });
   stopAfterFailure();
@@ -78,9 +70,7 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
     const failed = await castle.try("up", "--timeout", "30");
     expect(failed.stderr).toContain("etcd did not have 3 voters");
 
-    const { api, lan } = (await castle.lab()).descriptor;
-    const trust = { kind: "certificate", pem: api.certificate } as const;
-    proxmox = new ProxmoxClient({ endpoint: api.endpoint, token: new Secret(api.token), trust });
+    const { lan } = (await castle.lab()).descriptor;
     const [enter, ...inside] = enterNamespace(lanNamespace(castle.name));
     const options = { env: { PASSWORD, REGISTRY: lan.registry }, cancelSignal: ended.signal, reject: false };
     void execa(enter, [...inside, process.execPath, "-e", PRIVATE_REGISTRY], options);
@@ -118,58 +108,11 @@ ${[{ machine: { registries: { mirrors } } }, ...patches].map((patch) => `    - $
     await castle.run("plan");
   });
 
-  it("leaves serial ports that were added by hand, and restarts nothing for them", async () => {
-    const boots = await bootsOf(castle, nodes);
-    for (const machine of await proxmox.machines())
-      await proxmox.changeMachine(machine, { action: "config", form: { serial0: "socket" } });
-    expect(await castle.run("plan")).toContain("serial0");
-    await castle.run("up");
-    expect(await bootsOf(castle, nodes)).toEqual(boots);
-  });
-
-  it("restarts one drained node at a time for a file and a larger disk, also if up is killed", async () => {
-    await castle.kubectl("create", "deployment", "idle", "--image=registry.k8s.io/pause:3.10");
-    await castle.kubectl("rollout", "status", "deployment/idle");
-    const pod = await castle.kubectl("get", "pods", "-o", "name");
-    await edit([login, file], { workers: { disk: "12GiB" } });
-    expect((await castle.try("plan")).stdout).toMatch(/→ 12G/);
-    const machines = await proxmox.machines();
-    const stops: string[] = [];
-    let [last, isDone] = ["", false];
-    const record = async () => {
-      const states = await Promise.all(machines.map(({ host, vmid }) => proxmox.status(host, vmid)));
-      const off = machines.flatMap(({ name }, index) => (states[index] === "running" ? [] : [name])).join();
-      if (off !== "" && off !== last) stops.push(off);
-      last = off;
-      return isDone || undefined;
-    };
-    const recording = tryPoll(record, { interval: 100, timeout: Number.POSITIVE_INFINITY });
-    try {
-      const first = castle.start("up");
-      await expect.poll(() => stops.length, { timeout: 240_000 }).toBe(1);
-      first.kill("SIGKILL");
-      await first;
-      await castle.run("up");
-    } finally {
-      isDone = true;
-      await recording;
-    }
-    expect(stops.toSorted()).toEqual(nodes.map(({ name }) => name).toSorted());
-    for (const { address } of nodes)
-      expect(await castle.talosctl("-n", address, "read", "/var/greeting")).toBe("hello");
-    for (const machine of machines)
-      expect(await proxmox.options(machine, "current")).toHaveProperty("serial0");
-    expect(await castle.kubectl("get", "pods", "-o", "name")).not.toContain(pod);
-    expect(await castle.kubectl("get", "nodes")).not.toContain("SchedulingDisabled");
-    await castle.run("plan");
-  });
-
   it("gives a harmful setting to one node only, and repairs it when the spec is reverted", async () => {
-    const sizes = { workers: { disk: "12GiB" } };
-    await edit([login, file, { cluster: { apiServer: { extraArgs: { "event-ttl": "soon" } } } }], sizes);
+    await edit([login, { cluster: { apiServer: { extraArgs: { "event-ttl": "soon" } } } }]);
     const failed = await castle.try("up", "--timeout", "30");
     expect(failed.stderr).toMatch(/within \d+ s/);
-    await edit([login, file], sizes);
+    await edit([login]);
     expect((await castle.try("plan")).stdout.match(/event-ttl/g)).toHaveLength(1);
     await castle.run("up");
     await castle.run("plan");

@@ -1,113 +1,26 @@
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { poll } from "../../src/support/poll.ts";
+import { describe, expect, it } from "vitest";
 import { canRunLab } from "../fixtures/parts.ts";
-import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
-import { type Node, bootsOf, labelsOf, nodesOf, waitForStatus } from "./cluster.ts";
-import { stopKubelet } from "./ended-kubelet.ts";
+import { bare } from "../journeys/nodes/cluster.ts";
+import { useCluster } from "../journeys/scenario.ts";
+import { labelsOf, waitForStatus } from "./cluster.ts";
 import { restartHost } from "./host-restart.ts";
-import { killUp } from "./killed-up.ts";
-import { stopAfterFailure } from "./one-castle.ts";
-import { SeededRandom } from "./seed.ts";
 import { testFailover } from "./test-failover.ts";
 import { testTeardown } from "./test-teardown.ts";
 
-const API_DONE = /^✓ Kubernetes API/;
-const ONE_WORKER = "nodes: { workers: { count: 1 } }\n";
-const seed = new SeededRandom();
-
-/** Three control planes and a worker, without the platform: lost state, power cuts and killed commands. */
-describe.skipIf(!canRunLab)("a cluster that recovers", () => {
-  let castle: CastleCommand;
-  let nodes: readonly Node[];
-
-  beforeAll(async () => {
-    castle = await CastleCommand.prepare("t-recover");
-    await castle.spec(ONE_WORKER);
-    nodes = await nodesOf(castle);
-  });
-  afterAll(() => castle.remove());
-
-  stopAfterFailure();
-
-  it(`is created although up is killed three times (CASTLE_TEST_SEED=${seed.value})`, async () => {
-    const early = { after: /^… Machines on/, delay: seed.next(2500) };
-    const bootstrapped = { after: /^✓ etcd bootstrap/, delay: seed.next(3000) };
-    const late = { after: API_DONE, delay: seed.next(2000) };
-    expect(await killUp(castle, early)).toMatchObject({ killed: true });
-    const second = await killUp(castle, bootstrapped);
-    expect(second.killed).toBe(true);
-    expect(second.lines.filter((line) => API_DONE.test(line))).toEqual([]);
-    expect(await killUp(castle, late)).toMatchObject({ killed: true });
-    await castle.run("up");
-    const status = await waitForStatus(castle, ({ healthy }) => healthy, "healthy");
-    expect(status.nodes).toHaveLength(4);
-    expect(status.etcd.voters).toHaveLength(3);
-  });
-
-  it("is unchanged by a second castle up", async () => {
-    const boots = await bootsOf(castle, nodes);
-    await castle.run("up");
-    expect(await bootsOf(castle, nodes)).toEqual(boots);
-    expect((await castle.try("plan")).exitCode).toBe(0);
-  });
-
-  it("adopts its machines when .castle is lost", async () => {
-    const boots = await bootsOf(castle, nodes);
-    await rm(join(castle.folder, ".castle"), { recursive: true });
-    await castle.run("up");
-    expect(await bootsOf(castle, nodes)).toEqual(boots);
-    expect((await castle.try("plan")).exitCode).toBe(0);
-  });
-
-  it("applies an edited spec without a restart", async () => {
-    const boots = await bootsOf(castle, nodes);
-    await castle.spec(
-      "nodes: { workers: { count: 1 } }\ntalos: { patches: [{ machine: { nodeLabels: { castle.test/wing: north } } }] }\n",
-    );
-    expect((await castle.try("plan")).exitCode).toBe(3);
-    await castle.run("up");
-    expect((await castle.try("plan")).exitCode).toBe(0);
-    expect(await bootsOf(castle, nodes)).toEqual(boots);
-    await poll(
-      async () =>
-        (await labelsOf(castle, "castle.test/wing")).every((value) => value === "north") ? true : undefined,
-      {
-        ...EVENTUALLY,
-        onTimeout: () => new Error("not all nodes have the new label"),
-      },
-    );
-  });
+describe.skipIf(!canRunLab)("a cluster that loses power", () => {
+  const castle = useCluster(bare, { isLast: true });
 
   testFailover(() => castle, ["first", "second"]);
 
-  it("reports a kubelet that an interrupted restart left stopped, and starts it", async () => {
-    const [, node] = nodes;
-    if (node === undefined) throw new Error("it has no second node");
-    await stopKubelet(castle, node);
-    await waitForStatus(castle, ({ healthy }) => !healthy, `not healthy without the kubelet of ${node.name}`);
-    const { exitCode, stdout } = await castle.try("doctor", "-o", "json");
-    expect([exitCode, JSON.parse(stdout)]).toMatchObject([
-      3,
-      {
-        diagnoses: expect.arrayContaining([
-          expect.objectContaining({ disease: "kubelet-ended", object: node.name }),
-        ]),
-      },
-    ]);
-    await castle.run("up");
-    await waitForStatus(castle, ({ healthy }) => healthy, `healthy with the kubelet of ${node.name}`);
-  });
-
   it("comes back after a restart of the host", async () => {
+    await castle.kubectl("label", "nodes", "--all", "--overwrite", "castle.test/wing=north");
     await restartHost(castle.labs);
     expect(
       (await castle.findLeftovers()).filter(({ kind }) => kind !== "state" && kind !== "cgroup"),
     ).toEqual([]);
     await castle.run("lab", "up");
     await waitForStatus(castle, ({ healthy }) => healthy, "healthy after a restart of the host");
-    expect(await labelsOf(castle, "castle.test/wing")).toEqual(nodes.map(() => "north"));
+    expect(await labelsOf(castle, "castle.test/wing")).toEqual(Array(4).fill("north"));
   });
 
   testTeardown(() => castle);

@@ -6,8 +6,8 @@ import type { CastleCommand } from "./castle-command.ts";
 import { containsSecret, findExposedFiles, secretsOf } from "./secrets.ts";
 import { HostMonitor } from "./witness.ts";
 
-/** The last tests of a file: scans for leaked secrets, then deletes the castle. Watches the host during all its tests. */
-export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true } = {}): void {
+/** The last tests of a file. It watches the host during all its tests. */
+export function testNoLeaks(getCastle: () => CastleCommand): void {
   let monitor: HostMonitor;
   const own = new Set(Object.values(networkInterfaces()).flatMap((cards) => cards?.map((c) => c.address)));
 
@@ -32,15 +32,20 @@ export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true
     expect(await findExposedFiles(castle.folder, secrets)).toEqual([]);
   });
 
+  it("never adds a lab's address to the host's root network namespace", () => {
+    expect([...monitor.addresses].filter((address) => !own.has(address))).toEqual([]);
+  });
+}
+
+/** The same, and then deletes the castle. */
+export function testTeardown(getCastle: () => CastleCommand, { hasVolumes = true } = {}): void {
+  testNoLeaks(getCastle);
+
   it("is deleted without leftovers", async () => {
     await getCastle().run("down", "--yes");
     expect((await getCastle().findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
     if (hasVolumes) await getCastle().run("down", "--yes", "--delete-volumes");
     await getCastle().run("lab", "down", "--yes");
     expect(await getCastle().findLeftovers()).toEqual([]);
-  });
-
-  it("never adds a lab's address to the host's root network namespace", () => {
-    expect([...monitor.addresses].filter((address) => !own.has(address))).toEqual([]);
   });
 }

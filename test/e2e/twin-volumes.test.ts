@@ -14,7 +14,6 @@ import { POSTGRES_IMAGE } from "../fixtures/postgres-image.ts";
 import { createRehearsalCluster } from "../fixtures/rehearsal-cluster.ts";
 import { type S3Server, startS3Server } from "../fixtures/s3-server.ts";
 import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
-import { setSection } from "./data/clusters.ts";
 import { nextPatch, prepareNextPatch } from "./next-patch.ts";
 import { onTwin, requestTwin, TWIN_OPTIONS } from "./twin.ts";
 
@@ -110,7 +109,7 @@ describe.skipIf(!canRunLab)("the twin of a cluster with volumes", () => {
       buildWitness("rows", "psql -h db -Atc 'select count(*) from customers' | grep -x 3"),
     ]);
     // The smallest upgrade: it needs no parts of another release.
-    await setSection(castle, "talos", { extensions: ["siderolabs/qemu-guest-agent"] });
+    await castle.editSpec(["talos"], { extensions: ["siderolabs/qemu-guest-agent"] });
   }, LONG.timeout);
   afterAll(() => Promise.all([castle.remove(), s3.stop()]));
 

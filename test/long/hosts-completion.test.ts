@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 
 const home = await mkdtemp(join(tmpdir(), "castle-completion-"));
 const tmux = (...args: string[]) =>

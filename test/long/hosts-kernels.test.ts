@@ -7,7 +7,7 @@ import { run } from "../../src/support/run.ts";
 import { type Guest, startGuest } from "../fixtures/guest/guest.ts";
 import { installCastle } from "../fixtures/guest/install-castle.ts";
 import { canRunLab } from "../fixtures/parts.ts";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 
 const TIMEOUT_MS = 7_200_000;
 const executable = join(ROOT, "bin/castle.js");

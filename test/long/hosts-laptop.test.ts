@@ -13,7 +13,7 @@ import { partsStore } from "../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../fixtures/registry.ts";
 import { OFFICIAL_BASE } from "../fixtures/site-base.ts";
 import { UpstreamMirror } from "../fixtures/upstream-mirror.ts";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 
 const NOBODY = 65_534;
 const MANIFESTS = manifestParts.map(({ name }) => name);

@@ -5,7 +5,7 @@ import { delimiter, join } from "node:path";
 import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
 import { installCondaPackage } from "../fixtures/conda.ts";
-import { listTests, ROOT } from "../select-suites.ts";
+import { listTests, ROOT } from "../suite.ts";
 import { suites } from "../suites.ts";
 
 const PATH = (process.env["PATH"] ?? "").split(delimiter);

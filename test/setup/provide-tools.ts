@@ -16,8 +16,7 @@ import {
 import { reportBuild } from "../fixtures/build-parts.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { canRunLab, partsStore, rackPartsStore } from "../fixtures/parts.ts";
-import { ROOT } from "../select-suites.ts";
-import type { Suite } from "../suite.ts";
+import { ROOT, type Suite } from "../suite.ts";
 
 /** What the tests of labs call, and their Debian packages. */
 const TEST_TOOLS = Object.entries({

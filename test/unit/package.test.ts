@@ -8,7 +8,7 @@ import { partsCatalogue } from "../../src/parts/catalogue.ts";
 import { recipeKeys } from "../../src/parts/recipe-key.ts";
 import { run } from "../../src/support/run.ts";
 import { copyCheckout, packCheckout } from "../fixtures/installed-package.ts";
-import { ROOT } from "../select-suites.ts";
+import { ROOT } from "../suite.ts";
 
 const SECRET = "planted private key";
 /** What castle and its operator leave beside a spec. */

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import picomatch from "picomatch";
@@ -7,9 +7,12 @@ import { partsCatalogue } from "../../src/parts/catalogue.ts";
 import { talosReleases } from "../../src/parts/releases.ts";
 import { kubernetesReleases } from "../../src/support/versions.ts";
 import { releases } from "../fixtures/released-castle.ts";
-import { longSuites } from "../long-suites.ts";
-import { runSuites, type StageResult } from "../run-suites.ts";
-import { listTests, ROOT, selectSuites } from "../select-suites.ts";
+import { canAttach } from "../journeys/shared-cluster.ts";
+import { releaseParts, selectParts } from "../release-parts.ts";
+import { type Counts, runSuites } from "../run-suites.ts";
+import { soakSuites } from "../soak-suites.ts";
+import { queueFiles, type SoakHistory, takeTurn } from "../soak.ts";
+import { listTests, ROOT } from "../suite.ts";
 import { coreSuite, suites } from "../suites.ts";
 
 const { stdout } = await execa("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
@@ -32,55 +35,108 @@ it("npm run test:cluster has one file that creates a cluster", () => {
 
 it.each(suites)(
   "the suite $name is documented, and names files and parts that exist",
-  ({ name, tests, covers, parts = [] }) => {
-    const globs = [...tests.map((glob) => `${glob}.test.ts`), ...covers];
+  ({ name, tests, parts = [] }) => {
+    const globs = tests.map((glob) => `${glob}.test.ts`);
     const unmatched = globs.filter((glob) => {
       const matches = picomatch(glob);
       return !files.some((file) => matches(file));
     });
     expect(unmatched).toEqual([]);
     expect(partsCatalogue.map((part) => part.name)).toEqual(expect.arrayContaining([...parts]));
-    expect(readFileSync(join(ROOT, "docs/development.md"), "utf8")).toContain(`\n| \`${name}\` |`);
+    expect(readFileSync(join(ROOT, "docs/development.md"), "utf8")).toContain(`\`${name}\``);
   },
 );
 
-it.each([
-  [[], ""],
-  [["README.md", ".ci/run"], "unit core"],
-  [["src/cluster/backup/files/retention.ts"], "unit core backup volumes data"],
-  [["src/cluster/backup/files/retention.test.ts"], "unit"],
-  [["src/clients/machines/deleted.ts", "dashboard/app.tsx"], "unit core infra doctor"],
-  [["src/cli/commands/ghosts.run.ts"], "unit core nodes"],
-  [["parts/exporter/flux.go"], "unit core lab parts install"],
-  [["test/e2e/upgrade.test.ts"], "unit core upgrade"],
-  [["test/fixtures/chaos-walk.ts"], "unit core nodes"],
-  [["test/contract/machine/starter.ts"], "unit core lab"],
-])("changes to %j select the suites '%s'", (changed, names) => {
-  const selected = selectSuites(changed).filter((suite) => !longSuites.includes(suite));
-  expect(selected.map(({ name }) => name).join(" ")).toBe(names);
+it("every feature, and every folder that they share, is in exactly one part of the release", () => {
+  const folders = ["features", "cluster"].flatMap((top) =>
+    readdirSync(join(ROOT, "src", top)).map((name) => `${top}/${name}`),
+  );
+  const assigned = releaseParts.flatMap((part) => part.folders);
+  expect(assigned.filter((folder) => folder.includes("/")).toSorted()).toEqual(folders.toSorted());
 });
 
-it("long-upgrade compiles every release of Talos and Kubernetes in advance, in the order of an upgrade", () => {
-  const { versions = [] } = longSuites.find(({ name }) => name === "long-upgrade") ?? {};
+it.each([
+  [["README.md", "src/support/poll.ts"], ""],
+  [["src/cluster/backup/files/retention.ts"], "data"],
+  [["src/cluster/backup/files/retention.test.ts"], ""],
+  [["src/clients/machines/deleted.ts", "src/features/doctor/health.ts"], "contracts home"],
+  [["test/journeys/nodes/scale.test.ts"], "nodes"],
+])("changes to %j select the parts '%s'", (changed, names) => {
+  expect(
+    selectParts(changed)
+      .map(({ name }) => name)
+      .join(" "),
+  ).toBe(names);
+});
+
+it("a scenario attaches to a cluster unless another one has failed on it", () => {
+  expect(canAttach(undefined, "apps")).toBe(false);
+  expect(canAttach({ env: {} }, "apps")).toBe(true);
+  expect(canAttach({ env: {}, unfinished: "apps" }, "apps")).toBe(true);
+  expect(canAttach({ env: {}, unfinished: "publish" }, "apps")).toBe(false);
+});
+
+describe("a turn of the soak", () => {
+  const [first = "", second = "", third = ""] = ["small", "pools", "cilium"].map(
+    (name) => `test/e2e/${name}.test.ts`,
+  );
+  const suite = { name: "some", tests: ["test/e2e/small", "test/e2e/pools", "test/e2e/cilium"] };
+
+  /** Each file takes these minutes. */
+  function listTurn(history: SoakHistory, minutes: number) {
+    const started: string[] = [];
+    const readSeconds = () => started.length * minutes * 60;
+    const turn = [
+      ...takeTurn(queueFiles([suite], history), { readSeconds, onStart: (file) => void started.push(file) }),
+    ];
+    expect(turn.flatMap(listTests)).toEqual(started);
+    return started;
+  }
+
+  it("begins with the files that have waited longest", () => {
+    expect(listTurn({ [first]: { started: 2 }, [second]: { started: 1 } }, 1)).toEqual([
+      third,
+      second,
+      first,
+    ]);
+  });
+
+  it("ends before a file that would exceed 30 minutes, but runs at least one", () => {
+    expect(listTurn({}, 10)).toEqual([first, second]);
+    expect(listTurn({ [third]: { started: 0, seconds: 600 } }, 10)).toEqual([first, second, third]);
+    expect(listTurn({ [first]: { started: 0, seconds: 3_600 } }, 60)).toEqual([first]);
+  });
+});
+
+it("the soak compiles every release of Talos and Kubernetes in advance, in the order of an upgrade", () => {
+  const { versions = [] } = soakSuites.find(({ name }) => name === "upgrade") ?? {};
   expect(versions).toEqual([
     ...talosReleases.map((talos) => ({ talos, kubernetes: kubernetesReleases[0] })),
     ...kubernetesReleases.slice(1).map((kubernetes) => ({ talos: talosReleases.at(-1), kubernetes })),
   ]);
 });
 
-it.each(Object.keys(releases))("long-released has a test file for the release %s", (release) => {
-  expect(files).toContain(`test/long/released-${release}.test.ts`);
+it.each(Object.keys(releases))("a test takes over a cluster of the release %s", (release) => {
+  const tests = files.filter((file) => /^test\/(long\/released-|journeys\/previous-release)/.test(file));
+  expect(tests.map((file) => readFileSync(join(ROOT, file), "utf8")).join()).toContain(
+    `testMoveFrom("${release}"`,
+  );
 });
 
-/** Runs the suites unit, core and small, with this result of the contract stage. */
-async function runWith(contract: Partial<StageResult>, maySkip = false) {
-  const stages: string[] = [];
+/** Runs the suites core and previous-release, with this result of the contract tests. */
+async function runWith(
+  contract: Partial<Counts>,
+  maySkip = false,
+  prepare = async (_: { name: string }) => {},
+) {
+  const steps: string[] = [];
   const lines: string[] = [];
   const hasPassed = await runSuites(
-    suites.filter(({ name }) => ["unit", "core", "small"].includes(name)),
+    suites.filter(({ name }) => ["core", "previous-release"].includes(name)),
     {
-      runStage: async (project) => {
-        stages.push(project);
+      prepare,
+      runBatch: async (project) => {
+        steps.push(project);
         return {
           passed: 1,
           failed: 0,
@@ -90,37 +146,43 @@ async function runWith(contract: Partial<StageResult>, maySkip = false) {
           ...(project === "contract" ? contract : {}),
         };
       },
+      finish: async () => void steps.push("finish"),
       print: (line) => lines.push(line),
       maySkip,
     },
   );
-  return { hasPassed, stages: stages.join(" "), last: lines.at(-1), lines };
+  return { hasPassed, steps: steps.join(" "), last: lines.at(-1), lines };
 }
 
 describe("a run of suites", () => {
-  it("ends with one line that counts all stages", async () => {
-    expect(await runWith({})).toMatchObject({
-      hasPassed: true,
-      stages: "unit contract e2e e2e",
-      last: "4 passed, 0 failed",
-    });
+  it("ends with one line that counts all tests", async () => {
+    expect(await runWith({})).toMatchObject({ hasPassed: true, last: "4 passed, 0 failed" });
   });
 
-  it("stops a suite at its first stage that fails, and continues with the next suite", async () => {
-    expect(await runWith({ failed: 2 })).toMatchObject({
-      hasPassed: false,
-      stages: "unit contract e2e",
-      last: "3 passed, 2 failed",
-    });
-  });
-
-  it("prints the duration of each suite and of its stages", async () => {
-    const { lines } = await runWith({ failed: 1 });
-    expect(lines.slice(-4, -1).map((line) => line.replaceAll(/\d+ /g, "N "))).toEqual([
-      "core: FAILED in N s (contract failed after N s, e2e not run)",
-      "small: ok in N s (e2e N s)",
-      "All suites: N min",
+  it("runs every file after a failure, and prints its duration", async () => {
+    const { hasPassed, steps, lines } = await runWith({ failed: 2 });
+    expect({ hasPassed, steps }).toEqual({ hasPassed: false, steps: "contract e2e finish e2e e2e finish" });
+    expect(lines.slice(-7).map((line) => line.replace(/[\d.]+ min/, "N min"))).toEqual([
+      "core: FAILED after N min",
+      "  2 contract files: FAILED after N min",
+      "  castle: ok in N min",
+      "previous-release: ok in N min",
+      "  take-over: ok in N min",
+      "  volumes: ok in N min",
+      "4 passed, 2 failed",
     ]);
+  });
+
+  it("fails a suite that cannot be prepared, and continues with the next", async () => {
+    const run = await runWith({}, false, async ({ name }) => {
+      if (name === "core") throw new Error("no compiler");
+    });
+    expect(run).toMatchObject({
+      hasPassed: false,
+      steps: "finish e2e e2e finish",
+      last: "2 passed, 1 failed",
+    });
+    expect(run.lines.join()).toContain("FAILED core: Error: no compiler");
   });
 
   it("passes without the tests of a full run, and reports their number", async () => {
@@ -129,7 +191,7 @@ describe("a run of suites", () => {
     expect(lines).toContain("Tests that run only with CASTLE_TEST_FULL=1: 2");
   });
 
-  it("fails on a stage without tests, and on a skipped test where a lab can run", async () => {
+  it("fails on a batch without tests, and on a skipped test where a lab can run", async () => {
     expect(await runWith({ passed: 0 })).toMatchObject({ hasPassed: false });
     expect(await runWith({ skipped: 1 })).toMatchObject({ hasPassed: false });
     expect(await runWith({ skipped: 1 }, true)).toMatchObject({
@@ -139,7 +201,7 @@ describe("a run of suites", () => {
   });
 });
 
-it("a run that is terminated in its second stage exits with 143", async () => {
+it("a run that is terminated in its second batch exits with 143", async () => {
   const script = `
     const { runVitest } = await import("./test/run-suites.ts");
     const run = () => runVitest("unit", ["src/support/poll.test.ts"]);

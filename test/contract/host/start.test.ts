@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
-import { ROOT } from "../../select-suites.ts";
+import { ROOT } from "../../suite.ts";
 
 /** With an empty store, and a mirror that refuses every download. */
 async function start(wrapper: string, args: readonly string[], PATH = process.env["PATH"]) {

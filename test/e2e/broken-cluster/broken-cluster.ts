@@ -167,7 +167,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     expect(deafService(sick)?.evidence).toEqual([
       "Service ward/deaf: port 80, targetPort 8001",
       expect.stringMatching(/^→ EndpointSlice ward\/deaf-\S+: 10\.244\.\d+\.\d+:8001$/),
-      expect.stringMatching(/^→ Pod ward\/well-\S+ on t-ward-\S+: listens on 8000$/),
+      expect.stringMatching(/^→ Pod ward\/well-\S+ on \S+: listens on 8000$/),
     ]);
   });
 

@@ -1,7 +1,6 @@
-import { copyFile, cp, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, cp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { vi } from "vitest";
-import { parseDocument } from "yaml";
 import { ensureDriversImage, ensureOperator } from "../../fixtures/data/images.ts";
 import { buildDatabase, buildFileApp, type FileApp, renderOperator } from "../../fixtures/data/workloads.ts";
 import { ensurePostgresImage } from "../../fixtures/postgres-image.ts";
@@ -82,9 +81,8 @@ export async function createOwnCluster(castle: CastleCommand): Promise<void> {
   // As Flux would: after `up`, so that castle has not seen the claims. The operator's webhook has to start first.
   const apply = () => castle.try("kubectl", "--", "apply", "-f", join(castle.folder, "applications.yaml"));
   await vi.waitUntil(async () => (await apply()).exitCode === 0, EVENTUALLY);
-  await setSection(
-    castle,
-    "bootstrap",
+  await castle.editSpec(
+    ["bootstrap"],
     files.map((file) => ({ manifests: [`@${file}`] })),
   );
 }
@@ -96,20 +94,11 @@ export async function writeManifests(castle: CastleCommand, objects: readonly ob
 }
 
 export async function bootstrap(castle: CastleCommand, files: readonly string[]): Promise<void> {
-  await setSection(
-    castle,
-    "bootstrap",
+  await castle.editSpec(
+    ["bootstrap"],
     files.map((file) => ({ manifests: [`@${file}`] })),
   );
   await castle.run("up", "--install-tools");
-}
-
-/** Replaces a top-level key of castle.yaml. */
-export async function setSection(castle: CastleCommand, key: string, value: unknown): Promise<void> {
-  const file = join(castle.folder, "castle.yaml");
-  const spec = parseDocument(await readFile(file, "utf8"));
-  spec.set(key, value);
-  await writeFile(file, spec.toString());
 }
 
 /** The same lab from a folder that has only the age identity. */

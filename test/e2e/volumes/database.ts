@@ -58,6 +58,12 @@ export class Database {
     await this.castle.run("reconcile");
   }
 
+  /** Deletes it with its data. */
+  async remove(): Promise<void> {
+    await this.castle.run("app", "remove", "db", "--yes");
+    await this.castle.run("volumes", "delete", CLAIM, "--yes");
+  }
+
   /** Runs as root, with the volume at /data. */
   shell(script: string): Promise<string> {
     return this.castle.kubectl(...EXEC, script);

@@ -1,24 +1,23 @@
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { canRunLab } from "../fixtures/parts.ts";
-import { userKustomization } from "../fixtures/user-kustomization.ts";
-import { BlogCastle } from "./blog-castle.ts";
-import { CastleCommand, EVENTUALLY } from "./castle-command.ts";
-import { type Node, nodesOf } from "./cluster.ts";
-import { collectDiagnostics } from "./diagnostics.ts";
-import { ManifestsClone, overrideReplicas, readReplicas, reconciledShape } from "./manifests-clone.ts";
-import { stopAfterFailure } from "./one-castle.ts";
-import { visit } from "./page-visit.ts";
-import { componentOverride } from "./person-git.ts";
-import { serviceRules, servicesSynced } from "./service-rules.ts";
-import { testTeardown } from "./test-teardown.ts";
-
-const NAME = "t-fort";
-const INGRESS = "192.168.1.230";
-const FOLDER = `clusters/${NAME}`;
-/** Where the castle's folder is moved in its repository. */
-const MOVED = "racks/one";
-const NODES = "nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\n";
+import { beforeAll, describe, expect, it } from "vitest";
+import { canRunLab } from "../../fixtures/parts.ts";
+import { userKustomization } from "../../fixtures/user-kustomization.ts";
+import { BlogCastle } from "../../e2e/blog-castle.ts";
+import { EVENTUALLY } from "../../e2e/castle-command.ts";
+import { type Node, nodesOf } from "../../e2e/cluster.ts";
+import { collectDiagnostics } from "../../e2e/diagnostics.ts";
+import {
+  ManifestsClone,
+  overrideReplicas,
+  readReplicas,
+  reconciledShape,
+} from "../../e2e/manifests-clone.ts";
+import { visit } from "../../e2e/page-visit.ts";
+import { componentOverride } from "../../e2e/person-git.ts";
+import { serviceRules, servicesSynced } from "../../e2e/service-rules.ts";
+import { testNoLeaks } from "../../e2e/test-teardown.ts";
+import { useCluster } from "../scenario.ts";
+import { FOLDER, home, INGRESS, openBlog } from "./cluster.ts";
 
 /** A user's own, of a repository that is not the castle's. */
 const ELSEWHERE = userKustomization({
@@ -28,22 +27,17 @@ const ELSEWHERE = userKustomization({
   interval: "1m",
 });
 
-/** Changes to a running platform, through Git and by hand. */
-describe.skipIf(!canRunLab)("a cluster with a platform in the lab", () => {
-  let castle: CastleCommand;
+describe.skipIf(!canRunLab)("changes to a running platform, through Git and by hand", () => {
+  const castle = useCluster(home);
   let blog: BlogCastle;
   let nodes: readonly Node[];
   let manifests: ManifestsClone;
 
   beforeAll(async () => {
-    castle = await CastleCommand.prepare(NAME);
-    blog = await BlogCastle.raise(castle, NODES);
+    blog = await openBlog(castle);
     nodes = await nodesOf(castle);
     manifests = await ManifestsClone.open(castle);
   });
-  afterAll(() => castle.remove());
-
-  stopAfterFailure();
 
   it("applies a plain push to the overrides of CRDs", async () => {
     const name = "middlewares.traefik.io";
@@ -108,31 +102,15 @@ describe.skipIf(!canRunLab)("a cluster with a platform in the lab", () => {
     expect((await castle.try("plan")).exitCode).toBe(0);
   });
 
-  it("follows an edited path in the repository, and takes the overrides along", async () => {
-    const overrides = await manifests.read(`${FOLDER}/overrides/sites/kustomization.yaml`);
-    await castle.spec(`gitops: { path: ${MOVED} }\n${NODES}`);
-    await castle.run("up");
-    expect(await manifests.read(`${MOVED}/overrides/sites/kustomization.yaml`)).toBe(overrides);
-    const path = ["get", "kustomization", "sites", "-o", "jsonpath={.spec.path}"];
-    expect(await castle.kubectl("-n", "flux-system", ...path)).toBe(`./${MOVED}/castle/sites`);
-    expect((await castle.try("plan")).exitCode).toBe(0);
-  });
-
-  it("publishes to the edited path", async () => {
-    const { digest } = await blog.publish();
-    const image = "jsonpath={.spec.template.spec.containers[0].image}";
-    expect(await castle.kubectl("-n", "site-blog", "get", "deployment/web", "-o", image)).toContain(digest);
-  });
-
   it("provides the journal, consoles, Flux conditions and events for a failed test", async () => {
     const report = await collectDiagnostics(castle);
     // The scan for secrets covers it.
     castle.keep(report);
     expect(report).toMatch(/: journal [^]*"type":"run-ended"/);
-    expect(report).toMatch(/: console of t-fort-cp-1\n[^]*\[talos\]/);
+    expect(report).toMatch(/: console of t-home-cp-1\n[^]*\[talos\]/);
     expect(report).toMatch(/Kustomization\/sites .*\[Ready=/);
     expect(report).toMatch(/: events\n[^]* Normal /);
   });
 
-  testTeardown(() => castle);
+  testNoLeaks(() => castle);
 });

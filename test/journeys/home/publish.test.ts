@@ -1,24 +1,22 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { canRunLab } from "../fixtures/parts.ts";
-import { BlogCastle, type Released } from "./blog-castle.ts";
-import { CastleCommand } from "./castle-command.ts";
-import { stopAfterFailure } from "./one-castle.ts";
-import { testTeardown } from "./test-teardown.ts";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { beforeAll, describe, expect, it } from "vitest";
+import { canRunLab } from "../../fixtures/parts.ts";
+import { BlogCastle, type Released } from "../../e2e/blog-castle.ts";
+import { testNoLeaks } from "../../e2e/test-teardown.ts";
+import { useCluster } from "../scenario.ts";
+import { FIRST_RELEASE, home, openBlog } from "./cluster.ts";
 
 describe.skipIf(!canRunLab)("a published blog", () => {
-  let castle: CastleCommand;
+  const castle = useCluster(home);
   let blog: BlogCastle;
   let first: Released;
   let second: Released;
 
   beforeAll(async () => {
-    castle = await CastleCommand.prepare("t-publish");
-    blog = await BlogCastle.raise(castle, "nodes: { controlPlanes: { count: 1 }, workers: { count: 2 } }\n");
+    blog = await openBlog(castle);
     first = await blog.publish();
   });
-  afterAll(() => castle.remove());
-
-  stopAfterFailure();
 
   it("builds, pushes and commits nothing when it is published again", async () => {
     const again = await blog.publish();
@@ -40,8 +38,10 @@ describe.skipIf(!canRunLab)("a published blog", () => {
       registry: { uploaded: { blobs: expect.any(Number) } },
     });
     expect(second.digest).not.toBe(first.digest);
-    const { registry } = JSON.parse(result.stdout);
-    expect(registry.uploaded.bytes).toBeLessThan((first.registry?.uploaded.bytes ?? 0) / 4);
+    const { registry }: Released = JSON.parse(await readFile(join(castle.folder, FIRST_RELEASE), "utf8"));
+    expect(JSON.parse(result.stdout).registry.uploaded.bytes).toBeLessThan(
+      (registry?.uploaded.bytes ?? 0) / 4,
+    );
   });
 
   it("uploads nothing when it is rolled back and published again", async () => {
@@ -59,5 +59,5 @@ describe.skipIf(!canRunLab)("a published blog", () => {
     expect(new Set(both.map(({ manifests }) => manifests.commit)).size).toBe(1);
   });
 
-  testTeardown(() => castle);
+  testNoLeaks(() => castle);
 });

@@ -1,25 +1,13 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { documents } from "../../src/cli/documents.ts";
-import { canRunLab } from "../fixtures/parts.ts";
-import { CastleCommand } from "./castle-command.ts";
-import { stopAfterFailure } from "./one-castle.ts";
-import { testTeardown } from "./test-teardown.ts";
-import { runOnVolume } from "./volumes/small-volume.ts";
+import { describe, expect, it } from "vitest";
+import { documents } from "../../../src/cli/documents.ts";
+import { canRunLab } from "../../fixtures/parts.ts";
+import { testNoLeaks } from "../../e2e/test-teardown.ts";
+import { runOnVolume } from "../../e2e/volumes/small-volume.ts";
+import { useCluster } from "../scenario.ts";
+import { home } from "./cluster.ts";
 
 describe.skipIf(!canRunLab)("an application with a volume", () => {
-  let castle: CastleCommand;
-
-  beforeAll(async () => {
-    castle = await CastleCommand.prepare("t-notes");
-    await castle.spec(`gitops: {}
-storage: { size: 1GiB }
-nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
-`);
-    await castle.run("up", "--install-tools");
-  });
-  afterAll(() => castle.remove());
-
-  stopAfterFailure();
+  const castle = useCluster(home);
 
   it("backs up and restores an application's volume, and keeps it when the application is removed", async () => {
     await castle.run(
@@ -41,5 +29,5 @@ nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }
     await castle.run("volumes", "delete", "notes/data", "--yes");
   });
 
-  testTeardown(() => castle);
+  testNoLeaks(() => castle);
 });

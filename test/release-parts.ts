@@ -1,0 +1,114 @@
+import { manifestParts } from "../src/parts/manifest-parts.ts";
+import { API_SERVER, BARE, CHROMIUM, FLUX, STORAGE, type Suite } from "./suite.ts";
+
+export interface ReleasePart extends Suite {
+  /** The folders of `src` whose changes it tests first. Each feature is in exactly one journey. */
+  readonly folders: readonly string[];
+}
+
+const MANIFESTS = manifestParts.map(({ name }) => name);
+
+function defineJourney(
+  name: string,
+  scenarios: readonly string[],
+  rest: Omit<ReleasePart, "name" | "tests">,
+): ReleasePart {
+  return { name, tests: scenarios.map((scenario) => `test/journeys/${name}/${scenario}`), ...rest };
+}
+
+/** The parts of `npm run test:release`. */
+export const releaseParts: readonly ReleasePart[] = [
+  {
+    name: "contracts",
+    tests: [
+      "test/contract/!(data-random|data-scripts|sequences|more-sequences|install)",
+      "test/contract/*/*",
+    ],
+    folders: ["clients", "lab", "manifests", "parts", "spec", "features/diff"],
+    sets: [...STORAGE, "monitoring"],
+    parts: [
+      ...API_SERVER,
+      ...FLUX,
+      ...MANIFESTS,
+      ...["controller-manager", "scheduler", "proxy"].map((name) => `kube-${name}`),
+      "alertmanager",
+      "cert-manager",
+      "cilium-chart",
+      "helm",
+      "kubectl",
+      "kubelet",
+      "local-path-provisioner",
+      "pebble",
+      "prometheus",
+      "promtool",
+      "restic",
+      "talosctl",
+      "terraform-provider-proxmox",
+      "vip-warden",
+    ],
+    tools: [CHROMIUM, { name: "sqlite3", package: "sqlite3" }],
+  },
+  {
+    name: "simulation",
+    tests: ["test/contract/{data-scripts,more-sequences}"],
+    folders: ["cluster/change", "cluster/context", "features/secrets"],
+    parts: ["restic", "talosctl"],
+  },
+  defineJourney(
+    "home",
+    ["publish", "platform", "apps", "volumes", "alerts", "maintenance", "rotate", "dashboard", "doctor"],
+    {
+      cluster: "t-home",
+      folders: [
+        "cluster/platform",
+        "cluster/volumes",
+        ...["access", "alerts", "apps", "dashboard", "doctor", "maintenance", "publish", "rotate"].map(
+          (name) => `features/${name}`,
+        ),
+      ],
+      sets: [...STORAGE, "monitoring", "castle-metrics"],
+      parts: ["metrics-server-chart", "restic", "talosctl"],
+      tools: [CHROMIUM],
+    },
+  ),
+  defineJourney("data", ["backup", "claims", "restore", "replace", "rebuild", "twin", "total-loss"], {
+    cluster: "t-data",
+    folders: [
+      "cluster/backup",
+      ...["backup", "rehearsal", "reset", "restore", "volumes"].map((name) => `features/${name}`),
+    ],
+    sets: STORAGE,
+    parts: ["local-path-provisioner", "restic", "talosctl"],
+  }),
+  defineJourney("adopted", ["adopt", "backup", "extension", "replace", "upgrade", "leave"], {
+    cluster: "t-adopt",
+    folders: ["features/adopt"],
+    sets: STORAGE,
+    parts: ["restic", "talosctl"],
+  }),
+  defineJourney("nodes", ["up", "replace", "scale", "ghosts", "rolling-update", "upgrade"], {
+    cluster: "t-nodes",
+    folders: [
+      "cluster/infrastructure",
+      "cluster/node",
+      ...["ghosts", "nodes", "status", "up", "upgrade"].map((name) => `features/${name}`),
+    ],
+    sets: [...BARE, "storage"],
+    parts: MANIFESTS,
+  }),
+  defineJourney("previous-release", ["take-over", "volumes"], {
+    folders: [],
+    sets: STORAGE,
+    releases: ["2604a265"],
+  }),
+];
+
+/** The parts that test these files, or contain them. All paths are from the repository's root. */
+export function selectParts(changed: readonly string[]): readonly ReleasePart[] {
+  const sources = changed.filter((file) => !file.endsWith(".test.ts"));
+  return releaseParts.filter(
+    ({ name, folders }) =>
+      changed.some((file) => file.startsWith(`test/journeys/${name}/`)) ||
+      sources.some((file) => folders.some((folder) => file.startsWith(`src/${folder}/`))),
+  );
+}
