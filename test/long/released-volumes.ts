@@ -42,21 +42,22 @@ export function testVolumesFrom(
   afterAll(() => castle.remove());
   stopAfterFailure();
 
-  // The runner counts a skipped test as a failure.
-  if ("photos" in classes)
-    it("are overwritten only with --yes after that release's restore was killed", async () => {
+  it.each("photos" in classes ? ["default/photos"] : [])(
+    "overwrite %s only with --yes after that release's restore was killed",
+    async (claim) => {
       const newer = await change();
-      const command = castle.start("volumes", "restore", "default/photos", "--yes");
+      const command = castle.start("volumes", "restore", claim, "--yes");
       const listHolds = () =>
         castle.kubectl("get", "validatingadmissionpolicybindings", "-l=castle.dev/hold", "-o=name");
       await vi.waitUntil(listHolds, { ...EVENTUALLY, interval: 1 });
       command.kill("SIGKILL");
       await command;
       castle.installation = undefined;
-      expect((await castle.try("up")).stderr).toContain("overwrite the volumes default/photos");
+      expect((await castle.try("up")).stderr).toContain(`overwrite the volumes ${claim}`);
       await castle.run("up", "--yes");
       expect(await hash()).toEqual([newer[0], saved[1]]);
-    });
+    },
+  );
 
   it("are restored one by one", async () => {
     castle.installation = undefined;

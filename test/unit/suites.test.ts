@@ -127,7 +127,7 @@ it.each(Object.keys(releases))("a test takes over a cluster of the release %s", 
 async function runWith(
   contract: Partial<Counts>,
   maySkip = false,
-  prepare = async (_: { name: string }) => {},
+  prepare: (suite: { name: string }) => Promise<void> = async () => {},
 ) {
   const steps: string[] = [];
   const lines: string[] = [];

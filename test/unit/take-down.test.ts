@@ -2,6 +2,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
+import type { DrainingRun } from "../../src/cluster/node/drain/draining-run.ts";
 import { waitForRecovery } from "../../src/cluster/node/drain/recovery.ts";
 import { withClusterAccess } from "../../src/cluster/infrastructure/cluster-access.ts";
 import { readLedger } from "../../src/cluster/infrastructure/ledger/ledger.ts";
@@ -22,7 +23,7 @@ type Objects = Awaited<ReturnType<typeof open>>["objects"];
 const [NODE, OTHER] = ["fortress-worker-3", "fortress-worker-4"];
 const metadata = { namespace: "shop", name: "data" };
 
-function remove(run: CastleRun) {
+function remove(run: DrainingRun) {
   return withClusterAccess(run, (access) =>
     removeNode(run, access, getNode(run, NODE), { verb: "replace", node: NODE }),
   );

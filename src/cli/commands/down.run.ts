@@ -50,7 +50,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   }
   const { plan, review, result } = await runChange(castleContext, flags, {
     verb: "down",
-    needsNoNodes: true,
+    secrets: "stored",
     plan: async (run) => {
       const [doomed, disks, adopted] = await Promise.all([
         listOwnMachines(run),

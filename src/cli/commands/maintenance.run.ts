@@ -1,3 +1,4 @@
+import type { ChangeFlags } from "../../cluster/change/change.ts";
 import { prepareAccessFile } from "../../cluster/context/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
@@ -12,7 +13,7 @@ import {
 } from "../../features/maintenance/host-maintenance.ts";
 import { planReboot, rebootNodes } from "../../features/maintenance/reboot.ts";
 import { startNodes, checkStartable } from "../../features/maintenance/start-nodes.ts";
-import { type ChangeFlags, runChange } from "../../cluster/change/run-change.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode, Castle } from "../../spec/castle.ts";
 import {
@@ -99,7 +100,7 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
     plan: { host, nodes: found },
   } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
     verb: "maintenance end",
-    needsOnlyAccess: true,
+    secrets: "access",
     plan: async (run) => {
       const plan = await findHost(run, name);
       const marked = await selectMarkChanges(run, plan.nodes, false);
@@ -177,7 +178,7 @@ export const startCastle = createCommand(async (context, flags: OperateFlags) =>
   await assertCreated(castleContext);
   const { plan } = await runChange({ ...castleContext, report }, withoutQuestion(flags), {
     verb: "start",
-    needsOnlyAccess: true,
+    secrets: "access",
     plan: async (run) => {
       const found = planStart(run.castle, await findMaintenance(run));
       return { ...found, notes: await checkStartable(run, found.nodes) };

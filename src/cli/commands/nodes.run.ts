@@ -1,3 +1,4 @@
+import type { Reviewed } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
@@ -31,7 +32,7 @@ import { rebuild } from "../../features/reset/rebuild.ts";
 import { reset } from "../../features/reset/reset.ts";
 import { planMachineRestarts } from "../../features/up/effects.ts";
 import type { UpResult } from "../../features/up/up.ts";
-import { type Reviewed, runChange } from "../../cluster/change/run-change.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { forgetRemovedSpare } from "../../features/upgrade/spare-worker.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import { listWithEntries, withNewMachines } from "../../spec/adoption.ts";

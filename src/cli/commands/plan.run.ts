@@ -12,7 +12,6 @@ import type { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { readKeptDisks } from "../../lab/kept-data.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { formatShownPlan } from "../../cluster/infrastructure/effects.ts";
 import { assertNoCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
 import { listLabDifferences } from "../../cluster/infrastructure/lab.ts";
@@ -27,7 +26,7 @@ import {
   planNewCastle,
 } from "../../features/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../clients/machines/plan.ts";
-import { inspectCastle } from "../../cluster/change/change-castle.ts";
+import { inspectCastle, type OpenedRun } from "../../cluster/change/change-castle.ts";
 import { type ChangeReview, reviewPlan } from "../../cluster/change/review.ts";
 import { reviewValues } from "../../cluster/change/values.ts";
 import { assertVersionsAllowed, openVersionGuard } from "../../cluster/change/version-guard.ts";
@@ -105,7 +104,7 @@ export async function describePlan(
 const RECONCILE = { kind: "reconcile" } as const;
 
 /** The same plan and guards as in `castle up`. */
-async function reviewUp(context: CastleContext, run: CastleRun): Promise<ChangeReview> {
+async function reviewUp(context: CastleContext, run: OpenedRun): Promise<ChangeReview> {
   const plan = await planUp(run);
   const review = await reviewPlan(context, run, { ...plan, effects: [...plan.effects, RECONCILE] });
   context.showPlan?.(review);

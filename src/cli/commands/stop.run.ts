@@ -51,6 +51,7 @@ export const stopCastle = createCommand(
       { ...flags, yes: flags.yes || isUrgent },
       {
         verb: "stop",
+        secrets: "none",
         urgency: {
           limits: isUrgent ? { lock: until(STOP_SHARES.lock), total: until(STOP_SHARES.end) } : undefined,
         },

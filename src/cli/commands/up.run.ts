@@ -1,3 +1,4 @@
+import type { Change, ChangeFlags, Reviewed } from "../../cluster/change/change.ts";
 import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
@@ -11,12 +12,7 @@ import { confirmEmptyEtcd } from "../../cluster/node/lost-etcd.ts";
 import { up, type UpResult } from "../../features/up/up.ts";
 import { formatRecoveryList, takeRecoveryList } from "../../features/backup/recovery-list.ts";
 import { addBackedUpVolumes } from "../../cluster/change/lost-disks.ts";
-import {
-  type ChangeFlags,
-  type GuardedChange,
-  type Reviewed,
-  runChange,
-} from "../../cluster/change/run-change.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { known } from "../../spec/known.ts";
@@ -74,7 +70,7 @@ interface RaisedCastle {
 export async function runUp<P extends ChangePlan>(
   context: Context & CastleContext,
   flags: Omit<RaiseFlags, "file" | "output"> & ChangeFlags & { readonly agrees?: boolean },
-  change: GuardedChange<P, UpResult>,
+  change: Change<P, UpResult>,
 ): Promise<Reviewed<P> & { readonly raised: RaisedCastle | undefined }> {
   const { overwrite, installTools, agrees = false, yes = agrees } = flags;
   const { report, warnings } = collectWarnings(context.report);

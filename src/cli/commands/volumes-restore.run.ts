@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { awaitCopy, endWaiting } from "../../cluster/backup/files/awaited-copies.ts";
 import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy } from "../../cluster/backup/files/copies.ts";
+import type { ChangeFlags } from "../../cluster/change/change.ts";
 import { addStoredAccess, openBackupStorage } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
@@ -24,7 +25,6 @@ import { toRestoreEffect } from "../../cluster/backup/recovery/restore-effects.t
 import { planOneRestore, restoreOneVolume } from "../../cluster/backup/recovery/restore-volumes.ts";
 import { createCopyReader, listOwnCopies, noteRestores } from "../../cluster/change/backup-copies.ts";
 import { changeVolumes } from "../../features/volumes/change-volumes.ts";
-import type { ChangeFlags } from "../../cluster/change/run-change.ts";
 import { known } from "../../spec/known.ts";
 import { formatBytes } from "../../support/format.ts";
 import { type Claim, formatClaim } from "../../manifests/platform/storage/layout.ts";

@@ -19,12 +19,13 @@ import { openSecretStore } from "../context/secret-store.ts";
 import { assertConfigsValid } from "../context/validate-configs.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { hasKvm } from "../../lab/machine/qemu/host.ts";
-import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { castleHome, type CastleHome, homeOf, withScratchHome } from "../infrastructure/home.ts";
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
 import { createLabInfrastructure } from "../infrastructure/lab.ts";
 import { createRackInfrastructure } from "../infrastructure/rack.ts";
+import type { DrainingRun } from "../node/drain/draining-run.ts";
+import type { PlatformRun } from "../platform/platform-run.ts";
 import { withCastleLock } from "./lock/castle-lock.ts";
 import { withLocalLock } from "./lock/local-lock.ts";
 import { prefetchTerraform, readProxmoxToken } from "../../clients/machines/providers.ts";
@@ -37,13 +38,15 @@ import { interruptible } from "../../support/interruptible.ts";
 import { recordRun } from "./record-run.ts";
 import { getVersions, isUntested } from "../../spec/untested.ts";
 
+/** A run as a command gets it. */
+export interface OpenedRun extends PlatformRun, DrainingRun {}
+
 interface ChangeOptions {
   readonly verb: string;
   /** Replace manual changes in the GitOps repository; undefined if the operation does not touch the platform. */
   readonly overwrite?: boolean | undefined;
   /** Milliseconds that a single wait may take, such as a node's boot. */
   readonly timeout?: number | undefined;
-  readonly confirm?: CastleRun["confirm"];
 }
 
 /** Milliseconds: the firmware and the disks of a rack are slow. */
@@ -57,8 +60,8 @@ const EMULATION_FACTOR = 4;
  */
 export async function changeCastle<T>(
   context: CastleContext,
-  { verb, overwrite, timeout, confirm }: ChangeOptions,
-  operation: (run: CastleRun) => Promise<T>,
+  { verb, overwrite, timeout }: ChangeOptions,
+  operation: (run: OpenedRun) => Promise<T>,
 ): Promise<T> {
   const { castle, folder, env } = context;
   const isCreating = overwrite !== undefined;
@@ -70,7 +73,7 @@ export async function changeCastle<T>(
       const opened = await openRun(recorded, home, { isCreating });
       const isEmulated = listLabVms(castle).length > 0 && !(await hasKvm());
       const fallback = DEFAULT_TIMEOUT_MS * (isEmulated ? EMULATION_FACTOR : 1);
-      const run = { ...opened, platform, confirm, timeout: timeout ?? fallback };
+      const run = { ...opened, platform, timeout: timeout ?? fallback };
       return withCastleLock({ run, verb, environment: env }, async (held) =>
         operation(await resolveReplaced(held)),
       );
@@ -94,14 +97,14 @@ export async function changeCastleUrgently<T>(
   context: CastleContext,
   verb: string,
   { limits }: Urgency,
-  operation: (run: CastleRun) => Promise<T>,
+  operation: (run: OpenedRun) => Promise<T>,
 ): Promise<T> {
   const { castle, folder, report, signal } = context;
   const late = new AbortController();
   const timer = limits && setTimeout(() => late.abort(), limits.lock);
   const locking = limits && abortAfter(AbortSignal.any([signal, late.signal]), Math.round(limits.total));
   let begun: Promise<T> | undefined;
-  const begin = (run: CastleRun) => {
+  const begin = (run: OpenedRun) => {
     clearTimeout(timer);
     return (begun ??= operation({ ...run, signal }));
   };
@@ -133,7 +136,7 @@ export async function changeCastleUrgently<T>(
 export async function inspectCastle<T>(
   context: CastleContext,
   { overwrite, needsTools = true }: Pick<ChangeOptions, "overwrite"> & { readonly needsTools?: boolean },
-  operation: (run: CastleRun | undefined) => Promise<T>,
+  operation: (run: OpenedRun | undefined) => Promise<T>,
 ): Promise<T> {
   const { castle, folder } = context;
   const infrastructure = await findInfrastructure(context);
@@ -174,8 +177,8 @@ async function loadPlatform(context: CastleContext, overwrite: boolean | undefin
 
 function createRun(
   context: CastleContext,
-  opened: Pick<CastleRun, "home" | "infrastructure" | "programs" | "store">,
-): CastleRun {
+  opened: Pick<OpenedRun, "home" | "infrastructure" | "programs" | "store">,
+): OpenedRun {
   const { castle, report, now, signal } = context;
   const imageSources = createImageSources(context, opened.infrastructure);
   return {
@@ -201,7 +204,7 @@ function createRun(
 const UNUSED_TERRAFORM: TerraformProgram = { command: "terraform", version: "" };
 const UNUSED_PROGRAMS = { terraform: UNUSED_TERRAFORM, talosctl: "talosctl" };
 
-async function findPrograms(context: CastleContext): Promise<CastleRun["programs"]> {
+async function findPrograms(context: CastleContext): Promise<OpenedRun["programs"]> {
   const terraform = needsTerraform(context.castle) ? await findTerraform(context) : UNUSED_TERRAFORM;
   return { terraform, talosctl: deferTalosctl(context, context.castle) };
 }
@@ -215,7 +218,7 @@ async function openRun(
   context: CastleContext,
   home: CastleHome,
   { isCreating }: OpenRunOptions,
-): Promise<CastleRun> {
+): Promise<OpenedRun> {
   const { castle, report } = context;
   const store = openSecretStore(context, report);
   // Before the infrastructure: a missing program or an error of the store must not leave a started lab behind.

@@ -57,8 +57,13 @@ function selectOnDataDisks(held: readonly HeldVolume[]): readonly HeldVolume[] {
   return [...newest.values()].filter(({ source }) => source === undefined);
 }
 
+export interface BackedUpRun extends CastleRun {
+  /** The volumes that the cluster's backups have. @throws CastleError backup/place */
+  readonly listBackedUpVolumes?: () => Promise<readonly { readonly claim: string; readonly node: string }[]>;
+}
+
 /** For an operation that may create empty data disks, so that it does not start applications without their data. */
-export async function addBackedUpVolumes(context: CastleContext, run: CastleRun): Promise<CastleRun> {
+export async function addBackedUpVolumes(context: CastleContext, run: CastleRun): Promise<BackedUpRun> {
   const { effects = [] } = run;
   const planes = controlPlanes(run.castle);
   const keepsEtcd = selectAffected(planes, effects, "join").length < planes.length;

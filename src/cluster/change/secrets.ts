@@ -16,24 +16,30 @@ const SYMPTOMS = new Set([
   "kubernetes/unreachable",
 ]);
 
-interface Needs {
-  readonly needsOnlyAccess?: boolean;
-}
+/**
+ * How much of the secret store a change needs.
+ * - "current": the newest store, whose credentials the nodes accept.
+ * - "stored": the newest store. `down` also deletes nodes that refuse its credentials.
+ * - "access": a talosconfig and a kubeconfig that work. `start` may have to start the Git server with the newest store.
+ * - "none": `stop` shuts the machines down with whatever it has.
+ */
+export type SecretNeeds = "current" | "stored" | "access" | "none";
 
 /** Brings the store's file, its history and the hypervisor's record up to date around a change. */
 export async function withSavedSecrets<T>(
   context: CastleContext,
   run: CastleRun,
-  needs: Needs,
+  needs: SecretNeeds | undefined,
   apply: () => Promise<T>,
 ): Promise<T> {
+  if (needs === "none") return apply();
   const { castle, store, report, effects = [] } = run;
   const explain = async (error: unknown) => {
     if (isFailure(error) && SYMPTOMS.has(error.code) && hasEffect(effects, "start"))
-      await checkStore(context, needs, assertSecretsCurrent(context, run));
+      await checkStore(context, needs, () => assertSecretsCurrent(context, run));
     throw error;
   };
-  if (needs.needsOnlyAccess) return apply().catch(explain);
+  if (needs === "access") return apply().catch(explain);
   const file = openStoreFile(context);
   await file?.sync();
   const isNew = (await store.get("talosconfig").catch(ignoreFailure)) === undefined;
@@ -54,14 +60,15 @@ export async function withSavedSecrets<T>(
   return result;
 }
 
-/** The current store may be on a Git server that runs in the cluster, so starting that needs only its credentials. */
+/** Runs a check of the store. Its failure is only a warning for a change that needs nothing but access. */
 export async function checkStore(
   { report }: CastleContext,
-  { needsOnlyAccess }: Needs,
-  check: Promise<void>,
+  needs: SecretNeeds | undefined,
+  check: () => Promise<void>,
 ): Promise<void> {
-  await check.catch((error: unknown) => {
-    if (!needsOnlyAccess || !isFailure(error) || !error.code.startsWith("secrets/")) throw error;
+  if (needs === "none") return;
+  await check().catch((error: unknown) => {
+    if (needs !== "access" || !isFailure(error) || !error.code.startsWith("secrets/")) throw error;
     report({ type: "warning", message: error.message, hint: error.hint ?? "castle secrets recover" });
   });
 }

@@ -37,17 +37,10 @@ const GUARDED = [...CONFIGURING, "wipe", "delete-machine"] as const;
 /** Milliseconds for a node that may be off. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
-export interface VersionedChange {
-  /** What the command does whatever it finds. They are added to those of the plan. */
-  readonly effects?: readonly Effect[];
-  /** The versions that it installs, if they are not those of castle.yaml. */
-  readonly targets?: Partial<Versions>;
-}
-
 /** The part of the guard that needs no node and no program. @throws CastleError lifecycle/untested-version */
 export function assertVersionsAllowed(
   context: CastleContext,
-  { effects = [], targets }: VersionedChange,
+  { effects = [], targets }: { readonly effects?: readonly Effect[]; readonly targets?: Partial<Versions> },
 ): void {
   if (!hasEffect(effects, ...GUARDED)) return;
   assertUntestedAllowed({ ...getVersions(context.castle), ...targets }, [], context.allowedUntested);

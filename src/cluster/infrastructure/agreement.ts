@@ -33,7 +33,9 @@ export interface Loss {
  * @throws CastleError lifecycle/needs-yes
  */
 export async function confirmLosses(
-  run: Pick<CastleRun, "confirm" | "platform" | "report">,
+  run: Pick<CastleRun, "confirm" | "report"> & {
+    readonly platform?: { readonly overwrite: boolean } | undefined;
+  },
   losses: readonly (Loss | undefined)[],
   command?: string,
 ): Promise<void> {

@@ -6,13 +6,13 @@ import { etcdHasData } from "../../clients/talos/etcd.ts";
 import { etcdRecover } from "../../clients/talos/etcd-snapshot.ts";
 import { bootstrap } from "../../clients/talos/machine.ts";
 import { getService } from "../../clients/talos/services.ts";
-import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { assertNothingUnfinished, markRestoreProgress } from "../infrastructure/ledger/unfinished.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { TalosClient } from "../../clients/talos/client.ts";
 import { volumeStatuses } from "../../clients/talos/kinds.ts";
 import { listResources } from "../../clients/talos/resources.ts";
+import type { RestoringRun } from "../infrastructure/restoring-run.ts";
 import { confirmEmptyEtcd } from "./lost-etcd.ts";
 
 /** Errors that a node may return while it starts its services with a new configuration. */
@@ -25,7 +25,7 @@ export class FoundControlPlanes {
   readonly #missing: Set<string>;
   #settle: (areAllNew: boolean) => void = () => {};
 
-  constructor(castle: CastleRun["castle"]) {
+  constructor(castle: RestoringRun["castle"]) {
     this.#missing = new Set(controlPlanes(castle).map(({ name }) => name));
     this.areAllNew = new Promise((resolve) => {
       this.#settle = resolve;
@@ -48,7 +48,7 @@ export class FoundControlPlanes {
  * @param fresh whether this run found all control planes new, so that none can have data
  */
 export async function bootstrapOnce(
-  run: CastleRun,
+  run: RestoringRun,
   clients: NodeClients,
   fresh: boolean,
 ): Promise<"bootstrapped" | "already-bootstrapped"> {
@@ -85,7 +85,7 @@ const VOLUME_CHECK_INTERVAL_MS = 5_000;
  * Talos refuses a bootstrap until etcd's volume is mounted, without giving that reason.
  * @returns a function that reports the volumes that have failed, and rethrows an error with them
  */
-function watchVolumes({ report, signal }: CastleRun, { name }: CastleNode, client: TalosClient) {
+function watchVolumes({ report, signal }: RestoringRun, { name }: CastleNode, client: TalosClient) {
   let [checkedAt, failures] = [Number.NEGATIVE_INFINITY, ""];
   const listVolumes = () => listResources(client, volumeStatuses, { signal }).catch(ignoreFailure);
   return async (error: unknown): Promise<never> => {
@@ -102,7 +102,7 @@ function watchVolumes({ report, signal }: CastleRun, { name }: CastleNode, clien
 }
 
 /** Happens if a control plane has joined the former etcd, or was bootstrapped, during the restore. */
-function etcdHasDataError({ castle }: CastleRun): CastleError {
+function etcdHasDataError({ castle }: RestoringRun): CastleError {
   return new CastleError("lifecycle/foreign-node", {
     message: `Cannot restore the backup: etcd of cluster ${castle.name} already has data`,
     hint: "castle restore removes etcd's data first: run it again",
@@ -116,7 +116,7 @@ function etcdHasDataError({ castle }: CastleRun): CastleError {
  * @throws CastleError lifecycle/timed-out if one does not respond and no other has data: it might
  */
 async function anyMemberRuns(
-  run: CastleRun,
+  run: RestoringRun,
   clients: NodeClients,
   controlPlanes: readonly CastleNode[],
 ): Promise<boolean> {
@@ -149,7 +149,7 @@ async function anyMemberRuns(
 class NoData extends Error {}
 
 function retryWhileStarting<T>(
-  run: CastleRun,
+  run: RestoringRun,
   node: string,
   check: () => Promise<T | undefined>,
 ): Promise<T> {

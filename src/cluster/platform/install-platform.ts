@@ -11,7 +11,6 @@ import { OPTIONAL_WORKLOAD } from "../../manifests/platform/labels.ts";
 import { hasGrafana } from "../../manifests/platform/monitoring/monitoring.ts";
 import { ingressAddress, hasExternalIngress } from "../../manifests/platform/pool.ts";
 import { isMonitored, MONITORING_NAMESPACE } from "../../spec/monitoring.ts";
-import type { CastleRun } from "../infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../infrastructure/infrastructure.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import {
@@ -30,6 +29,7 @@ import {
 } from "./flux/flux-wait.ts";
 import { holdFluxFolder, installFlux } from "./flux/install-flux.ts";
 import { assertFoldersExist, readRunningFolders } from "./gitops/apps-folder.ts";
+import type { PlatformRun } from "./platform-run.ts";
 import type { PreparedPlatform } from "./prepare-platform.ts";
 import { assertNotRetired } from "./retired-credentials.ts";
 import { waitAfterRestore } from "./wait-after-restore.ts";
@@ -51,7 +51,7 @@ export interface PlatformResult {
  * @param cluster `nodes` resolves once every node is Ready
  */
 export async function installPlatform(
-  run: CastleRun,
+  run: PlatformRun,
   preparation: Promise<PreparedPlatform>,
   { api, nodes }: { readonly api: KubernetesApi; readonly nodes: Promise<unknown> },
   elapsed: () => number,
@@ -105,12 +105,12 @@ export async function installPlatform(
 }
 
 /** A new lab serves only the current images, and the backup may be from an older castle. */
-function mayLackImages({ castle, isRestore = false }: CastleRun): boolean {
+function mayLackImages({ castle, isRestore = false }: PlatformRun): boolean {
   return isRestore && hasLabServices(castle);
 }
 
 async function startFlux(
-  run: CastleRun,
+  run: PlatformRun,
   api: KubernetesApi,
   prepared: PreparedPlatform,
   nodes: Promise<unknown>,
@@ -137,7 +137,7 @@ async function startFlux(
 
 /** Last, because the tree restarts Flux when it replaces the controllers. */
 async function startTree(
-  run: CastleRun,
+  run: PlatformRun,
   api: KubernetesApi,
   { manifests, access }: PreparedPlatform,
 ): Promise<void> {
@@ -151,7 +151,7 @@ async function startTree(
 
 /** The cluster may not have responded before the push, and another branch may have fewer applications. */
 async function checkAppsFollow(
-  { castle: { gitops }, signal }: CastleRun,
+  { castle: { gitops }, signal }: PlatformRun,
   api: KubernetesApi,
   { repository, publication }: PreparedPlatform,
 ): Promise<void> {
@@ -161,7 +161,7 @@ async function checkAppsFollow(
 }
 
 async function waitForSites(
-  run: CastleRun,
+  run: PlatformRun,
   watcher: FluxWatcher,
   authority: AcmeAuthority,
   {
@@ -191,13 +191,13 @@ async function waitForSites(
   await runStep(run.report, pages, () => waitForPages(run, watcher, authority, { nodes }));
 }
 
-function hasCertificates({ sites = [], ingress }: CastleRun["castle"]): boolean {
+function hasCertificates({ sites = [], ingress }: PlatformRun["castle"]): boolean {
   return sites.length > 0 && ingress?.tls !== undefined;
 }
 
 /** Restores saved certificates before Flux installs cert-manager, which would order new ones. */
 async function restoreCertificatesStep(
-  run: CastleRun,
+  run: PlatformRun,
   api: KubernetesApi,
   endpoints: PlatformEndpoints,
 ): Promise<AcmeAuthority> {
@@ -212,7 +212,7 @@ async function restoreCertificatesStep(
 
 /** Warns if Grafana does not run. The cluster does not wait for it, because its image may be unavailable. */
 export async function reportOptionalWorkload(
-  { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
+  { castle, report, signal }: Pick<PlatformRun, "castle" | "report" | "signal">,
   api: Pick<KubernetesApi, "call">,
 ): Promise<void> {
   if (!isMonitored(castle) || !hasGrafana(castle)) return;

@@ -7,11 +7,11 @@ import { platformImages } from "../../manifests/platform/components.ts";
 import { ownImage } from "../../spec/defaults.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { versions } from "../../support/versions.ts";
-import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import type { PlatformRun } from "./platform-run.ts";
 
 type ImageRun = Pick<
-  CastleRun,
+  PlatformRun,
   "castle" | "imageSources" | "ownImages" | "infrastructure" | "store" | "report" | "signal"
 >;
 

@@ -7,7 +7,6 @@ import { runStep } from "../../support/journal/step.ts";
 import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { confirmLosses, requireAgreement } from "../infrastructure/agreement.ts";
-import type { CastleRun, PlatformInputs } from "../infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../infrastructure/infrastructure.ts";
 import { parseImageReference } from "../../clients/registry/image-reference.ts";
 import { pushImage } from "../../clients/registry/image-push.ts";
@@ -24,6 +23,7 @@ import { describeNewPath } from "./gitops/previous-path.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
 import { describeStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
+import type { PlatformInputs, PlatformRun } from "./platform-run.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
 export interface PreparedPlatform {
@@ -37,7 +37,7 @@ export interface PreparedPlatform {
 }
 
 /** Renders the platform and publishes it to the repository. Nothing in the cluster is touched. */
-export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): Promise<PreparedPlatform> {
+export async function preparePlatform(run: PlatformRun, inputs: PlatformInputs): Promise<PreparedPlatform> {
   const { report } = run;
   const step = { id: "gitops", title: "Platform in the GitOps repository" };
   return runStep(report, step, async () => {
@@ -87,7 +87,7 @@ export async function preparePlatform(run: CastleRun, inputs: PlatformInputs): P
  * because the change of the nodes may be their fix.
  * @throws CastleError lifecycle/needs-yes
  */
-export async function confirmLossesEarly(run: CastleRun): Promise<void> {
+export async function confirmLossesEarly(run: PlatformRun): Promise<void> {
   const { platform, store } = run;
   if (platform === undefined || platform.overwrite || (await store.get("kubeconfig")) === undefined) return;
   const plan = await planPlatform(run, platform).catch(ignoreFailure);
@@ -95,7 +95,7 @@ export async function confirmLossesEarly(run: CastleRun): Promise<void> {
   await confirmLosses(run, questions ?? []);
 }
 
-function listLosses({ castle }: CastleRun, { previous, stoppedAlerts = [] }: Findings | PlatformPlan) {
+function listLosses({ castle }: PlatformRun, { previous, stoppedAlerts = [] }: Findings | PlatformPlan) {
   // Scripts add a cluster to a repository without --yes, and the folder of unknown origin is then another cluster's.
   const onlyWarns = previous?.ownerUnknown === true;
   return [
@@ -104,7 +104,7 @@ function listLosses({ castle }: CastleRun, { previous, stoppedAlerts = [] }: Fin
   ];
 }
 
-async function reportKept(report: CastleRun["report"], { owner, own }: Findings): Promise<void> {
+async function reportKept(report: PlatformRun["report"], { owner, own }: Findings): Promise<void> {
   const show = (id: string, title: string, detail: string) =>
     runStep(report, { id, title }, () => Promise.resolve({ detail }));
   if (owner.kind === "user") await show("own-flux", "Your own Flux is kept", owner.reason);
@@ -122,7 +122,7 @@ async function reportKept(report: CastleRun["report"], { owner, own }: Findings)
   });
 }
 
-function confirmTakeover(run: CastleRun): Promise<void> {
+function confirmTakeover(run: PlatformRun): Promise<void> {
   return requireAgreement(
     run,
     "replace the running source-controller and kustomize-controller with castle's, and apply your tree through a Kustomization of castle's; your applications keep running",
@@ -150,7 +150,7 @@ function addDeployKeyHint(error: unknown, { deployKey }: GitAccess): unknown {
  * so that all nodes run the same image when the base's tag moves.
  */
 export async function pushPlaceholder(
-  { castle, home, signal }: Pick<CastleRun, "castle" | "home" | "signal">,
+  { castle, home, signal }: Pick<PlatformRun, "castle" | "home" | "signal">,
   { provideBase, ...content }: PlatformInputs["placeholder"],
   registry: RegistryClient,
 ): Promise<void> {

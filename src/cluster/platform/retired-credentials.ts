@@ -7,11 +7,11 @@ import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { SOPS_SECRET } from "../../manifests/platform/flux-sync.ts";
 import { SOPS_KEY } from "../../clients/secrets/sops.ts";
 import { sha256 } from "../../support/sha256.ts";
-import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { GIT_SECRET, type GitAccess, readGitAccess } from "./gitops/git-access.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { repositoryFromSpec } from "../infrastructure/infrastructure.ts";
 import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
+import type { PlatformRun } from "./platform-run.ts";
 
 /** On Flux's Secrets: the fingerprints of the credentials that a rotation has replaced, separated by commas. */
 export const RETIRED_ANNOTATION = "castle.dev/retired";
@@ -38,7 +38,7 @@ export function getGitCredential(login: Readonly<Record<string, string>> | undef
  * @throws CastleError secrets/outdated
  */
 export async function assertNotRetired(
-  { castle, store, signal }: Pick<CastleRun, "castle" | "store" | "signal">,
+  { castle, store, signal }: Pick<PlatformRun, "castle" | "store" | "signal">,
   api: KubernetesApi,
   { secret: login }: Pick<GitAccess, "secret">,
 ): Promise<void> {
@@ -71,7 +71,7 @@ export async function assertNotRetired(
 const ANSWER_TIMEOUT_MS = 2_000;
 
 /** `assertNotRetired` before a change. */
-export async function assertFluxCredentialsCurrent(run: CastleRun): Promise<void> {
+export async function assertFluxCredentialsCurrent(run: PlatformRun): Promise<void> {
   const { gitops } = run.castle;
   if (gitops === undefined || run.platform === undefined) return;
   const provided = { token: run.platform.gitToken, readToken: run.platform.gitReadToken };

@@ -1,3 +1,4 @@
+import type { ChangeFlags } from "../../cluster/change/change.ts";
 import { withKubernetesApi } from "../../cluster/context/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
@@ -12,7 +13,6 @@ import { findImagePort, type Image } from "./image.ts";
 import { appsFolder, appsFolderEntry, hasAppsFolder } from "../../manifests/platform/app-names.ts";
 import { createAgreement } from "../../cluster/change/agreement.ts";
 import { recordRun } from "../../cluster/change/record-run.ts";
-import type { ChangeFlags } from "../../cluster/change/run-change.ts";
 import { checkSecrets } from "../../cluster/context/current-secrets.ts";
 
 /**

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
+import type { ChangeRun } from "../../cluster/change/change.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { AssessedGhost } from "./classify/ghost.ts";
 import { findSilentNodes, findNonVoters } from "./classify/non-voters.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes, listWipes, type Effect } from "../../cluster/infrastructure/effects.ts";
 import { withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import { assertNoExtraDisks } from "../../cluster/infrastructure/data-disks.ts";
@@ -43,7 +43,7 @@ const ELECTION_TIMEOUT_MS = 10_000;
 const ATTEMPTS = 2;
 
 /** A repair may uncover further ghosts; `cureGhosts` adds their effects to the plan before it acts on them. */
-export async function planCure(run: CastleRun, { ghosts }: GhostScan): Promise<ChangePlan> {
+export async function planCure(run: ChangeRun, { ghosts }: GhostScan): Promise<ChangePlan> {
   const ledger = await readLedger(run.home);
   const unfinished = findInterrupted(ledger, run.castle);
   const resumed =
@@ -60,7 +60,7 @@ export async function planCure(run: CastleRun, { ghosts }: GhostScan): Promise<C
   };
 }
 
-function listCureEffects(run: CastleRun, { cures }: AssessedGhost): readonly Effect[] {
+function listCureEffects(run: ChangeRun, { cures }: AssessedGhost): readonly Effect[] {
   return cures.flatMap((cure) =>
     cure.kind === "wipe-etcd" || cure.kind === "reprovision"
       ? listRenewal(getNode(run, cure.node), cure.kind === "reprovision")
@@ -75,7 +75,7 @@ function listRenewal(node: CastleNode, isRecreated: boolean): readonly Effect[] 
 }
 
 /** @throws CastleError lifecycle/quorum, infra/extra-disks */
-export async function assertCurePossible(run: CastleRun, scan: GhostScan): Promise<void> {
+export async function assertCurePossible(run: ChangeRun, scan: GhostScan): Promise<void> {
   if (scan.quorum.state === "lost") assertLeader(scan);
   for (const cure of scan.ghosts.flatMap(({ curable, cures }) => (curable ? cures : [])))
     if (cure.kind === "reprovision") await assertNoExtraDisks(run, getNode(run, cure.node));
@@ -86,7 +86,7 @@ export async function assertCurePossible(run: CastleRun, scan: GhostScan): Promi
  * An interrupted cure needs no record of its own: the next run finds what is left by scanning.
  * @throws CastleError lifecycle/quorum with the quorum counts if only refused cures are left; lifecycle/unfinished
  */
-export async function cureGhosts(run: CastleRun, sources: ReportSources): Promise<GhostCure> {
+export async function cureGhosts(run: ChangeRun, sources: ReportSources): Promise<GhostCure> {
   return withClusterAccess(run, async (access) => {
     const attempts = new Map<string, number>();
     const cured = new Map<string, CuredGhost>();

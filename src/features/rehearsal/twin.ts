@@ -2,6 +2,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
 import type { BackupStorage } from "../../cluster/backup/files/storage/storage.ts";
+import type { OpenedRun } from "../../cluster/change/change-castle.ts";
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
 import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { assertRoot } from "../../cluster/context/lab.ts";
@@ -17,7 +18,6 @@ import { assertBootable, assertRunsCilium } from "../../lab/host-kernel.ts";
 import { assertPrivileged } from "../../lab/privileges.ts";
 import { sharedFolder } from "../../lab/machine/names.ts";
 import { parseHistory } from "../../cluster/backup/read-etcd.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { up } from "../up/up.ts";
@@ -85,7 +85,7 @@ export interface TwinPlan extends Pick<TwinRequest, "isUpgrade" | "isDataOptiona
 
 /** A lab with the images and the volumes' data, whose nodes are not created yet. */
 export interface Twin {
-  readonly run: CastleRun;
+  readonly run: OpenedRun;
   readonly context: CastleContext;
   /** The backup's snapshot, with the twin's volumes. */
   readonly snapshot: Buffer;
@@ -246,7 +246,7 @@ async function fillVolumes(
 }
 
 /** Ends with the signal. The API is down at times, for example during an upgrade. */
-async function keepBinding({ report }: CastleRun, storage: TwinStorage): Promise<void> {
+async function keepBinding({ report }: OpenedRun, storage: TwinStorage): Promise<void> {
   const { signal } = storage;
   const bind = () => bindNewClaims(storage).then(() => undefined, ignoreFailure);
   await tryPoll(bind, { interval: BIND_INTERVAL_MS, timeout: Infinity, signal }).catch((error: unknown) => {
@@ -255,7 +255,7 @@ async function keepBinding({ report }: CastleRun, storage: TwinStorage): Promise
 }
 
 /** Where the cluster's nodes pull from: a lab serves its own, loaded and public images as a mirror. */
-async function chooseSource(context: CastleContext, twin: CastleRun): Promise<OpenRegistry> {
+async function chooseSource(context: CastleContext, twin: OpenedRun): Promise<OpenRegistry> {
   const { castle, env: environment, signal } = context;
   if (!hasLabServices(castle)) return async (image) => openRegistry(image, { environment });
   const running = await findInfrastructure(context);

@@ -11,9 +11,9 @@ import {
   markRestoreProgress,
   readInterruptedRestore,
 } from "../../cluster/infrastructure/ledger/unfinished.ts";
+import type { UpRun } from "../up/up-run.ts";
 import { up } from "../up/up.ts";
 import { openVolumeRepository } from "../../cluster/backup/recovery/open-repository.ts";
-import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { listClaimsOf } from "../../cluster/backup/volumes/claims/copies.ts";
 import { editSnapshot, pauseWorkloads } from "../../cluster/backup/volumes/paused-workloads.ts";
@@ -30,7 +30,7 @@ import type { SurveyedNode } from "./survey-nodes.ts";
  * over, so that no half-restored etcd is used. Until etcd and the disks have their data, a marker in the secret store
  * keeps `castle up` from starting empty.
  */
-export async function applyRestore(run: RecoveryRun, source: RestoreSource, plan: RestorePlan) {
+export async function applyRestore(run: UpRun, source: RestoreSource, plan: RestorePlan) {
   const { report, store } = run;
   const {
     contents: { secrets },

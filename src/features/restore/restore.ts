@@ -1,8 +1,9 @@
+import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { isolateRestoredLab } from "../../cluster/context/lab-uplink.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { type ChangeFlags, runChange } from "../../cluster/change/run-change.ts";
+import type { Confirm } from "../../cluster/infrastructure/castle-run.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { applyRestore } from "./apply.ts";
 import { checkBackup } from "./check-backup.ts";
 import { checkRestoredCastle } from "./check-health.ts";
@@ -26,7 +27,7 @@ export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">,
   readonly overwrite: boolean;
   readonly allowOld: boolean;
   readonly installTools: boolean;
-  readonly confirmErase: CastleRun["confirmErase"];
+  readonly confirmErase: Confirm;
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { ChangeFlags } from "../../cluster/change/change.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { authorityRotations } from "./ca/rotation.ts";
 import { ageIdentityRotation } from "./age-identity.ts";
@@ -9,7 +10,7 @@ import { volumeBackupKeyRotation } from "./volume-backup-key.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.ts";
-import { type ChangeFlags, runChange } from "../../cluster/change/run-change.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { assertDurable, createRotationStore, type KeyLossFlags } from "./durable.ts";
 import { readServerVersion } from "../../clients/kubernetes/model/read.ts";
 import { withApi } from "./progress.ts";

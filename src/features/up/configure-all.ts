@@ -1,6 +1,5 @@
 import { runStep } from "../../support/journal/step.ts";
 import type { CastleNode, Role } from "../../spec/castle.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { MachineStartup } from "../../cluster/infrastructure/machine-startup.ts";
 import { updateEmptyMachine } from "../../cluster/infrastructure/machines.ts";
 import { markIfAbsent, omitAbsent } from "../../cluster/infrastructure/physical/absent-nodes.ts";
@@ -13,11 +12,12 @@ import { JoinQueue } from "./join-queue.ts";
 import { assertClusterMatches } from "../../cluster/node/preconditions.ts";
 import { rollChanges, type RollResult } from "./rolling-update.ts";
 import { type OpenIdentity, saveKubeconfig } from "./talos-phases.ts";
+import type { UpRun } from "./up-run.ts";
 
 /** Configures new nodes and updates the others, before anything waits for health. */
 export class NodeConfiguration {
   readonly found: FoundControlPlanes;
-  readonly #run: CastleRun;
+  readonly #run: UpRun;
   readonly #startup: MachineStartup;
   readonly #machines: Promise<unknown>;
   /** Undefined until all machines exist. */
@@ -26,7 +26,7 @@ export class NodeConfiguration {
   #confirmed: Promise<void> | undefined;
 
   /** @param machines resolves once all machines exist. Each node is configured as soon as its own machine runs. */
-  constructor(run: CastleRun, startup: MachineStartup, machines: Promise<(node: string) => boolean>) {
+  constructor(run: UpRun, startup: MachineStartup, machines: Promise<(node: string) => boolean>) {
     this.found = new FoundControlPlanes(run.castle);
     this.#run = run;
     this.#startup = startup;

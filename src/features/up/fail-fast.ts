@@ -1,10 +1,10 @@
 import { interruptible } from "../../support/interruptible.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import type { UpRun } from "./up-run.ts";
 
 /** A run whose parts fail together: the first failure cancels the others, which would otherwise wait in vain. */
 export interface FailFastRun {
   /** The run with a signal that also fires when one of its parts fails. */
-  readonly run: CastleRun;
+  readonly run: UpRun;
   /** Starts a part once those that it needs have ended, with their results. */
   readonly after: <const Needs extends readonly unknown[], T>(
     needs: Needs,
@@ -14,7 +14,7 @@ export interface FailFastRun {
   readonly all: (...work: readonly Promise<unknown>[]) => Promise<void>;
 }
 
-export function failFast(original: CastleRun): FailFastRun {
+export function failFast(original: UpRun): FailFastRun {
   const failed = new AbortController();
   const signal = AbortSignal.any([original.signal, failed.signal]);
   // A lab's platform waits for programs that may compile for many more minutes.

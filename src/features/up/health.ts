@@ -2,7 +2,6 @@ import type { StepResult } from "../../support/journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { type MachineState, ignoreStaticPods, machineState } from "../../clients/talos/stage.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { type CheckResult, judgeHealth, splitByApplication } from "../doctor/health.ts";
@@ -12,6 +11,7 @@ import { type ExaminationSources, examineCastle } from "../doctor/examine-castle
 import { waitForChecks } from "../../cluster/node/node-health.ts";
 import { hasExternalIngress } from "../../manifests/platform/pool.ts";
 import { NO_ADDRESS } from "../doctor/checks/load-balancers.ts";
+import type { UpRun } from "./up-run.ts";
 
 /**
  * Waits until every node is healthy and stays so: its machine is ready, and on a control plane the API responds on the
@@ -19,7 +19,7 @@ import { NO_ADDRESS } from "../doctor/checks/load-balancers.ts";
  * @param stablePeriod milliseconds for which all nodes must be healthy continuously
  */
 export async function waitForHealthyNodes(
-  run: CastleRun,
+  run: UpRun,
   clients: NodeClients,
   stablePeriod: number,
 ): Promise<void> {
@@ -29,7 +29,7 @@ export async function waitForHealthyNodes(
 
 /** @throws CastleError talos/… if it does not respond */
 async function readMachine(
-  { signal }: Pick<CastleRun, "signal">,
+  { signal }: Pick<UpRun, "signal">,
   clients: NodeClients,
   node: CastleNode,
 ): Promise<MachineState> {
@@ -76,8 +76,8 @@ const UNREADY_INTERVAL_MS = 5_000;
  * because the cluster is up.
  */
 export async function waitUntilHealthy(
-  run: Pick<CastleRun, "report">,
-  all: ExaminationSources & Pick<CastleRun, "absentNodes">,
+  run: Pick<UpRun, "report">,
+  all: ExaminationSources & Pick<UpRun, "absentNodes">,
   { awaitsWorkloads = false } = {},
 ): Promise<StepResult> {
   const sources = omitAbsent(all);

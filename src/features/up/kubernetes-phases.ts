@@ -3,7 +3,6 @@ import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { describeApiAddress } from "../../spec/control-planes.ts";
 import type { Secret } from "../../support/secret.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { unmarkMaintenance } from "../../cluster/node/drain/cordon.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { markCompleted } from "../../cluster/infrastructure/ledger/unfinished.ts";
@@ -26,6 +25,7 @@ import { installBootstrapList } from "../../cluster/platform/pod-network/bootstr
 import { hasBootstrap, raisePodNetwork } from "./pod-network/raise.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
 import { saveKubeconfig, type TalosCluster } from "./talos-phases.ts";
+import type { UpRun } from "./up-run.ts";
 
 /* The phases of `up` from the Kubernetes API on. `up.ts` has their order. */
 
@@ -39,7 +39,7 @@ interface OpenCluster extends TalosCluster {
   readonly nodeWait: AbortController;
 }
 
-export async function openAccess(run: CastleRun, cluster: TalosCluster): Promise<OpenCluster> {
+export async function openAccess(run: UpRun, cluster: TalosCluster): Promise<OpenCluster> {
   const kubeconfig = await saveKubeconfig(run, cluster.clients);
   const api = new KubernetesApi(kubeconfig);
   const nodeWait = new AbortController();
@@ -49,7 +49,7 @@ export async function openAccess(run: CastleRun, cluster: TalosCluster): Promise
 
 /** @returns the time at which the API responded */
 export async function raiseApi(
-  run: CastleRun,
+  run: UpRun,
   { api, clients, isEmpty }: OpenCluster,
   elapsed: () => number,
 ): Promise<number> {
@@ -65,7 +65,7 @@ export async function raiseApi(
 }
 
 /** Clears what a failed or interrupted run has left: cordons, and pods that wait to pull their image again. */
-async function resumeCluster(run: CastleRun, api: KubernetesApi): Promise<void> {
+async function resumeCluster(run: UpRun, api: KubernetesApi): Promise<void> {
   // A backup may have been created during a maintenance.
   await withApiRetry(run, () => unmarkMaintenance(api, run.signal));
   await uncordonLeftovers(run);
@@ -75,7 +75,7 @@ async function resumeCluster(run: CastleRun, api: KubernetesApi): Promise<void> 
 }
 
 /** Waits until all nodes are Ready and have a pod network, and restarts kubelets that would delay that. */
-export function raiseNodes(run: CastleRun, cluster: OpenCluster): Promise<unknown> {
+export function raiseNodes(run: UpRun, cluster: OpenCluster): Promise<unknown> {
   const { api, clients, admission, nodeWait } = cluster;
   const until = AbortSignal.any([run.signal, nodeWait.signal]);
   const kubeletFixes = [
@@ -110,7 +110,7 @@ export function raiseNodes(run: CastleRun, cluster: OpenCluster): Promise<unknow
  * @param prepared may refuse an entry that installs a second Flux
  */
 export async function raiseBootstrap(
-  run: CastleRun,
+  run: UpRun,
   cluster: OpenCluster,
   { nodes, prepared }: Readonly<Record<"nodes" | "prepared", Promise<unknown> | undefined>>,
 ): Promise<void> {
@@ -129,7 +129,7 @@ export async function raiseBootstrap(
  * @param configured in a lab the nodes get the processors first; a running Flux gets no commit while nodes restart
  */
 export function startPreparation(
-  run: CastleRun,
+  run: UpRun,
   configured: Promise<unknown>,
 ): Promise<PreparedPlatform> | undefined {
   const { platform, infrastructure, report } = run;
@@ -151,10 +151,7 @@ export function startPreparation(
 }
 
 /** Waits for health, records the completed run, and reviews the workloads. */
-export async function finishCluster(
-  run: CastleRun,
-  { api, clients, kubeconfig }: OpenCluster,
-): Promise<void> {
+export async function finishCluster(run: UpRun, { api, clients, kubeconfig }: OpenCluster): Promise<void> {
   const { castle, isRestore = false } = run;
   // A restore has its own wait, which tolerates workloads that cannot start.
   if (!isRestore)
@@ -171,7 +168,7 @@ export async function finishCluster(
 }
 
 /** A lab creates its certificate authority with the platform, after this run has read the lab's state. */
-async function withRoots({ infrastructure, platform }: CastleRun): Promise<CastleRun["infrastructure"]> {
+async function withRoots({ infrastructure, platform }: UpRun): Promise<UpRun["infrastructure"]> {
   const roots = platform === undefined ? undefined : (await infrastructure.platform()).acme?.roots;
   return roots === undefined ? infrastructure : { ...infrastructure, roots };
 }

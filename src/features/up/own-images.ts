@@ -1,7 +1,7 @@
 import { parseImageReference } from "../../clients/registry/image-reference.ts";
 import { pushImage } from "../../clients/registry/image-push.ts";
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
-import type { OwnImages, CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import type { OwnImages, PlatformRun } from "../../cluster/platform/platform-run.ts";
 import { runStep } from "../../support/journal/step.ts";
 
 /**
@@ -23,7 +23,7 @@ export async function pushOwnImages({ registry, layouts }: OwnImages): Promise<{
 }
 
 /** Runs before the nodes start, because they pull these images. */
-export async function pushImages({ castle, ownImages, report }: CastleRun): Promise<void> {
+export async function pushImages({ castle, ownImages, report }: PlatformRun): Promise<void> {
   if (ownImages === undefined || ownImages.layouts.size === 0) return;
   const step = { id: "own-images", title: `castle's own images in ${castle.registry}` };
   await runStep(report, step, () => pushOwnImages(ownImages));

@@ -1,3 +1,4 @@
+import type { PlatformRun } from "../../cluster/platform/platform-run.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { machineAddress } from "../../clients/machines/address.ts";
 import {
@@ -16,7 +17,6 @@ import { renderConfigs } from "../../clients/talos/config.ts";
 import { queryOwnershipWithRetry, queryOwnership } from "../../clients/talos/node-ownership.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import type { ScheduleChange } from "../../cluster/backup/volumes/schedule/status.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { queryRunningCluster } from "../../cluster/infrastructure/cluster-access.ts";
 import {
   explainUnlisted,
@@ -85,7 +85,7 @@ export interface CastlePlan extends MachinePlan {
 }
 
 /** The changes that `up` would make. Queries the hypervisor and the nodes, and changes neither. */
-export async function planCastle(run: CastleRun): Promise<CastlePlan> {
+export async function planCastle(run: PlatformRun): Promise<CastlePlan> {
   const maintenance = await findMaintenance(run);
   if (maintenance.size > 0) {
     const { message, hint } = explainMaintenance(maintenance, "up");
@@ -104,7 +104,7 @@ export async function planCastle(run: CastleRun): Promise<CastlePlan> {
   return { ...plan, ...network, bootstrap, ...(platform && { platform }), backupSchedule };
 }
 
-async function planList(run: CastleRun, { nodes }: CastlePlan): Promise<readonly string[]> {
+async function planList(run: PlatformRun, { nodes }: CastlePlan): Promise<readonly string[]> {
   const { bootstrap } = run.castle;
   if (bootstrap === undefined || nodes.length === 0) return [];
   if (nodes.every(({ change }) => change === "configure")) return describeEntries(bootstrap);
@@ -112,7 +112,7 @@ async function planList(run: CastleRun, { nodes }: CastlePlan): Promise<readonly
   return describeEntries(plan?.due ?? []);
 }
 
-async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Promise<Partial<CastlePlan>> {
+async function planPodNetwork(run: PlatformRun, { nodes, faults }: CastlePlan): Promise<Partial<CastlePlan>> {
   const { castle } = run;
   if (nodes.length === 0) return {};
   const podNetwork = describeNetworkPlan(castle);
@@ -126,7 +126,7 @@ async function planPodNetwork(run: CastleRun, { nodes, faults }: CastlePlan): Pr
   return due === undefined ? {} : { podNetwork: describeNetworkPlan(castle, due) };
 }
 
-async function planMachinesAndNodes(run: CastleRun): Promise<CastlePlan> {
+async function planMachinesAndNodes(run: PlatformRun): Promise<CastlePlan> {
   const { castle } = run;
   const unlisted = (await findUnlistedMachines(run).catch(ignoreFailure)) ?? [];
   // Any further comparison could mistake one node for another.
@@ -202,7 +202,7 @@ function planConfigure({ name }: CastleNode): NodePlan {
 
 /** @param timeout milliseconds for which a node that does not respond is queried again */
 export async function planNodes(
-  run: CastleRun,
+  run: PlatformRun,
   isNew: (node: CastleNode) => boolean,
   timeout = SILENCE_TIMEOUT_MS,
 ): Promise<readonly ExaminedNode[]> {
@@ -235,7 +235,7 @@ export async function planNodes(
 }
 
 async function planNode(
-  run: CastleRun,
+  run: PlatformRun,
   clients: NodeClients,
   node: CastleNode,
   { wanted, timeout }: { readonly wanted: Secret; readonly timeout: number },

@@ -1,3 +1,4 @@
+import type { ChangeRun } from "../../cluster/change/change.ts";
 import { runStep } from "../../support/journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { CastleConfigs } from "../../clients/talos/config.ts";
@@ -17,6 +18,7 @@ import {
 const QUIET_PERIOD_MS = 30_000;
 
 export interface RollContext extends ChangeContext {
+  readonly run: ChangeRun;
   readonly configs: CastleConfigs["nodes"];
   /** Milliseconds; 30 000 by default. */
   readonly quietPeriod?: number;

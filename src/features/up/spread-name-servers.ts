@@ -6,9 +6,9 @@ import { DaemonSets, Deployments } from "../../clients/kubernetes/model/workload
 import { COREDNS, isConnected, listReadyNodes } from "../../clients/kubernetes/pod-network.ts";
 import { listAdopted } from "../../spec/adoption.ts";
 import { tryPoll } from "../../support/poll.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { isUntainted } from "../../spec/workload-nodes.ts";
 import { omitAbsent } from "../../cluster/infrastructure/physical/absent-nodes.ts";
+import type { UpRun } from "./up-run.ts";
 
 const FLANNEL = { namespace: "kube-system", name: "kube-flannel" };
 const PROBE_PERIOD_SECONDS = 2;
@@ -25,7 +25,7 @@ const TIMEOUT_MS = 120_000;
  * @param nodesReady ends the wait if the cluster's patches have disabled CoreDNS or flannel
  */
 export async function spreadNameServers(
-  run: Pick<CastleRun, "absentNodes" | "castle" | "signal">,
+  run: Pick<UpRun, "absentNodes" | "castle" | "signal">,
   api: KubernetesApi,
   nodesReady: Promise<unknown>,
 ): Promise<void> {

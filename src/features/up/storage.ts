@@ -40,11 +40,11 @@ import {
   PROVISIONER_NAME,
 } from "../../cluster/volumes/storage-class.ts";
 import { requireAgreement } from "../../cluster/infrastructure/agreement.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
+import type { UpRun } from "./up-run.ts";
 
 type StorageRun = Pick<
-  CastleRun,
+  UpRun,
   | "castle"
   | "confirm"
   | "listBackedUpVolumes"

@@ -4,7 +4,6 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import {
   lanTalosconfig,
   localKubeconfig,
@@ -24,6 +23,7 @@ import { type CastleIdentity, ensureIdentity } from "../../cluster/node/identity
 import { fetchKubeconfig } from "./kubernetes.ts";
 import { restartSurvivors } from "../../cluster/node/lost-etcd.ts";
 import { assertClusterMatches } from "../../cluster/node/preconditions.ts";
+import type { UpRun } from "./up-run.ts";
 
 /* The phases of `up` until etcd runs. `up.ts` has their order. */
 
@@ -33,7 +33,7 @@ export interface OpenIdentity extends CastleIdentity {
   readonly isChecked: boolean;
 }
 
-export function openIdentity(run: CastleRun): Promise<OpenIdentity> {
+export function openIdentity(run: UpRun): Promise<OpenIdentity> {
   return runStep(run.report, { id: "identity", title: "Secrets and machine configurations" }, async () => {
     // Configurations are used only after both succeed, so that none is applied with another version.
     const [identity, isChecked] = await Promise.all([
@@ -47,7 +47,7 @@ export function openIdentity(run: CastleRun): Promise<OpenIdentity> {
 
 /** @returns whether this run has created a node's machine */
 export async function raiseMachines(
-  run: CastleRun,
+  run: UpRun,
   secrets: Promise<unknown>,
   startup: MachineStartup,
 ): Promise<(node: string) => boolean> {
@@ -69,7 +69,7 @@ type Bootstrap = Awaited<ReturnType<typeof bootstrapOnce>>;
 
 /** If all control planes are new, etcd is bootstrapped as soon as the first one is configured. */
 export async function bootstrapEarly(
-  run: CastleRun,
+  run: UpRun,
   clients: NodeClients,
   found: FoundControlPlanes,
   configured: Promise<unknown>,
@@ -92,7 +92,7 @@ export interface TalosCluster {
 
 /** @param added the nodes that got their first configuration */
 export async function joinCluster(
-  run: CastleRun,
+  run: UpRun,
   clients: NodeClients,
   bootstrap: Bootstrap,
   added: readonly CastleNode[],
@@ -102,14 +102,14 @@ export async function joinCluster(
   return { clients, isEmpty };
 }
 
-export function promoteVoters(run: CastleRun, { clients }: TalosCluster): Promise<unknown> {
+export function promoteVoters(run: UpRun, { clients }: TalosCluster): Promise<unknown> {
   return runStep(run.report, { id: "etcd", title: "etcd: all control planes are voters" }, () =>
     waitForVoters(run, clients, new EtcdRevival(run, clients)),
   );
 }
 
 /** Writes the talosconfig for this machine to the cluster's home, and the one with the nodes' addresses to the store. */
-export async function saveTalosconfig(run: CastleRun, identity: CastleIdentity): Promise<void> {
+export async function saveTalosconfig(run: UpRun, identity: CastleIdentity): Promise<void> {
   const { castle, home, infrastructure } = run;
   const { talosconfig } = identity.configs;
   await writeFileAtomic(
@@ -120,7 +120,7 @@ export async function saveTalosconfig(run: CastleRun, identity: CastleIdentity):
 }
 
 /** @returns the kubeconfig for this machine */
-export async function saveKubeconfig(run: CastleRun, clients: NodeClients): Promise<Secret> {
+export async function saveKubeconfig(run: UpRun, clients: NodeClients): Promise<Secret> {
   const lan = await fetchKubeconfig(run, clients);
   const here = await localKubeconfig(run, lan);
   await writeFileAtomic(run.home.kubeconfig, here.reveal());

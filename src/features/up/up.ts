@@ -8,7 +8,6 @@ import { MachineStartup } from "../../cluster/infrastructure/machine-startup.ts"
 import { installPlatform, type PlatformResult } from "../../cluster/platform/install-platform.ts";
 import { omitMissingImages } from "../../cluster/platform/missing-images.ts";
 import { recoverClaims } from "../../cluster/backup/recovery/recover-claims.ts";
-import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
 import { NodeConfiguration } from "./configure-all.ts";
 import { failFast } from "./fail-fast.ts";
 import {
@@ -32,6 +31,7 @@ import {
   raiseMachines,
   saveTalosconfig,
 } from "./talos-phases.ts";
+import type { UpRun } from "./up-run.ts";
 import { watchConsoles } from "./watch-consoles.ts";
 
 /** Milliseconds from the start of `up` to each milestone. */
@@ -50,12 +50,12 @@ export interface UpResult {
  * Creates the cluster, or updates a running one to its spec. Every step checks first and does only what is missing, so
  * that the next run resumes an interrupted one.
  */
-export function up(run: RecoveryRun): Promise<UpResult> {
+export function up(run: UpRun): Promise<UpResult> {
   return watchConsoles(run, raise);
 }
 
 /** Each phase starts once those in its list have ended. The others run in parallel, and the first failure ends all. */
-async function raise(original: RecoveryRun): Promise<UpResult> {
+async function raise(original: UpRun): Promise<UpResult> {
   const start = performance.now();
   const elapsed = () => Math.round(performance.now() - start);
   const { run, after, all } = failFast(await omitMissingImages(await resolveReplaced(original)));

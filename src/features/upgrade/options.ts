@@ -1,7 +1,7 @@
+import type { ChangeRun } from "../../cluster/change/change.ts";
 import type { CheckResult } from "../doctor/health.ts";
 import type { Versions } from "../../spec/versions.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import type { SpecSource } from "../../cluster/node/spec-edit.ts";
 import type { BuildSystem } from "./lab-installer.ts";
@@ -22,29 +22,29 @@ export interface UpgradeOptions {
 
 export interface BackupTools {
   /** Takes a backup with the versions of `run.castle`. Called before anything is changed. */
-  readonly take: (run: CastleRun) => Promise<{ detail: string }>;
+  readonly take: (run: ChangeRun) => Promise<{ detail: string }>;
   /** Why that backup is not verified; undefined: it is. */
   readonly explainUnverified: () => Promise<string | undefined>;
   /** Verifies that backup as far as this machine can. @throws CastleError lifecycle/upgrade-blocked if it differs */
-  readonly verify: (run: CastleRun) => Promise<{ detail: string }>;
+  readonly verify: (run: ChangeRun) => Promise<{ detail: string }>;
 }
 
 /** What an upgrade needs besides the cluster itself. */
 export interface UpgradeTools {
   /** Undefined: the cluster is deleted afterward, and needs none. */
   readonly backups: BackupTools | undefined;
-  readonly findFailingChecks: (run: CastleRun, clients: NodeClients) => Promise<readonly CheckResult[]>;
-  readonly renderImages: (run: CastleRun, kubernetes: string) => Promise<NodeImages>;
-  readonly renderInstallers: (run: CastleRun, talos: string) => Promise<ReadonlyMap<string, string>>;
+  readonly findFailingChecks: (run: ChangeRun, clients: NodeClients) => Promise<readonly CheckResult[]>;
+  readonly renderImages: (run: ChangeRun, kubernetes: string) => Promise<NodeImages>;
+  readonly renderInstallers: (run: ChangeRun, talos: string) => Promise<ReadonlyMap<string, string>>;
   /** Registers the extensions from castle.yaml with the Image Factory, which builds only registered schematics. */
-  readonly registerExtensions: (run: CastleRun) => Promise<void>;
+  readonly registerExtensions: (run: ChangeRun) => Promise<void>;
   /** Gives the hypervisor the Talos image of the run's cluster, for new machines. */
-  readonly updateImage: (run: CastleRun) => Promise<unknown>;
+  readonly updateImage: (run: ChangeRun) => Promise<unknown>;
   /** Recreates a node's machine like `castle replace`, with the versions of `run.castle`. */
-  readonly replaceNode: (run: CastleRun, node: CastleNode) => Promise<unknown>;
+  readonly replaceNode: (run: ChangeRun, node: CastleNode) => Promise<unknown>;
   /** Adds or removes the guest agent's device with a drained restart, as `castle up` does. */
   readonly syncGuestAgent: (
-    run: CastleRun,
+    run: ChangeRun,
     clients: NodeClients,
     node: CastleNode,
     force?: boolean,

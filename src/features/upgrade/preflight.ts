@@ -1,3 +1,4 @@
+import type { DrainingRun } from "../../cluster/node/drain/draining-run.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import type { CheckResult } from "../doctor/health.ts";
 import { assessStep } from "../../cluster/infrastructure/quorum/plan.ts";
@@ -10,7 +11,6 @@ import { ignoresKernelArgs } from "../../clients/talos/config-text.ts";
 import { readDiskSpace } from "../../clients/talos/free-space.ts";
 import { hasSecureBoot } from "../../clients/talos/extensions.ts";
 import { listMovers } from "../../cluster/volumes/mover.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { type ClusterAccess, requireApi } from "../../cluster/infrastructure/cluster-access.ts";
 import { findMember, readEtcdMembership } from "../../cluster/infrastructure/etcd/membership.ts";
 import { findBarePods } from "./bare-pods.ts";
@@ -46,7 +46,7 @@ interface Preflight {
  * @throws CastleError if the cluster does not respond
  */
 export async function findObstacles(
-  run: CastleRun,
+  run: DrainingRun,
   access: Access,
   { steps, surge, failing }: Preflight,
 ): Promise<readonly Finding[]> {
@@ -68,7 +68,7 @@ export async function findObstacles(
 
 /** Each control plane restarts, so etcd must keep quorum without any one of them. */
 async function findQuorumProblems(
-  run: CastleRun,
+  run: DrainingRun,
   { clients }: Access,
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
@@ -92,7 +92,7 @@ async function findQuorumProblems(
   });
 }
 
-async function findFullDisks(run: CastleRun, { clients }: Access): Promise<readonly Finding[]> {
+async function findFullDisks(run: DrainingRun, { clients }: Access): Promise<readonly Finding[]> {
   const { castle, signal } = run;
   const found = await Promise.all(
     castle.nodes.map(async (node): Promise<readonly Finding[]> => {
@@ -113,7 +113,7 @@ async function findFullDisks(run: CastleRun, { clients }: Access): Promise<reado
 
 /** The nodes' settings must fit every step, and castle.yaml must stay valid with the last one. */
 async function findRemovedSettings(
-  { castle, signal }: CastleRun,
+  { castle, signal }: DrainingRun,
   { clients }: Access,
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
@@ -128,7 +128,7 @@ async function findRemovedSettings(
 
 /** The upgrade calls of Talos 1.13 and newer write the boot loader of an older configuration without these. */
 async function findIgnoredKernelArgs(
-  { castle, signal }: CastleRun,
+  { castle, signal }: DrainingRun,
   { clients }: Access,
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
@@ -149,7 +149,7 @@ async function findIgnoredKernelArgs(
 
 /** The firmware would refuse an installer's unsigned kernel, and the TPM would not release its keys. */
 async function findSecureBootChanges(
-  { castle, signal }: CastleRun,
+  { castle, signal }: DrainingRun,
   { clients }: Access,
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
@@ -169,7 +169,7 @@ async function findSecureBootChanges(
 }
 
 async function findDrainProblems(
-  { castle, signal, ignoredBudgets: ignored = [] }: CastleRun,
+  { castle, signal, ignoredBudgets: ignored = [] }: DrainingRun,
   access: Access,
   { steps, surge }: Omit<Preflight, "failing">,
 ): Promise<readonly Finding[]> {
@@ -195,7 +195,7 @@ export function blockedError(obstacles: readonly Finding[]): CastleError {
 
 /** The backup before the first step needs every data disk. */
 export async function findUnreachableDisks(
-  { castle, signal }: CastleRun,
+  { castle, signal }: DrainingRun,
   { api }: Access,
 ): Promise<readonly Finding[]> {
   const nodes = listStorageNodes(castle);

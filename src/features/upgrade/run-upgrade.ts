@@ -1,10 +1,11 @@
+import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { assertLabVersions } from "../../cluster/context/lab.ts";
 import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { getLab } from "../../spec/lab.ts";
 import { withVersions } from "../../spec/versions.ts";
-import { type ChangeFlags, runChange } from "../../cluster/change/run-change.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 import { type BackupSummary, createBackupTools } from "./backup.ts";
 import type { UpgradeOptions } from "./options.ts";
 import type { UpgradePlan } from "./plan.ts";

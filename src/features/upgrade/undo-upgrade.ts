@@ -1,3 +1,4 @@
+import type { ChangeRun } from "../../cluster/change/change.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { nodeSchematicId, normalizeSchematic } from "../../clients/talos/schematic.ts";
 import { runStep } from "../../support/journal/step.ts";
@@ -6,7 +7,6 @@ import { runsKubernetes } from "../../spec/versions.ts";
 import { runsGuestAgent } from "../../clients/talos/guest-agent.ts";
 import { selectImageArgs } from "../../clients/talos/install-config.ts";
 import { ignoreLostAnswer } from "../../clients/talos/upgrade.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import {
   type ClusterAccess,
   requireApi,
@@ -55,7 +55,7 @@ export interface UndoneNode {
  * @throws CastleError lifecycle/upgrade-order if there is nothing to roll back to
  */
 async function listUndoneNodes(
-  run: Pick<CastleRun, "castle" | "signal">,
+  run: Pick<ChangeRun, "castle" | "signal">,
   access: Pick<ClusterAccess, "clients" | "api">,
 ): Promise<readonly UndoneNode[]> {
   const { castle, signal } = run;
@@ -103,7 +103,7 @@ export interface UndoReview extends ChangePlan {
 }
 
 /** Changes nothing. @throws CastleError lifecycle/upgrade-order, lifecycle/unfinished */
-export async function reviewUndo(run: CastleRun): Promise<UndoReview> {
+export async function reviewUndo(run: ChangeRun): Promise<UndoReview> {
   // Before the nodes are read, because another operation may have left one half removed.
   await assertNothingUnfinished(run);
   return withClusterAccess(run, async (access) => {
@@ -132,7 +132,7 @@ function ignoreUntilRepaired(error: unknown): undefined {
   });
 }
 
-async function checkUndo(run: CastleRun, access: ClusterAccess): Promise<UndoReview> {
+async function checkUndo(run: ChangeRun, access: ClusterAccess): Promise<UndoReview> {
   const nodes = await listUndoneNodes(run, access);
   const etcd = await planEtcdDowngrade(run, access.clients, nodes);
   const tuppr = await findTupprUpgrades(requireApi(run.castle.name, access.api), run.signal);
@@ -173,7 +173,7 @@ export interface UndoOptions {
  * @throws CastleError lifecycle/upgrade-order before anything is touched; lifecycle/quorum, lifecycle/upgrade-failed
  */
 export async function undoUpgrade(
-  run: CastleRun,
+  run: ChangeRun,
   { source, tools }: UndoOptions,
   reviewed?: UndoReview,
 ): Promise<readonly UndoneNode[]> {
@@ -230,7 +230,7 @@ export async function undoUpgrade(
 }
 
 /** A schematic's id does not reveal its extensions, so castle cannot write them into castle.yaml. */
-function warnOfExtensions({ castle, report }: CastleRun, previous: readonly PreviousSystem[]): void {
+function warnOfExtensions({ castle, report }: ChangeRun, previous: readonly PreviousSystem[]): void {
   const differs = (node: CastleNode) =>
     previous.some(
       (kept) =>

@@ -1,7 +1,7 @@
+import type { ChangeRun } from "../../cluster/change/change.ts";
 import { runStep, warnOnFailure } from "../../support/journal/step.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import type { Versions } from "../../spec/versions.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import {
   type ClusterAccess,
   requireApi,
@@ -34,7 +34,7 @@ import type { BackupTools, UpgradeOptions, UpgradeTools } from "./options.ts";
  *   lifecycle/upgrade-failed, lifecycle/timed-out
  */
 export async function upgradeCastle(
-  run: CastleRun,
+  run: ChangeRun,
   options: UpgradeOptions,
   reviewed?: UpgradeReview,
 ): Promise<UpgradePlan> {
@@ -44,7 +44,7 @@ export async function upgradeCastle(
   await forgetPause(run.home);
   return withClusterAccess(run, async (access) => {
     const api = requireApi(run.castle.name, access.api);
-    const readRunning = async (now: CastleRun) => findOldest(await readRunningNodes(now, access));
+    const readRunning = async (now: ChangeRun) => findOldest(await readRunningNodes(now, access));
     const { clients } = access;
     let start = { run, source: options.source };
     if (planned === undefined || preflight === undefined) {
@@ -94,7 +94,7 @@ interface UpgradeWork {
 
 function createContext(
   { access: { clients }, api, tools }: Omit<UpgradeWork, "before">,
-  run: CastleRun,
+  run: ChangeRun,
 ): FullContext {
   return {
     run,
@@ -118,14 +118,14 @@ async function completeStep(
   return recordVersions(current, plan, step);
 }
 
-function assertHealthy({ access, tools, before }: UpgradeWork, run: CastleRun) {
+function assertHealthy({ access, tools, before }: UpgradeWork, run: ChangeRun) {
   return assertStillHealthy(run, () => tools.findFailingChecks(run, access.clients), before);
 }
 
 type FullContext = UpgradeContext & Pick<TalosContext, "renderInstallers">;
 
 async function prepare(
-  { run, ...work }: Omit<UpgradeWork, "before"> & { readonly run: CastleRun },
+  { run, ...work }: Omit<UpgradeWork, "before"> & { readonly run: ChangeRun },
   plan: UpgradePlan,
   steps: readonly UpgradeStep[],
 ): Promise<void> {
@@ -151,7 +151,7 @@ async function prepare(
     await tools.syncGuestAgent(present, clients, node);
 }
 
-async function backUp(run: CastleRun, { take, explainUnverified, verify }: BackupTools): Promise<void> {
+async function backUp(run: ChangeRun, { take, explainUnverified, verify }: BackupTools): Promise<void> {
   const { report } = run;
   await runStep(report, { id: "backup", title: "Backup" }, () => take(run));
   const verification = { id: "proof", title: "Backup verified" };
@@ -178,7 +178,7 @@ async function takeStep(work: UpgradeWork, { run, running }: Progress, step: Upg
 }
 
 interface Progress {
-  readonly run: CastleRun;
+  readonly run: ChangeRun;
   readonly source: SpecSource;
   readonly running: Versions;
 }

@@ -1,3 +1,4 @@
+import type { ChangeFlags, Reviewed } from "../../cluster/change/change.ts";
 import { withKubernetesApi } from "../../cluster/context/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
@@ -8,7 +9,7 @@ import type { ChangePlan } from "../../cluster/change/change-plan.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { type Overview, readOverview } from "../../cluster/backup/volumes/overview.ts";
 import type { VolumeAccess } from "../../cluster/backup/volumes/stop-workloads.ts";
-import { type ChangeFlags, type Reviewed, runChange } from "../../cluster/change/run-change.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
 
 interface VolumeChange<P> {
   readonly verb: string;

@@ -23,8 +23,8 @@ describe.skipIf(!canRunLab)("each rotation, once", () => {
     expect(await castle.ask(documents.CredentialRotated, "rotate", credential, "--yes")).toMatchObject({
       done: true,
     });
+  const kubectl = (...args: string[]) => castle.kubectl("-n", "castle-storage", ...args);
   const expectScheduledBackup = async (job: string) => {
-    const kubectl = (...args: string[]) => castle.kubectl("-n", "castle-storage", ...args);
     await kubectl("create", "job", job, "--from=cronjob/backup");
     await kubectl("wait", `job/${job}`, "--for=condition=Complete", "--timeout=240s");
     await kubectl("delete", "job", job);
@@ -39,7 +39,11 @@ describe.skipIf(!canRunLab)("each rotation, once", () => {
     await expectScheduledBackup("before");
     return async () => {
       await castle.editSpec(["backup"], undefined);
-      await castle.run("up", "--yes").finally(s3.stop);
+      try {
+        await castle.run("up", "--yes");
+      } finally {
+        await s3.stop();
+      }
     };
   });
 

@@ -9,6 +9,7 @@ import { MANAGER_QUERY } from "../../../clients/kubernetes/model/write.ts";
 import { unexpectedResponseError } from "../../../clients/kubernetes/read-resource.ts";
 import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
+import type { RestoringRun } from "../../infrastructure/restoring-run.ts";
 import { releaseAllFields } from "../volumes/claims/field-ownership.ts";
 import {
   formatClaimRef,
@@ -20,7 +21,6 @@ import {
   type VolumeObject,
   volumeShape,
 } from "../../volumes/foreign.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { queryRunningCluster, withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { markClaimsUnknown, saveClaims } from "./saved-claims.ts";
 
@@ -31,7 +31,7 @@ const savedShape = z.object({
 });
 type Saved = z.infer<typeof savedShape>;
 
-type StoreRun = Pick<CastleRun, "store" | "signal">;
+type StoreRun = Pick<RestoringRun, "store" | "signal">;
 
 /**
  * Saves the PersistentVolumes whose data is outside the nodes in the secret store.
@@ -54,7 +54,7 @@ export async function saveExternalVolumes(run: StoreRun, api: KubernetesApi): Pr
 
 /** Saves them for the next cluster, which has this one's UID if it is restored from a backup. */
 export async function saveVolumesBeforeWipe(
-  run: StoreRun & Pick<CastleRun, "castle" | "effects" | "infrastructure" | "now" | "report">,
+  run: StoreRun & Pick<RestoringRun, "castle" | "effects" | "infrastructure" | "now" | "report">,
   mayAnswer = true,
 ): Promise<void> {
   const answer = mayAnswer
@@ -76,7 +76,7 @@ export async function saveVolumesBeforeWipe(
   });
 }
 
-type RestoreRun = StoreRun & Pick<CastleRun, "report" | "timeout" | "snapshot">;
+type RestoreRun = StoreRun & Pick<RestoringRun, "report" | "timeout" | "snapshot">;
 
 /**
  * Creates the saved volumes in a new cluster, each reserved for its claim, and leaves their fields to the application's

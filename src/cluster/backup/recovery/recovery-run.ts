@@ -1,3 +1,4 @@
+import type { RestoringRun } from "../../infrastructure/restoring-run.ts";
 import type { SavedClaim } from "../files/contents.ts";
 import type { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -5,10 +6,9 @@ import type { OpenCopies } from "../volumes/claims/copies.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
 import type { RecoveryHold } from "../volumes/holds.ts";
 import type { VolumeRestore } from "../volumes/restore-plan.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 
 /** A run that gives claims their data. */
-export interface RecoveryRun extends CastleRun {
+export interface RecoveryRun extends RestoringRun {
   /** Undefined: a temporary cluster, whose claims get no data. */
   readonly recovery?: ClaimRecovery | undefined;
 }

@@ -6,16 +6,16 @@ import { isFailure } from "../../../support/errors/failure.ts";
 import type { LockBackend } from "../../../support/lock-backend.ts";
 import { identify } from "../../../support/process-identity.ts";
 import { userName } from "../../../support/process-lock.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { repositoryFromSpec } from "../../infrastructure/infrastructure.ts";
 import { askProviders, listShares } from "../../infrastructure/providers.ts";
 import { readGitAccess } from "../../platform/gitops/git-access.ts";
+import type { PlatformRun } from "../../platform/platform-run.ts";
 import { openGitBackend } from "./lock-backends.ts";
 import type { LockRecord } from "./lock-record.ts";
 import { withOperatorsLock } from "./operators-lock.ts";
 
 export interface LockedRun {
-  readonly run: CastleRun;
+  readonly run: PlatformRun;
   readonly verb: string;
   /** For Git: PATH, HOME, proxies. */
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -30,7 +30,7 @@ export interface LockedRun {
  */
 export async function withCastleLock<T>(
   { run, verb, environment }: LockedRun,
-  work: (run: CastleRun) => Promise<T>,
+  work: (run: PlatformRun) => Promise<T>,
 ): Promise<T> {
   const { report, now, signal } = run;
   const backends = await openBackends(run, environment);
@@ -50,7 +50,7 @@ export async function withCastleLock<T>(
 }
 
 async function openBackends(
-  run: CastleRun,
+  run: PlatformRun,
   environment: LockedRun["environment"],
 ): Promise<readonly LockBackend[]> {
   const { castle, home, platform, store, signal } = run;
@@ -66,7 +66,7 @@ async function openBackends(
   return [git, ...hypervisors];
 }
 
-async function createLockRecord({ castle, now }: CastleRun, work: string): Promise<LockRecord> {
+async function createLockRecord({ castle, now }: PlatformRun, work: string): Promise<LockRecord> {
   const process = await identify(pid);
   if (process === undefined) throw new Error("cannot identify the current process");
   const since = now().toISOString();

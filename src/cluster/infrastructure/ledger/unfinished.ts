@@ -2,8 +2,8 @@ import { z } from "zod";
 import { FINISHED, readRecord, unreadableRecordError } from "../../../clients/secrets/record.ts";
 import { Secret } from "../../../support/secret.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import type { CastleRun } from "../castle-run.ts";
 import type { CastleHome } from "../home.ts";
+import type { RestoringRun } from "../restoring-run.ts";
 import {
   type UnfinishedOperation,
   findInterrupted,
@@ -68,7 +68,7 @@ const UNREADABLE_RESTORE: InterruptedRestore = {
  */
 export async function readInterruptedRestore({
   store,
-}: Pick<CastleRun, "store">): Promise<InterruptedRestore | undefined> {
+}: Pick<RestoringRun, "store">): Promise<InterruptedRestore | undefined> {
   const data = await readRecord(store, "begun-restore", noteShape);
   if (data === "unreadable") return UNREADABLE_RESTORE;
   return data === undefined ? undefined : { verb: "restore", ...data };
@@ -79,7 +79,7 @@ export async function readInterruptedRestore({
  * @param backup the arguments of `castle restore` that repeat it
  */
 export async function markRestoreStarted(
-  { store }: Pick<CastleRun, "store">,
+  { store }: Pick<RestoringRun, "store">,
   backup: string,
   pending: Omit<InterruptedRestore, "verb" | "backup"> = {},
 ): Promise<void> {
@@ -88,7 +88,7 @@ export async function markRestoreStarted(
 
 /** Records that this part of the restore is in place, if one is under way. */
 export async function markRestoreProgress(
-  run: Pick<CastleRun, "store">,
+  run: Pick<RestoringRun, "store">,
   part: "etcd" | "volumes",
 ): Promise<void> {
   const interrupted = await readInterruptedRestore(run);
@@ -100,7 +100,7 @@ export async function markRestoreProgress(
 /**
  * Called when etcd has been restored, or the restore is abandoned. Stores cannot delete, so the marker is overwritten.
  */
-export async function markRestoreFinished({ store }: Pick<CastleRun, "store">): Promise<void> {
+export async function markRestoreFinished({ store }: Pick<RestoringRun, "store">): Promise<void> {
   if ((await readInterruptedRestore({ store })) !== undefined)
     await store.put({ "begun-restore": new Secret(FINISHED) });
 }
@@ -116,7 +116,7 @@ const UNFINISHED_REASONS = {
 
 /** Stops other operations while one is half done. @throws CastleError lifecycle/unfinished */
 export async function assertNothingUnfinished(
-  { castle, home, store }: Pick<CastleRun, "castle" | "home" | "store">,
+  { castle, home, store }: Pick<RestoringRun, "castle" | "home" | "store">,
   isOurs: (unfinished: UnfinishedOperation | InterruptedRestore) => boolean = () => false,
 ): Promise<void> {
   const interrupted = [
@@ -139,7 +139,7 @@ export async function assertNothingUnfinished(
  * @throws CastleError lifecycle/unfinished
  */
 export function assertUpMayResume(
-  run: Pick<CastleRun, "castle" | "home" | "store" | "isRestore">,
+  run: Pick<RestoringRun, "castle" | "home" | "store" | "isRestore">,
 ): Promise<void> {
   return assertNothingUnfinished(
     run,
@@ -153,7 +153,7 @@ export async function markCompleted({
   castle,
   home,
   store,
-}: Pick<CastleRun, "castle" | "home" | "store">): Promise<void> {
+}: Pick<RestoringRun, "castle" | "home" | "store">): Promise<void> {
   await markRestoreFinished({ store });
   await changeLedger(home, (ledger) => recordCompletion(ledger, castle));
 }

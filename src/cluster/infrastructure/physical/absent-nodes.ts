@@ -3,21 +3,25 @@ import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { queryOwnershipWithRetry } from "../../../clients/talos/node-ownership.ts";
-import type { CastleRun } from "../castle-run.ts";
 import { queryRunningCluster } from "../cluster-access.ts";
 import { NodeClients } from "../node-clients.ts";
 import { adviseBoot } from "./installer.ts";
 import { list } from "../../../clients/kubernetes/model/read.ts";
+import type { PhysicalRun } from "./physical-run.ts";
 
 /* castle cannot switch a physical machine on, so `up` goes on without a physical worker that does not respond. */
 
-type Run = Pick<CastleRun, "castle" | "absentNodes">;
+type Run = Pick<PhysicalRun, "castle" | "absentNodes">;
 
 /** Milliseconds for a worker to get its certificate from control planes that have just started. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 
 /** Waits for a physical worker, and records it as absent if it stays silent and the cluster can do without it. */
-export async function markIfAbsent(run: CastleRun, clients: NodeClients, node: CastleNode): Promise<boolean> {
+export async function markIfAbsent(
+  run: PhysicalRun,
+  clients: NodeClients,
+  node: CastleNode,
+): Promise<boolean> {
   const { absentNodes, signal } = run;
   const { name, role } = node;
   const { power } = await run.infrastructure.provider(node);
@@ -38,7 +42,7 @@ export function omitAbsent<Original extends Run>(run: Original): Original {
 }
 
 /** A machine that is off is still a node. @throws CastleError talos/unreachable if one has never joined */
-export async function assertAbsentHaveJoined(run: CastleRun): Promise<void> {
+export async function assertAbsentHaveJoined(run: PhysicalRun): Promise<void> {
   const absent = run.castle.nodes.filter(({ name }) => run.absentNodes?.has(name) === true);
   const names = [...(run.absentNodes ?? [])];
   if (names.length === 0) return;

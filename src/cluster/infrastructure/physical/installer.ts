@@ -16,18 +16,18 @@ import { pinHardware } from "../../../clients/talos/physical-config.ts";
 import { listOpenSelectors } from "../../../clients/talos/pin-cards.ts";
 import { locateBootImage } from "../../../clients/talos/schematic.ts";
 import { requireAgreement } from "../agreement.ts";
-import type { CastleRun } from "../castle-run.ts";
 import { NodeClients } from "../node-clients.ts";
+import type { PhysicalRun } from "./physical-run.ts";
 import { type Installation, planInstallation, probeMachine, surveyMachine } from "./survey.ts";
 import { listResources } from "../../../clients/talos/resources.ts";
 
 /** Installs Talos on physical machines, and asks the user only once for each disk. */
 export class PhysicalInstaller {
-  readonly #run: CastleRun;
+  readonly #run: PhysicalRun;
   readonly #agreed = new Set<string>();
   #asking: Promise<unknown> = Promise.resolve();
 
-  constructor(run: CastleRun) {
+  constructor(run: PhysicalRun) {
     this.#run = run;
   }
 
@@ -123,7 +123,7 @@ export class PhysicalInstaller {
 }
 
 /** What `up` would do to the physical machines, with the disks of those that are in maintenance mode. */
-export async function planPhysical(run: CastleRun): Promise<MachinePlan> {
+export async function planPhysical(run: PhysicalRun): Promise<MachinePlan> {
   const faults: PreflightFault[] = [];
   const describe = async (node: CastleNode): Promise<readonly string[]> => {
     const state = await probeMachine(run, node);
@@ -159,7 +159,7 @@ export function adviseBoot(castle: Castle, node: CastleNode): string {
   return `switch ${node.name} on; if it has no Talos yet, boot it from ${locateBootImage(castle, node)} and give it the address ${node.address}`;
 }
 
-async function explainSilence(run: CastleRun, node: CastleNode): Promise<PreflightFault> {
+async function explainSilence(run: PhysicalRun, node: CastleNode): Promise<PreflightFault> {
   // The URL works only for a schematic that the factory knows.
   await registerImage(run, node).catch(ignoreFailure);
   return {
@@ -168,7 +168,10 @@ async function explainSilence(run: CastleRun, node: CastleNode): Promise<Preflig
   };
 }
 
-async function registerImage({ castle, infrastructure, signal }: CastleRun, node: CastleNode): Promise<void> {
+async function registerImage(
+  { castle, infrastructure, signal }: PhysicalRun,
+  node: CastleNode,
+): Promise<void> {
   const { schematic, installer } = node.adopted ?? {};
   if (infrastructure.lab === undefined && (schematic ?? installer) === undefined)
     await registerSchematics({ ...castle, nodes: [node] }, { signal });

@@ -1,6 +1,6 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { BudgetSummary } from "./disruption-budgets.ts";
+import type { DrainingRun } from "./draining-run.ts";
 
 interface BlockedDrain {
   readonly summary: string;
@@ -13,7 +13,7 @@ interface BlockedDrain {
 }
 
 export function blockedError(
-  { ignoredBudgets = [] }: Pick<CastleRun, "ignoredBudgets">,
+  { ignoredBudgets = [] }: Pick<DrainingRun, "ignoredBudgets">,
   blocked: BlockedDrain,
 ): CastleError {
   const { summary, node, pods, budgets } = blocked;

@@ -7,12 +7,12 @@ import { type Api, list } from "../../../clients/kubernetes/model/read.ts";
 import { isMovable } from "../../../clients/kubernetes/node-removal.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { isSingleNode } from "../../../spec/workload-nodes.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { queryRunningCluster, withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { PowerControl } from "../../infrastructure/power-control.ts";
 import { blockedError } from "./blocked-drain.ts";
 import { assertOsdsRemovable } from "./ceph.ts";
 import { type Budget, covers, isOwn, isStorage, summarizeBudget } from "./disruption-budgets.ts";
+import type { DrainingRun } from "./draining-run.ts";
 import { isStranded, listPinnedVolumes, type Placement, readPlacement, runsOn } from "./placement.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import { withDirectApi } from "../../infrastructure/direct-api.ts";
@@ -37,7 +37,7 @@ const API_TIMEOUT_MS = 20_000;
  * @throws CastleError lifecycle/drain-blocked, lifecycle/storage-at-risk; kubernetes/unreachable if a node leaves
  */
 export async function assertDrainable(
-  run: CastleRun,
+  run: DrainingRun,
   nodes: readonly CastleNode[],
   scope: DrainScope = {},
 ): Promise<void> {

@@ -1,5 +1,5 @@
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
+import type { DrainingRun } from "./draining-run.ts";
 import { drainIngressFirst } from "./ingress-first.ts";
 import { cordonNode } from "./cordon.ts";
 import { listHealthyBudgets, listNodeBudgets, type NodeBudget } from "./disruption-budgets.ts";
@@ -12,8 +12,8 @@ import { find } from "../../../clients/kubernetes/model/read.ts";
 import { blockedError } from "./blocked-drain.ts";
 import type { StepResult } from "../../../support/journal/step.ts";
 
-type DrainRun = Pick<CastleRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets"> & {
-  readonly castle: Pick<CastleRun["castle"], "nodes">;
+type DrainRun = Pick<DrainingRun, "signal" | "timeout" | "report" | "ignoredBudgets" | "healthyBudgets"> & {
+  readonly castle: Pick<DrainingRun["castle"], "nodes">;
 };
 
 /** Milliseconds for which a budget of castle's own platform holds up a node that leaves. */

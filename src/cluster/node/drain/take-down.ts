@@ -4,13 +4,13 @@ import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { listReadyAgents } from "../../../clients/kubernetes/network-agents.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import type { NodeClients } from "../../infrastructure/node-clients.ts";
 import { findVipHolder, handOverVip } from "../../infrastructure/vip-holder.ts";
 import { type Absence, type Baseline, losesDisks, recordBaseline } from "./baseline.ts";
 import { cordonNode, uncordonNode } from "./cordon.ts";
 import { drainNode } from "./drain-node.ts";
+import type { DrainingRun } from "./draining-run.ts";
 import { waitForRebuilds } from "./longhorn.ts";
 import { waitForNodeNetwork } from "./node-network.ts";
 import { readPlacement } from "./placement.ts";
@@ -20,7 +20,7 @@ import { withSilencedAlerts } from "./silence-alerts.ts";
 /* The one procedure by which every command takes nodes down and brings them back. */
 
 export interface TakeDownContext {
-  readonly run: CastleRun;
+  readonly run: DrainingRun;
   readonly clients: NodeClients;
   /** Connects through other nodes, if there are any. Undefined: Kubernetes does not run, so nothing is drained. */
   readonly api: KubernetesApi | undefined;
@@ -115,7 +115,7 @@ export async function drainAndRestart(
 }
 
 async function examine(
-  run: CastleRun,
+  run: DrainingRun,
   api: KubernetesApi,
   { nodes, absence, isDead = false }: TakeDown,
 ): Promise<Baseline> {
@@ -128,7 +128,7 @@ async function examine(
   return recordBaseline(run, api, placement, { nodes: names, absence });
 }
 
-async function drainAll(run: CastleRun, api: KubernetesApi, { nodes, absence }: TakeDown): Promise<void> {
+async function drainAll(run: DrainingRun, api: KubernetesApi, { nodes, absence }: TakeDown): Promise<void> {
   // Otherwise pods would move to the next of them.
   for (const { name } of nodes.slice(1)) await withApiRetry(run, () => cordonNode(api, name, run.signal));
   for (const { name } of nodes) {

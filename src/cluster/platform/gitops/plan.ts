@@ -5,7 +5,7 @@ import { generatedFolder } from "../../../manifests/platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { confirmLosses } from "../../infrastructure/agreement.ts";
-import type { CastleRun, PlatformInputs } from "../../infrastructure/castle-run.ts";
+import type { PlatformInputs, PlatformRun } from "../platform-run.ts";
 import { renderForRepository } from "./manifests.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
 import { describeNewPath, type PreviousPath } from "./previous-path.ts";
@@ -42,7 +42,7 @@ export function planNewPlatform(castle: Castle): PlatformPlan {
   };
 }
 
-export type PlanRun = Pick<CastleRun, "castle" | "infrastructure" | "home" | "signal" | "store">;
+export type PlanRun = Pick<PlatformRun, "castle" | "infrastructure" | "home" | "signal" | "store">;
 
 /** Reads the repository and changes nothing in it. @throws CastleError gitops/…, lifecycle/not-raised */
 export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promise<PlatformPlan> {
@@ -93,7 +93,7 @@ function fileChange([path, content]: readonly [string, Uint8Array | undefined]):
  * @throws CastleError platform/hand-edited, lifecycle/needs-yes
  */
 export async function assertFolderReplaceable(
-  run: PlanRun & Pick<CastleRun, "platform" | "report">,
+  run: PlanRun & Pick<PlatformRun, "platform" | "report">,
   { command = "the same command with --overwrite", replacesEtcd = false } = {},
 ): Promise<void> {
   const { castle, platform, report } = run;

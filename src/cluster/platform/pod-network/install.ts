@@ -9,13 +9,13 @@ import { Resources } from "../../../clients/kubernetes/resources.ts";
 import type { Bootstrap, BootstrapChart, Castle } from "../../../spec/castle.ts";
 import { parsePlaceholder } from "../../../spec/values.ts";
 import type { Secret } from "../../../support/secret.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
+import type { PlatformRun } from "../platform-run.ts";
 import { describeBootstrap, findBootstrap, ignoreUnknownKind, planBootstrap, RECORD } from "./plan.ts";
 import type { Manifest } from "../../../manifests/platform/manifest.ts";
 import { find } from "../../../clients/kubernetes/model/read.ts";
 
-export type InstallRun = Pick<CastleRun, "castle" | "charts" | "home" | "signal" | "timeout">;
+export type InstallRun = Pick<PlatformRun, "castle" | "charts" | "home" | "signal" | "timeout">;
 
 export interface Cluster {
   readonly api: KubernetesApi;

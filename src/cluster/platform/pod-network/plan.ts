@@ -18,8 +18,8 @@ import { mapLimit } from "../../../support/map-limit.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { sortKeys } from "../../../support/sort-keys.ts";
 import { versions } from "../../../support/versions.ts";
-import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { packChart } from "../gitops/pack-chart.ts";
+import type { PlatformRun } from "../platform-run.ts";
 
 /** What castle has installed. It is in the cluster, so that it follows backups and other computers see it. */
 export const RECORD = { namespace: "kube-system", name: "castle-pod-network" } as const;
@@ -56,7 +56,7 @@ export function describeBootstrap({ manifests: { length }, chart }: Bootstrap): 
 
 export const RELEASE_NAME = "meta.helm.sh/release-name";
 
-type PlanRun = Pick<CastleRun, "castle" | "charts" | "signal">;
+type PlanRun = Pick<PlatformRun, "castle" | "charts" | "signal">;
 
 /** The part of the bootstrap that must be applied: what is new in the spec, unless something else manages it by now. */
 export async function planBootstrap(run: PlanRun, api: KubernetesApi): Promise<BootstrapPlan> {

@@ -11,17 +11,17 @@ import type { Castle } from "../../../spec/castle.ts";
 import { talosInstallsManifests } from "../../../spec/patch-facts.ts";
 import { poll } from "../../../support/poll.ts";
 import type { Secret } from "../../../support/secret.ts";
-import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { withApiRetry } from "../../../cluster/infrastructure/cluster-access.ts";
 import { omitAbsent } from "../../../cluster/infrastructure/physical/absent-nodes.ts";
 import { spreadNameServers } from "../spread-name-servers.ts";
 import { installPodNetwork } from "../../../cluster/platform/pod-network/install.ts";
 import { describeBootstrap, findBootstrap } from "../../../cluster/platform/pod-network/plan.ts";
+import type { UpRun } from "../up-run.ts";
 
 const STEP = { id: "pod-network", title: "Pod network" };
 
 type NetworkRun = Pick<
-  CastleRun,
+  UpRun,
   "absentNodes" | "castle" | "charts" | "home" | "report" | "signal" | "snapshot" | "timeout"
 >;
 

@@ -1,0 +1,98 @@
+import { readGivenKeys } from "../../clients/secrets/own-keys.ts";
+import type { CastleContext } from "../context/context.ts";
+import { findTalosctl } from "../context/programs.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { type Effect, hasEffect, isDestructive } from "../infrastructure/effects.ts";
+import { saveOwnKeys } from "../platform/sops-secret.ts";
+import { type createAgreement, subtractEffects } from "./agreement.ts";
+import { noteRestores } from "./backup-copies.ts";
+import { checkScheduleAccess, confirmScheduleEarly, updateScheduleAfter } from "./backup-schedule.ts";
+import type { ChangePlan } from "./change-plan.ts";
+import type { Change, Reviewed } from "./change.ts";
+import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
+import { reviewPlan } from "./review.ts";
+import { withSavedSecrets } from "./secrets.ts";
+import { saveLiteralsBeforeLoss } from "./values.ts";
+import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
+import { recordVolumes } from "./volume-record.ts";
+
+type Agreed<P> = Reviewed<P> &
+  Awaited<ReturnType<typeof prepareChange>> & { readonly ask: ReturnType<typeof createAgreement> };
+
+/** Reads what the change needs from this machine, so that a missing key is reported before the lock is taken. */
+export async function prepareChange<P extends ChangePlan, T>(context: CastleContext, change: Change<P, T>) {
+  await change.prepare?.();
+  const changesPlatform = change.overwrite !== undefined && context.castle.gitops !== undefined;
+  return {
+    keys: changesPlatform ? await readGivenKeys(context) : [],
+    schedule: change.needsSchedule === true ? { access: await checkScheduleAccess(context) } : undefined,
+  };
+}
+
+/** Saves what the change could lose, calls the command's `apply`, and records what has changed. */
+export async function applyChange<P extends ChangePlan, T>(
+  context: CastleContext,
+  locked: CastleRun,
+  change: Change<P, T>,
+  agreed: Agreed<P>,
+): Promise<T> {
+  const { run, claims, checkVersions } = openChangeRun(context, locked, change, agreed);
+  const { effects } = run;
+  // A missing talosctl must not stop a change halfway.
+  if (hasEffect(effects, ...CONFIGURING, "rotate", "repair-members", "take-over"))
+    await findTalosctl(context, context.castle);
+  await saveOwnKeys(run, agreed.keys);
+  await saveLiteralsBeforeLoss(run, effects);
+  if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
+  await claims.hold(effects);
+
+  const apply = () => change.apply(run, agreed.plan).catch(claims.explain);
+  const result = await withSavedSecrets(context, run, change.secrets, apply);
+
+  await Promise.all([
+    updateScheduleAfter({ ...context, report: run.report, signal: run.signal }, run, agreed.schedule),
+    hasEffect(effects, "reconcile", "take-over", "start", "restart") && recordVolumes(run),
+    noteRestores(context, run),
+    // Only for the warning: these nodes were off before.
+    hasEffect(effects, "start") && checkVersions([]),
+  ]);
+  assertClaimsRestored(run.recovery, effects);
+  return result;
+}
+
+/** The run's `effects` grow if the command finds more to do, such as a node that an upgrade has to replace. */
+function openChangeRun<P extends ChangePlan, T>(
+  context: CastleContext,
+  opened: CastleRun,
+  change: Change<P, T>,
+  { review, ask, schedule }: Agreed<P>,
+) {
+  const locked = { ...opened, confirm: change.confirm };
+  const effects = [...review.effects];
+  const claims = createRecovery(context, locked, effects, (added) => {
+    if (added.effects.some(isDestructive))
+      context.showPlan?.({ ...review, effects: [...effects, ...added.effects] });
+    return ask(added);
+  });
+  const checkVersions = async (checked: readonly Effect[]) =>
+    (await openVersionGuard(context, locked, change.targets))(checked);
+  const recheck = async () => {
+    await checkVersions(effects);
+    if (schedule !== undefined) await confirmScheduleEarly(locked, schedule.access);
+  };
+  const extendPlan = async (more: readonly Effect[]) => {
+    if (subtractEffects(more, effects).length === 0) return;
+    const added = { effects: [...(change.effects ?? []), ...more], finishes: () => true };
+    await checkVersions(added.effects);
+    const found = await reviewPlan(context, locked, added);
+    effects.push(...subtractEffects(found.effects, effects));
+    context.showPlan?.({ ...review, effects, refusals: found.refusals });
+    await ask(found);
+    await claims.hold(found.effects);
+  };
+  return {
+    run: { ...locked, effects, recheck, extendPlan, recovery: claims.recovery },
+    claims,
+    checkVersions,
+  };
+}

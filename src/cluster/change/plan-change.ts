@@ -1,0 +1,40 @@
+import type { CastleContext } from "../context/context.ts";
+import { assertSecretsCurrent } from "../context/current-secrets.ts";
+import { labNotRunningError } from "../context/lab.ts";
+import type { CastleRun } from "../infrastructure/castle-run.ts";
+import { hasEffect } from "../infrastructure/effects.ts";
+import type { ChangePlan } from "./change-plan.ts";
+import type { Change, Reviewed } from "./change.ts";
+import { assertPlannable } from "./guards.ts";
+import { reviewPlan } from "./review.ts";
+import { checkStore } from "./secrets.ts";
+import { openVersionGuard } from "./version-guard.ts";
+
+/**
+ * Makes the command's plan, adds what it loses and what the guards refuse, and shows it. Changes nothing.
+ * @param run undefined: the lab is not running
+ */
+export async function planAndCheck<P extends ChangePlan, T>(
+  context: CastleContext,
+  run: CastleRun | undefined,
+  change: Change<P, T>,
+): Promise<Reviewed<P>> {
+  const { effects = [], secrets, targets, urgency } = change;
+  const options = { ...run, needsNoNodes: secrets === "stored", isAdopting: hasEffect(effects, "take-over") };
+  const [checkVersions] = await Promise.all([
+    // A change with a deadline does not wait for the nodes only to print a warning.
+    openVersionGuard(context, urgency?.limits === undefined ? run : undefined, targets),
+    checkStore(context, secrets, () => assertSecretsCurrent(context, options)),
+  ]);
+  if (run !== undefined) await assertPlannable(run, effects);
+  await checkVersions(effects);
+
+  const plan = await (run === undefined ? change.planWithoutLab?.() : change.plan(run));
+  if (plan === undefined) throw await labNotRunningError(context);
+
+  const all = [...plan.effects, ...effects];
+  if (plan.isEmpty !== true) await checkVersions(all);
+  const review = await reviewPlan(context, run, { ...plan, effects: all });
+  context.showPlan?.(review);
+  return { plan, review };
+}
