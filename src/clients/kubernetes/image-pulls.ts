@@ -2,12 +2,6 @@ import { Events, selectEvents } from "./model/core.ts";
 import { Pods } from "./model/pod.ts";
 import { type Api, tryList } from "./model/read.ts";
 
-/** Why a container waits while its image is pulled, but also while its volumes and network are set up. */
-export const CONTAINER_CREATING = "ContainerCreating";
-
-/** Reasons for a missing image. The kubelet retries after ten seconds, so a first failure may be temporary. */
-export const PULL_ERRORS: ReadonlySet<string> = new Set(["ErrImagePull", "ImagePullBackOff"]);
-
 /** Whether the kubelet has started to pull an image for the pod, which it does after volumes and network are ready. */
 export async function hasStartedPull(
   api: Api,

@@ -1,7 +1,7 @@
-import { PULL_ERRORS } from "./image-pulls.ts";
+import { listWaiting, type WaitCause } from "./container-state.ts";
 import { objectPath } from "./model/kind.ts";
 import { isReady, isTerminating } from "./model/meta.ts";
-import { findWorkload, listContainerStatuses, type Pod, Pods, UNFINISHED } from "./model/pod.ts";
+import { findWorkload, type Pod, Pods, UNFINISHED } from "./model/pod.ts";
 import { type Api, list } from "./model/read.ts";
 import { findRefusal } from "./unschedulable.ts";
 
@@ -12,6 +12,8 @@ export interface UnreadyPod {
   /** The workload that replaces the pod when it is deleted. */
   readonly owner: { readonly kind: string; readonly name: string } | undefined;
   readonly reason: string;
+  /** Why its first waiting container waits. */
+  readonly cause: WaitCause | undefined;
   /** The image that its node failed to pull. */
   readonly missingImage: string | undefined;
   /** One of its main containers is past waiting. */
@@ -34,16 +36,15 @@ export async function listUnreadyPods(
 
 function describePod(pod: Pod): UnreadyPod {
   const { namespace, name, labels } = pod.metadata;
-  const waiting = listContainerStatuses(pod).flatMap(({ image, state }) =>
-    state.waiting?.reason ? [{ image, reason: state.waiting.reason }] : [],
-  );
+  const waiting = listWaiting(pod);
   return {
     namespace,
     name,
     labels,
     owner: findWorkload(pod),
     reason: findRefusal(pod.status.conditions)?.message ?? waiting[0]?.reason ?? "its pod is not ready",
-    missingImage: waiting.find(({ reason }) => PULL_ERRORS.has(reason))?.image,
+    cause: waiting[0]?.cause,
+    missingImage: waiting.find(({ cause }) => cause === "pull")?.image,
     hasStarted: pod.status.containerStatuses.some(({ state }) => state.waiting === undefined),
   };
 }

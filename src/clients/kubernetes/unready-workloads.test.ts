@@ -5,7 +5,10 @@ import { waitForWorkloads } from "./unready-workloads.ts";
 
 const { signal } = new AbortController();
 const respond = (items: readonly object[]) => Promise.resolve({ status: 200, body: { items }, warnings: [] });
-const waiting = (reason: string) => ({ image: "shop:v1", state: { waiting: { reason } } });
+const waiting = (state: string) => {
+  const [reason, message] = state.split(": ");
+  return { image: "shop:v1", state: { waiting: { reason, message } } };
+};
 const pod = (name: string, kind: string | undefined, ...containerStatuses: object[]) => ({
   metadata: {
     namespace: "shop",
@@ -21,6 +24,9 @@ it.each([
   ["CrashLoopBackOff", "Pulling", ["Deployment web", "StatefulSet no-pods"]],
   ["ContainerCreating", "FailedMount", ["Deployment web", "StatefulSet no-pods"]],
   ["ContainerCreating", "Pulling", ["StatefulSet no-pods"]],
+  ["PodInitializing", "Pulling", ["StatefulSet no-pods"]],
+  ["CreateContainerConfigError", "Pulled", ["Deployment web", "StatefulSet no-pods"]],
+  ["CreateContainerConfigError: failed to sync secret cache", "Pulled", ["StatefulSet no-pods"]],
 ])("waiting for a pod that stays in %s after %s reports %j as unready", async (reason, event, left) => {
   const advance = useManualClock();
   let queries = 0;

@@ -1,5 +1,5 @@
 import { tryPoll } from "../../support/poll.ts";
-import { CONTAINER_CREATING, hasStartedPull } from "./image-pulls.ts";
+import { hasStartedPull } from "./image-pulls.ts";
 import { type Api, list } from "./model/read.ts";
 import { assessRollout, isDegraded } from "./model/rollout.ts";
 import { WORKLOAD_KINDS } from "./model/workload.ts";
@@ -30,7 +30,7 @@ interface WorkloadWait {
 }
 
 /**
- * Waits for workloads as long as they make progress: pods become ready, or images are being pulled.
+ * Waits for workloads as long as they make progress: pods become ready, images are pulled, or a kubelet catches up.
  * @returns those that are still not ready
  * @throws CastleError kubernetes/…
  */
@@ -50,12 +50,12 @@ export async function waitForWorkloads(
       if (unready.length === 0) return true;
       const pods = unready.flatMap((workload) => workload.pods);
       const state = pods.map(({ name }) => name).join();
-      const isMounting = pods.some(
-        ({ namespace, name, reason }) =>
-          [CONTAINER_CREATING, "PodInitializing"].includes(reason) &&
-          mounting.includes(`${namespace}/${name}`),
+      const isDelayed = pods.some(
+        ({ namespace, name, cause }) =>
+          cause === "late-kubelet" ||
+          ((cause === "creating" || cause === "init") && mounting.includes(`${namespace}/${name}`)),
       );
-      if (!seen.has(state) || isMounting || (await isAnyPulling(api, pods, signal)))
+      if (!seen.has(state) || isDelayed || (await isAnyPulling(api, pods, signal)))
         progressAt = performance.now();
       seen.add(state);
       const cause = pods.every(({ missingImage }) => missingImage !== undefined) ? "failedPulls" : "other";
@@ -68,7 +68,7 @@ export async function waitForWorkloads(
 
 async function isAnyPulling(api: Api, pods: readonly UnreadyPod[], signal: AbortSignal): Promise<boolean> {
   for (const pod of pods) {
-    if (pod.reason === CONTAINER_CREATING && (await hasStartedPull(api, pod, signal))) return true;
+    if (pod.cause === "creating" && (await hasStartedPull(api, pod, signal))) return true;
   }
   return false;
 }

@@ -1,7 +1,6 @@
 import { diagnoseNamespace } from "../doctor/diagnose-namespace.ts";
 import { POD_SECURITY_FIX } from "../doctor/diseases/pod-security.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { CONTAINER_CREATING } from "../../clients/kubernetes/image-pulls.ts";
 import { listUnreadyPods } from "../../clients/kubernetes/unready-pods.ts";
 import { readClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
 import { describeApps } from "../../cluster/platform/apps/list-apps.ts";
@@ -33,7 +32,7 @@ export function waitUntilReady(run: AppRun, earlier: readonly { readonly message
       return { result: { detail: app.version ?? "", version: app.version, objects } };
     if (performance.now() - diagnosedAt >= DIAGNOSIS_INTERVAL_MS) {
       const unready = await listUnreadyPods(api, signal, name);
-      if (unready.some(({ reason }) => reason === CONTAINER_CREATING)) startedAt = performance.now();
+      if (unready.some(({ cause }) => cause === "creating")) startedAt = performance.now();
       const ignored = performance.now() - startedAt < EARLIER_FAILURE_MS ? earlier : [];
       const found = (await diagnoseApp(run)).find(
         ({ message }) => !ignored.some((one) => one.message === message),

@@ -1,9 +1,9 @@
+import { findLastExit, findWaitCause, type Termination } from "../../clients/kubernetes/container-state.ts";
 import { measureAge, measureSpan } from "./age.ts";
 import type { DoctorInput } from "./disease.ts";
 import {
   type LiveContainer,
   type LivePod,
-  type Termination,
   listLiveContainers,
 } from "../../manifests/read/objects/live-pods.ts";
 import { objectName } from "../../manifests/read/objects/manifest.ts";
@@ -31,9 +31,9 @@ export function listCrashes(input: Pick<DoctorInput, "at" | "manifests">): reado
 }
 
 /** How a container last ended, unless it completed or its node restarted. */
-export function findFailure({ state, lastState, mayComplete }: LiveContainer): Termination | undefined {
-  const end = state.terminated ?? lastState.terminated;
-  return end?.reason.endsWith("Unknown") === true || (end?.exitCode === 0 && mayComplete) ? undefined : end;
+export function findFailure(container: LiveContainer): Termination | undefined {
+  const end = findLastExit(container);
+  return end?.exitCode === 0 && container.mayComplete ? undefined : end;
 }
 
 /** Also recognizes runc's message for a limit at which the process cannot even start. */
@@ -43,11 +43,12 @@ export function isOutOfMemory({ reason, message }: Pick<Termination, "reason" | 
 
 function isLooping(
   input: Pick<DoctorInput, "at">,
-  { state, ready, restartCount }: LiveContainer,
+  container: LiveContainer,
   { reason, startedAt, finishedAt }: Termination,
 ): boolean {
+  const { state, ready, restartCount } = container;
   if (ready || restartCount < MIN_RESTARTS) return false;
-  if (state.waiting) return ["CrashLoopBackOff", "RunContainerError"].includes(state.waiting.reason);
+  if (state.waiting) return findWaitCause(container) === "crash";
   const lasted = reason === "StartError" ? 0 : measureSpan(startedAt, finishedAt);
   // A container that outlives its previous attempt may have recovered.
   return lasted < STABLE_MS && (!state.running || measureAge(input, state.running.startedAt) <= lasted);

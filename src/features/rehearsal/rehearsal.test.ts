@@ -6,7 +6,7 @@ import { findRefused, findUnservedVersions } from "./refused-objects.ts";
 import { listImages } from "./supply-images.ts";
 import { createTwinSpec } from "./twin-spec.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
-import { findBrokenWorkloads, lacksImage, settleWorkloads } from "./workloads.ts";
+import { findBrokenWorkloads, settleWorkloads } from "./workloads.ts";
 
 const { signal } = new AbortController();
 const stubs: StubApi[] = [];
@@ -133,8 +133,7 @@ test("a workload counts as broken only if it was ready before", async () => {
     },
   ]);
   const [unpulled] = (await settle(pods(false, { reason: "ImagePullBackOff" }))).values();
-  expect(unpulled).toMatchObject({ trouble: "ImagePullBackOff: shop/cart:1" });
-  expect(unpulled !== undefined && lacksImage(unpulled)).toBe(true);
+  expect(unpulled).toMatchObject({ trouble: "ImagePullBackOff: shop/cart:1", lacksImage: true });
   expect(findBrokenWorkloads(crashing, ready)).toEqual([]);
 });
 

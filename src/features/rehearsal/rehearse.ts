@@ -11,7 +11,7 @@ import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-o
 import type { Twin } from "./twin.ts";
 import type { TwinVolume } from "./twin-volumes.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
-import { findBrokenWorkloads, lacksImage, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
+import { findBrokenWorkloads, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
 import type { UpgradeTools } from "../upgrade/options.ts";
 
 export interface RehearsalOptions {
@@ -184,9 +184,9 @@ export function assessCoverage(
     if (untestable?.has(name) === true) return [`${name}: ${untestable.get(name)}`];
     const workload = twin.get(name);
     if (workload === undefined) return [`${name}: it has no pods`];
-    const { trouble } = workload;
+    const { trouble, lacksImage = false } = workload;
     if (trouble === undefined) return [];
-    return [`${name}: ${lacksImage(workload) ? `this machine cannot pull its image (${trouble})` : trouble}`];
+    return [`${name}: ${lacksImage ? `this machine cannot pull its image (${trouble})` : trouble}`];
   });
   return { tested: names.length - untested.length, total: names.length, untested };
 }

@@ -1,10 +1,17 @@
 import type { Finding } from "../../manifests/read/finding.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { CONTAINER_CREATING } from "../../clients/kubernetes/image-pulls.ts";
+import { findWaitCause, isCreating, listWaiting } from "../../clients/kubernetes/container-state.ts";
 import { Namespaces } from "../../clients/kubernetes/model/core.ts";
 import { listPath } from "../../clients/kubernetes/model/kind.ts";
 import { findCondition, isTerminating } from "../../clients/kubernetes/model/meta.ts";
-import { findOwner, findWorkload, type Pod, Pods } from "../../clients/kubernetes/model/pod.ts";
+import {
+  findOwner,
+  findWorkload,
+  hasFinished,
+  listContainerStatuses,
+  type Pod,
+  Pods,
+} from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { tryPoll } from "../../support/poll.ts";
 
@@ -15,13 +22,8 @@ export interface Workload {
   readonly namespace: string;
   /** Why it is not ready; undefined: it is. */
   readonly trouble: string | undefined;
-}
-
-const IMAGE_TROUBLE = /^(?:ErrImagePull|ImagePullBackOff)/;
-
-/** Whether a workload could not even start, because this machine has no image for it. */
-export function lacksImage({ trouble = "" }: Workload): boolean {
-  return IMAGE_TROUBLE.test(trouble);
+  /** It could not even start, because this machine has no image for it. */
+  readonly lacksImage?: boolean;
 }
 
 /** Milliseconds without progress after which unready workloads count as stuck. */
@@ -68,10 +70,16 @@ export async function readWorkloads(
   for (const pod of await list(api, Pods, { signal })) {
     // One-off pods, such as those of Jobs, and the pods of the control plane have no workload.
     const owner = pod.metadata.labels["cnpg.io/podRole"] === "instance" ? findOwner(pod) : findWorkload(pod);
-    if (owner === undefined || isTerminating(pod)) continue;
+    if (owner === undefined || isTerminating(pod) || hasFinished(pod)) continue;
     const name = `${owner.kind} ${pod.metadata.namespace}/${owner.name}`;
-    const trouble = workloads.get(name)?.trouble ?? describeTrouble(pod);
-    workloads.set(name, { name, namespace: pod.metadata.namespace, trouble });
+    if (workloads.get(name)?.trouble !== undefined) continue;
+    const lacksImage = listWaiting(pod).some(({ cause }) => cause === "pull");
+    workloads.set(name, {
+      name,
+      namespace: pod.metadata.namespace,
+      trouble: describeTrouble(pod),
+      lacksImage,
+    });
   }
   return workloads;
 }
@@ -87,12 +95,16 @@ export function isSteady(pod: Pod): boolean {
 
 function describeTrouble(pod: Pod): string | undefined {
   if (isSteady(pod)) return undefined;
-  for (const { image, state: now, lastState } of pod.status.containerStatuses) {
-    const { reason = "", message = "" } = now.waiting ?? now.terminated ?? {};
-    if (reason === "" || reason === CONTAINER_CREATING) continue;
-    const cause = IMAGE_TROUBLE.test(reason) ? image : lastState.terminated?.message || message;
-    return cause === "" ? reason : `${reason}: ${cause.trim()}`;
+  for (const container of listContainerStatuses(pod).filter(({ ready }) => !ready)) {
+    const { image, state, lastState } = container;
+    const { reason = "", message = "" } = state.waiting ?? state.terminated ?? {};
+    const cause = findWaitCause(container);
+    if (reason === "" || cause === "creating") continue;
+    const detail = cause === "pull" ? image : lastState.terminated?.message || message;
+    return detail === "" ? reason : `${reason}: ${detail.trim()}`;
   }
+  if (listWaiting(pod).some(({ cause }) => cause === "init") && !isCreating(pod))
+    return "its init container has not finished";
   return pod.status.phase === "Pending"
     ? "its pod is waiting for a node or a volume"
     : "its pod is not ready";

@@ -1,5 +1,6 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { CONTAINER_CREATING, hasStartedPull, PULL_ERRORS } from "../../../clients/kubernetes/image-pulls.ts";
+import { listWaiting } from "../../../clients/kubernetes/container-state.ts";
+import { hasStartedPull } from "../../../clients/kubernetes/image-pulls.ts";
 import { Events, selectEvents } from "../../../clients/kubernetes/model/core.ts";
 import { formatId, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { type Service, Services } from "../../../clients/kubernetes/model/network.ts";
@@ -19,15 +20,6 @@ const START_TIMEOUT_MS = 90_000;
 
 const SELECTOR = `app.kubernetes.io/part-of=castle,app.kubernetes.io/name!=${OPTIONAL_WORKLOAD}`;
 
-/** Reasons for which a container waits forever. */
-const PERMANENT_ERRORS = new Set([
-  "CreateContainerConfigError",
-  "CreateContainerError",
-  "ErrImageNeverPull",
-  "InvalidImageName",
-]);
-/** A kubelet that has not caught up with the API gives one of those reasons, too, as after a restore or a power cut. */
-const LATE_KUBELET = /services have not yet been read|failed to sync \w+ cache/;
 const FAILED_PULL = /^Failed to pull image/;
 
 interface StalledWorkload {
@@ -152,16 +144,15 @@ export class StalledWorkloads {
 
   async #containers(pod: Pod): Promise<readonly StalledWorkload[]> {
     const stalls: StalledWorkload[] = [];
-    for (const { name, image, state } of pod.status.containerStatuses) {
-      const { reason = "", message = "" } = state.waiting ?? {};
-      if (reason === CONTAINER_CREATING) this.#creating.set(formatId(pod), { pod, seenAt: this.#checkedAt });
-      const isPulling = PULL_ERRORS.has(reason);
-      if ((!isPulling && !PERMANENT_ERRORS.has(reason)) || LATE_KUBELET.test(message)) continue;
+    for (const { name, image, cause, reason, message } of listWaiting(pod)) {
+      if (cause === "creating") this.#creating.set(formatId(pod), { pod, seenAt: this.#checkedAt });
+      // A crash does not count: a controller may exit until another component is ready.
+      if (cause !== "pull" && cause !== "config") continue;
       stalls.push({
         key: `Pod ${formatId(pod)} ${name}`,
         message: `Pod ${formatId(pod)} cannot start ${image}: ${reason}${message === "" ? "" : `: ${message}`}`,
         hint: describeCommand(pod),
-        isSure: !isPulling || (await this.#failsAgain(pod)),
+        isSure: cause === "config" || (await this.#failsAgain(pod)),
       });
     }
     return stalls;

@@ -1,4 +1,5 @@
 import { formatObject } from "../owner.ts";
+import { findLastExit, findWaitCause, listWaiting } from "../../../clients/kubernetes/container-state.ts";
 import type { ObjectOf } from "../../../clients/kubernetes/model/kind.ts";
 import {
   findCondition,
@@ -130,8 +131,8 @@ function findTrouble(pods: readonly Pod[], { leftovers, checkImage }: CheckConte
 
 /** The images that a pod's node has failed to pull. */
 export function listUnpulled(pod: Pod): readonly string[] {
-  return listContainerStatuses(pod)
-    .filter(({ state }) => /^(?:ErrImage|ImagePullBackOff)/.test(state.waiting?.reason ?? ""))
+  return listWaiting(pod)
+    .filter(({ cause, reason }) => cause === "pull" || reason === "ErrImageNeverPull")
     .flatMap(
       ({ name }) =>
         [...pod.spec.initContainers, ...pod.spec.containers].find((one) => one.name === name)?.image ?? [],
@@ -154,11 +155,12 @@ function checkPod(pod: Pod, checkImage: CheckContext["checkImage"]): Check {
 
 function checkContainers(pod: Pod): Check {
   const unready = listContainerStatuses(pod).filter(({ ready }) => !ready);
-  for (const { name, state, lastState, restartCount } of unready) {
+  for (const container of unready) {
+    const { name, state, restartCount } = container;
     const { reason = "", message: log } = state.waiting ?? {};
-    if (/^(?:Create|Run)Container\w*Error$|^InvalidImageName$/.test(reason))
+    if (findWaitCause(container) === "config" || reason === "RunContainerError")
       return { state: "failing", message: `container ${name} cannot start (${reason})`, log };
-    const end = state.terminated ?? lastState.terminated;
+    const end = findLastExit(container);
     if (end === undefined || state.running !== undefined || end.exitCode + restartCount === 0) continue;
     return {
       state: "failing",

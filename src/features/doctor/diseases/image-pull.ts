@@ -1,4 +1,4 @@
-import { PULL_ERRORS } from "../../../clients/kubernetes/image-pulls.ts";
+import { findWaitCause } from "../../../clients/kubernetes/container-state.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
 import {
@@ -89,7 +89,7 @@ export const imagePull: Disease = {
 function diagnosePull(input: DoctorInput, pod: LivePod, container: LiveContainer): DiagnosisBody | undefined {
   const { image, title, state } = container;
   const reason = state.waiting?.reason ?? "";
-  if (!PULL_ERRORS.has(reason) && REFUSALS[reason] === undefined) return undefined;
+  if (findWaitCause(container) !== "pull" && REFUSALS[reason] === undefined) return undefined;
   const words = findPullMessage(pod, container);
   // The kubelet's own limit, when many pods start at once.
   if (words.includes("pull QPS exceeded")) return undefined;

@@ -1,4 +1,4 @@
-import { CONTAINER_CREATING } from "../../../clients/kubernetes/image-pulls.ts";
+import { findWaitCause } from "../../../clients/kubernetes/container-state.ts";
 import { Certificates } from "../../../clients/kubernetes/model/cert-manager.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
 import type { DiagnosisBody, Disease, DoctorInput } from "../disease.ts";
@@ -7,8 +7,6 @@ import { type LivePod, listLivePods } from "../../../manifests/read/objects/live
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
 import { type Reference, listReferences } from "../../../manifests/read/objects/pod-references.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
-
-const SETTING_UP: ReadonlySet<string> = new Set([CONTAINER_CREATING, "PodInitializing"]);
 
 export const missingConfig: Disease = {
   id: "missing-config",
@@ -25,9 +23,11 @@ export const missingConfig: Disease = {
 /** The pods that may be waiting for a Secret or ConfigMap. */
 export function listBlockedPods(input: Pick<DoctorInput, "at" | "manifests">): readonly LivePod[] {
   return listLivePods(input.manifests).filter(({ created, containers }) => {
-    const reasons = containers.map(({ state }) => state.waiting?.reason ?? "");
-    if (reasons.length === 0 || measureAge(input, created) < SETTLE_MS) return false;
-    return reasons.includes("CreateContainerConfigError") || reasons.every((one) => SETTING_UP.has(one));
+    if (containers.length === 0 || measureAge(input, created) < SETTLE_MS) return false;
+    return (
+      containers.some(({ state }) => state.waiting?.reason === "CreateContainerConfigError") ||
+      containers.every((container) => findWaitCause(container) === "creating")
+    );
   });
 }
 

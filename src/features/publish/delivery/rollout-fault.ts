@@ -1,5 +1,6 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { CONTAINER_CREATING, hasStartedPull } from "../../../clients/kubernetes/image-pulls.ts";
+import { findLastExit, isCreating, listWaiting } from "../../../clients/kubernetes/container-state.ts";
+import { hasStartedPull } from "../../../clients/kubernetes/image-pulls.ts";
 import { type Event, Events } from "../../../clients/kubernetes/model/core.ts";
 import { type Condition, findCondition, isOwnedBy, isReady } from "../../../clients/kubernetes/model/meta.ts";
 import type { Pod } from "../../../clients/kubernetes/model/pod.ts";
@@ -16,18 +17,6 @@ export interface RolloutFault {
   /** What to change, where that is known. */
   readonly fix?: string | undefined;
 }
-
-/** Reasons that do not resolve by themselves. */
-const FATAL_WAITING_REASONS = new Set([
-  "CrashLoopBackOff",
-  "CreateContainerConfigError",
-  "CreateContainerError",
-  "ErrImageNeverPull",
-  "ImageInspectError",
-  "ImagePullBackOff",
-  "InvalidImageName",
-  "RunContainerError",
-]);
 
 /**
  * Only checks the release's own ReplicaSet and its pods, because a Deployment also reports problems of earlier
@@ -55,12 +44,8 @@ export function hasProblem(workload: Deployment, pods: readonly Pod[]): boolean 
 
 /** Whether one of the pods still waits for its image. */
 export async function isPulling(api: Api, pods: readonly Pod[], signal: AbortSignal): Promise<boolean> {
-  const creating = pods.filter(({ status }) =>
-    status.containerStatuses.some(({ state }) => state.waiting?.reason === CONTAINER_CREATING),
-  );
-  return (await Promise.all(creating.map(({ metadata }) => hasStartedPull(api, metadata, signal)))).includes(
-    true,
-  );
+  const pulls = pods.filter(isCreating).map(({ metadata }) => hasStartedPull(api, metadata, signal));
+  return (await Promise.all(pulls)).includes(true);
 }
 
 /** A check may list all pods of the cluster. */
@@ -89,15 +74,17 @@ export function deadlineFault({ message = "" }: Condition, pods: readonly Pod[])
 }
 
 function podFault(pod: Pod): RolloutFault | undefined {
-  for (const { state, restartCount } of pod.status.containerStatuses) {
-    const { waiting, terminated } = state;
-    if (waiting !== undefined && FATAL_WAITING_REASONS.has(waiting.reason)) {
-      return { reason: waiting.reason, message: waiting.message, pod };
-    }
-    if (terminated !== undefined && restartCount > 0) {
-      const description = `exited with code ${terminated.exitCode} ${terminated.message}`;
-      return { reason: terminated.reason || "Error", message: description.trim(), pod };
-    }
+  // ErrImagePull becomes ImagePullBackOff within seconds, unless the next attempt succeeds.
+  const stuck = listWaiting(pod).find(
+    ({ cause, reason }) =>
+      cause === "config" || cause === "crash" || (cause === "pull" && reason !== "ErrImagePull"),
+  );
+  if (stuck !== undefined) return { reason: stuck.reason, message: stuck.message, pod };
+  for (const container of pod.status.containerStatuses) {
+    const end = container.state.terminated && findLastExit(container);
+    if (end === undefined || container.restartCount === 0) continue;
+    const message = `exited with code ${end.exitCode} ${end.message}`.trim();
+    return { reason: end.reason || "Error", message, pod };
   }
   if (pod.status.phase !== "Failed") return undefined;
   return { reason: "Failed", message: "the pod has failed", pod };

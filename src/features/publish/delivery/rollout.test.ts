@@ -12,6 +12,7 @@ const [OLD, NEW] = ["a", "b"].map((digit) => `${IMAGE}:blog-1@sha256:${digit.rep
 const release = { commit: "b", tag: "blog-1", digest: `sha256:${"b".repeat(64)}` };
 const REVISION = "c".repeat(40);
 const COMMIT = "d".repeat(40);
+const LATE_KUBELET = "services have not yet been read at least once, cannot construct envvars";
 const flux = { name: "sites", namespace: "flux-system" };
 const sync = {
   source: GitRepositories.shape.parse({ metadata: flux, spec: { url: "https://git.lan/k8s.git" } }),
@@ -159,6 +160,41 @@ describe("a rollout", () => {
     await expect(
       watch({ deployments: [deployment()], pods, onLook: () => advance(2_000) }),
     ).rejects.toMatchObject({ details: { reason: "Unschedulable" } });
+  });
+
+  const withStatus = (status: object, of = "r2") => {
+    const base = pod({ ready: false, of });
+    return { ...base, status: { ...base.status, ...status } };
+  };
+  const replicasets = [replicaSet(2)];
+
+  it.each([
+    ["a late kubelet", { waiting: { reason: "CreateContainerConfigError", message: LATE_KUBELET } }],
+    ["a first failed pull", { waiting: { reason: "ErrImagePull" } }],
+    ["a node that has restarted", { terminated: { reason: "Unknown", exitCode: 255 } }],
+  ])("continues despite %s", async (_, state) => {
+    const pods = [[withStatus({ containerStatuses: [{ state, restartCount: 1 }] })], [pod()]];
+    expect(await watch({ deployments: [deployment(), done], replicasets, pods })).toHaveLength(1);
+  });
+
+  it("fails if an init container cannot pull its image", async () => {
+    const initContainerStatuses = [{ state: { waiting: { reason: "ImagePullBackOff" } } }];
+    const pods = [[withStatus({ initContainerStatuses })], [pod()]];
+    await expect(watch({ deployments: [deployment(), done], replicasets, pods })).rejects.toMatchObject({
+      details: { reason: "ImagePullBackOff" },
+    });
+  });
+
+  it("ignores a pod that had failed before, but not one that fails meanwhile", async () => {
+    const failed = withStatus({ phase: "Failed" });
+    const evicted = { ...failed, metadata: { ...failed.metadata, uid: "evicted" } };
+    const [rolled] = await watch({ deployments: [done], replicasets, pods: [[evicted, pod()]] });
+    expect(rolled?.pods.map(({ metadata }) => metadata.uid)).toEqual(["p-r2"]);
+    await cluster?.close();
+    const pods = [[evicted], [evicted, failed]];
+    await expect(watch({ deployments: [deployment()], replicasets, pods })).rejects.toMatchObject({
+      details: { reason: "Failed" },
+    });
   });
 
   it("reports immediately that the kubeconfig lacks read access", async () => {

@@ -12,7 +12,7 @@ import type { Failure, Observation } from "../../../clients/flux/wait.ts";
 import type { ImagePlace } from "../../../clients/git/edit/image-place.ts";
 import { splitReference } from "../../../clients/git/edit/reference-parts.ts";
 import { isReady, type Metadata } from "../../../clients/kubernetes/model/meta.ts";
-import type { Pod, PodSpec } from "../../../clients/kubernetes/model/pod.ts";
+import { hasFinished, type Pod, type PodSpec } from "../../../clients/kubernetes/model/pod.ts";
 import { find, get } from "../../../clients/kubernetes/model/read.ts";
 import { assessRollout, findMissedDeadline, isObserved } from "../../../clients/kubernetes/model/rollout.ts";
 import { type Deployment, Deployments } from "../../../clients/kubernetes/model/workload.ts";
@@ -80,6 +80,8 @@ class RolloutWatcher {
   #isAway = false;
   /** Progress deadlines that were already missed at the first check, by Deployment. */
   readonly #missed = new Map<string, string | undefined>();
+  /** UIDs of the pods that had finished at the first check, by Deployment. An eviction or a shutdown leaves them. */
+  readonly #leftovers = new Map<string, readonly string[]>();
   /** By Deployment. */
   readonly #scheduling = new Map<string, SchedulingWatcher>();
 
@@ -143,10 +145,18 @@ class RolloutWatcher {
   ): Promise<RolledOutWorkload & { readonly isDone: boolean; readonly progress: string }> {
     const { api } = this.#cluster;
     const { signal } = this.#delivery;
-    const pods = await listPods(api, workload, signal);
-    const ours = pods.filter(({ spec }) => this.#isCurrent(spec));
-    const fault = isObserved(workload) ? await this.#fault(workload, ours) : undefined;
+    const listed = await listPods(api, workload, signal);
+    const { uid } = workload.metadata;
+    const leftovers =
+      this.#leftovers.get(uid) ?? listed.filter(hasFinished).map(({ metadata }) => metadata.uid);
+    this.#leftovers.set(uid, leftovers);
+    const watched = listed.filter(
+      ({ metadata, spec }) => this.#isCurrent(spec) && !leftovers.includes(metadata.uid),
+    );
+    const fault = isObserved(workload) ? await this.#fault(workload, watched) : undefined;
     if (fault !== undefined) throw await rolloutError(api, workload, fault, signal);
+    const pods = listed.filter((pod) => !hasFinished(pod));
+    const ours = pods.filter(({ spec }) => this.#isCurrent(spec));
     const ready = ours.filter(isReady);
     const { state, wanted } = assessRollout(workload);
     // These pods are verified next, so they have to agree with the Deployment's status.

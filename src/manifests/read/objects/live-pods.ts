@@ -18,8 +18,6 @@ import { indexWarnings } from "./events.ts";
 import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
-export type Termination = NonNullable<ContainerStatus["state"]["terminated"]>;
-
 /** A pod that should be running: it has not finished and is not being deleted. */
 export interface LivePod {
   readonly manifest: Manifest;
