@@ -3,16 +3,31 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { parseJson } from "../../support/json.ts";
 import { PROGRESS_PREFIX, type SecretName, type SecretStore } from "./store.ts";
 
-/** Stores cannot delete, so an operation that has finished leaves this as its record. */
+/** Stores cannot delete, so this replaces a record that no longer applies, such as that of a finished operation. */
 export const FINISHED = "{}";
 
+type Store = Pick<SecretStore, "get">;
+
+/** An unreadable one stops commands, so `castle secrets rollback` can also clear it. */
+const REQUIRED_RECORDS: ReadonlySet<string> = new Set<SecretName>([
+  "backup-settings",
+  "begun-restore",
+  "ca-rotation",
+  "external-volumes",
+  "gitops-credentials",
+  "gitops-read-token",
+  "handed-over-tags",
+  "machine-records",
+  "saved-claims",
+]);
+
 export function isRecordName(name: string): boolean {
-  return name === "begun-restore" || name === "ca-rotation" || name.startsWith(PROGRESS_PREFIX);
+  return REQUIRED_RECORDS.has(name) || name.startsWith(PROGRESS_PREFIX);
 }
 
-/** The record of an operation. Undefined: there is none, or it has finished. */
+/** An entry that contains JSON. Undefined: there is none, or it no longer applies. */
 export async function readRecord<T>(
-  store: Pick<SecretStore, "get">,
+  store: Store,
   name: SecretName,
   shape: z.ZodType<T>,
 ): Promise<T | "unreadable" | undefined> {
@@ -22,10 +37,44 @@ export async function readRecord<T>(
   return parsed.success ? parsed.data : "unreadable";
 }
 
-/** Never quotes the record, which may contain keys. */
+/**
+ * For a record whose absence changes what castle does. For example, without `backup-settings`, castle would shorten the
+ * retention of a rebuilt cluster without asking.
+ * @param more continues the hint
+ * @throws CastleError secrets/unreadable
+ */
+export async function readIntactRecord<T>(
+  store: Store,
+  name: SecretName,
+  shape: z.ZodType<T>,
+  more = "",
+): Promise<T | undefined> {
+  const record = await readRecord(store, name, shape);
+  if (record !== "unreadable") return record;
+  throw new CastleError("secrets/unreadable", {
+    message: `${name} in the secret store cannot be read`,
+    hint: suggestRepair(name) + more,
+  });
+}
+
+/** Ignores an unreadable record. Only for one that is safe to do without, such as a certificate that can be issued again. */
+export async function readReplaceableRecord<T>(
+  store: Store,
+  name: SecretName,
+  shape: z.ZodType<T>,
+): Promise<T | undefined> {
+  const record = await readRecord(store, name, shape);
+  return record === "unreadable" ? undefined : record;
+}
+
+/** For the record of an operation. Never quotes it, because it may contain keys. */
 export function unreadableRecordError(name: SecretName, operation: string, more = ""): CastleError {
   return new CastleError("lifecycle/unfinished", {
     message: `${name} in the secret store cannot be read, so ${operation} may be unfinished`,
-    hint: `update castle if a newer one has written it. Otherwise, find its last intact version with castle secrets history, and run castle secrets rollback VERSION ${name}${more}`,
+    hint: suggestRepair(name) + more,
   });
+}
+
+function suggestRepair(name: SecretName): string {
+  return `update castle if a newer one has written it. Otherwise, find its last intact version with castle secrets history, and run castle secrets rollback VERSION ${name}`;
 }

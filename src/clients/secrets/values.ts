@@ -1,8 +1,10 @@
+import { z } from "zod";
 import { type Report, runStep } from "../../support/journal/step.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLiterals, listVariables } from "../../spec/values.ts";
 import { Secret } from "../../support/secret.ts";
 import type { SecretName, SecretStore } from "./store.ts";
+import { readReplaceableRecord } from "./record.ts";
 
 export interface ValueRun {
   readonly castle: Castle;
@@ -22,10 +24,15 @@ export async function saveValues(run: ValueRun): Promise<void> {
   });
 }
 
+/** The IDs of the strings whose placeholders stay text. Undefined: the nodes have to be asked. */
+export function readLiterals(store: Pick<SecretStore, "get">): Promise<string[] | undefined> {
+  return readReplaceableRecord(store, "literal-placeholders", z.array(z.string()));
+}
+
 /** Records which placeholders stay text, so that later commands need no node to find out. */
 export async function saveLiterals({ castle, store }: Pick<ValueRun, "castle" | "store">): Promise<void> {
   const literals = getLiterals(castle.files);
-  if (literals !== undefined && (await store.get("literal-placeholders")) === undefined)
+  if (literals !== undefined && (await readLiterals(store)) === undefined)
     await store.put({ "literal-placeholders": new Secret(JSON.stringify(literals.ids)) });
 }
 

@@ -13,6 +13,7 @@ import { Secret } from "../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { FILES, type S3Access, settingsShape } from "./volumes/schedule/settings.ts";
 import { SCHEDULE_NAME } from "./volumes/schedule/status.ts";
+import { readIntactRecord, readReplaceableRecord } from "../../clients/secrets/record.ts";
 
 export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NAME };
 
@@ -36,17 +37,13 @@ export async function readProtection(
   signal: AbortSignal,
 ): Promise<Protection | undefined> {
   const installed = (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.data[FILES.settings];
-  return installed === undefined
-    ? readSavedProtection(store)
-    : parseProtection(Buffer.from(installed, "base64").toString());
+  const settings = parseJson(Buffer.from(installed ?? "", "base64").toString());
+  return protectionShape.safeParse(settings).data ?? readSavedProtection(store);
 }
 
-export async function readSavedProtection(store: Pick<SecretStore, "get">): Promise<Protection | undefined> {
-  return parseProtection((await store.get("backup-settings"))?.reveal() ?? "");
-}
-
-function parseProtection(text: string): Protection | undefined {
-  return protectionShape.safeParse(parseJson(text)).data;
+/** @throws CastleError secrets/unreadable */
+export function readSavedProtection(store: Pick<SecretStore, "get">): Promise<Protection | undefined> {
+  return readIntactRecord(store, "backup-settings", protectionShape);
 }
 
 /** Secret stores do not support deletion, so a removed schedule is stored as empty values. */
@@ -70,7 +67,9 @@ export async function listFormerRecipients(store: SecretStore): Promise<string[]
 /** The recipients of the cluster's backups, including those of its schedule. */
 export async function listRecorded(store: SecretStore): Promise<readonly string[]> {
   const recorded = (await store.get(RECIPIENTS))?.reveal().split("\n") ?? [];
-  const scheduled = (await readSavedProtection(store))?.recipient.split(" ") ?? [];
+  // Unreadable settings must not stop a backup. `recordRecipient` copies their recipients to the other entry.
+  const scheduled =
+    (await readReplaceableRecord(store, "backup-settings", protectionShape))?.recipient.split(" ") ?? [];
   const former = await listFormerRecipients(store);
   return [...new Set([...recorded, ...scheduled])].filter((one) => !former.includes(one));
 }

@@ -1,6 +1,5 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
@@ -14,13 +13,13 @@ import type { Literals, Template } from "../../spec/references.ts";
 import { listPlaceholders, listTemplates, parsePlaceholder, removeEscapes } from "../../spec/values.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { decodeText } from "../../support/decode-text.ts";
-import { parseJson } from "../../support/json.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../clients/talos/active-config.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure } from "./infrastructure.ts";
+import { readLiterals } from "../../clients/secrets/values.ts";
 
 /** Milliseconds for nodes that may be off. */
 const ANSWER_TIMEOUT_MS = 2_000;
@@ -46,8 +45,8 @@ export async function findLiterals(
 ): Promise<Literals | undefined> {
   const get = async (name: SecretName) =>
     (await store.get(name).catch(ignoreFailure)) ?? backup?.secrets.get(name);
-  const saved = z.array(z.string()).safeParse(parseJson((await get("literal-placeholders"))?.reveal() ?? ""));
-  if (saved.success) return { ids: saved.data, assumed: [] };
+  const ids = await readLiterals({ get });
+  if (ids !== undefined) return { ids, assumed: [] };
   const templates: Template[] = [];
   for (const template of listTemplates(context.castle)) {
     const values = listPlaceholders(template).flatMap((found) => parsePlaceholder(found) ?? []);

@@ -12,7 +12,6 @@ import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { ensurePullSecret, pullSecretName, type PullLogin } from "../../clients/kubernetes/pull-secret.ts";
 import { siteNamespace } from "../../manifests/platform/site-names.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
-import { parseJson } from "../../support/json.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { webhookSecret } from "../../manifests/platform/monitoring/alertmanager.ts";
 import { monitoringNamespace } from "../../manifests/platform/monitoring/monitoring.ts";
@@ -20,6 +19,7 @@ import { buildCredentials } from "../../manifests/platform/monitoring/receivers.
 import { isMonitored } from "../../spec/monitoring.ts";
 import { GIT_SECRET, type GitAccess } from "./gitops/git-access.ts";
 import { buildSopsSecret, type KeysRun, saveClusterKeys } from "./sops-secret.ts";
+import { readReplaceableRecord } from "../../clients/secrets/record.ts";
 
 /** The Secrets that Flux needs before it reads the repository. Their keys are in the secret store. */
 export async function buildFluxSecrets(
@@ -83,8 +83,7 @@ export async function restorePullSecrets(
 }
 
 async function readPullLogin(store: SecretStore, site: string): Promise<PullLogin | undefined> {
-  const saved = await store.get(`pull-${site}`);
-  const found = saved === undefined ? undefined : savedShape.safeParse(parseJson(saved.reveal())).data;
+  const found = await readReplaceableRecord(store, `pull-${site}`, savedShape);
   return found === undefined ? undefined : { ...found, password: new Secret(found.password) };
 }
 

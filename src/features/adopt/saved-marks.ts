@@ -3,8 +3,8 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { isHandedOver } from "../../cluster/infrastructure/adopted-machines.ts";
 import { askProviders } from "../../cluster/infrastructure/providers.ts";
 import type { MachineMark } from "../../clients/machines/provider.ts";
-import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
+import { readIntactRecord } from "../../clients/secrets/record.ts";
 
 const marksShape = z.array(
   z.object({ name: z.string(), vmid: z.int(), mac: z.string(), tags: z.array(z.string()) }),
@@ -13,9 +13,7 @@ const marksShape = z.array(
 /** The tags that `castle leave` has removed. They say which machines castle created, and which devices it manages. */
 export async function readSavedMarks(run: Pick<CastleRun, "store">): Promise<readonly MachineMark[]> {
   if (!(await isHandedOver(run))) return [];
-  return (
-    marksShape.safeParse(parseJson((await run.store.get("handed-over-tags"))?.reveal() ?? "")).data ?? []
-  );
+  return (await readIntactRecord(run.store, "handed-over-tags", marksShape)) ?? [];
 }
 
 /** Keeps those that an interrupted run has already removed. */

@@ -1,5 +1,4 @@
 import { z } from "zod";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { listPath } from "../../../clients/kubernetes/model/kind.ts";
@@ -7,7 +6,6 @@ import { list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumes, VolumeAttachments } from "../../../clients/kubernetes/model/storage.ts";
 import { MANAGER_QUERY } from "../../../clients/kubernetes/model/write.ts";
 import { unexpectedResponseError } from "../../../clients/kubernetes/read-resource.ts";
-import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { RestoringRun } from "../../infrastructure/restoring-run.ts";
 import { releaseAllFields } from "../volumes/claims/field-ownership.ts";
@@ -23,6 +21,7 @@ import {
 } from "../../volumes/foreign.ts";
 import { queryRunningCluster, withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { markClaimsUnknown, saveClaims } from "./saved-claims.ts";
+import { readIntactRecord } from "../../../clients/secrets/record.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
@@ -130,14 +129,8 @@ function describeVolumes(volumes: readonly VolumeObject[]): string {
 }
 
 async function readSaved({ store }: StoreRun): Promise<Saved> {
-  const secret = await store.get("external-volumes");
-  if (secret === undefined) return { volumes: [] };
-  const { data } = savedShape.safeParse(parseJson(secret.reveal()));
-  if (data !== undefined) return data;
-  throw new CastleError("secrets/unreadable", {
-    message: `external-volumes in ${store.description} is not a list of PersistentVolumes`,
-    hint: "restore its previous value, or delete it there",
-  });
+  const more = ". If the cluster is running, castle up then records its current volumes";
+  return (await readIntactRecord(store, "external-volumes", savedShape, more)) ?? { volumes: [] };
 }
 
 async function writeSaved({ store }: StoreRun, saved: Saved): Promise<boolean> {

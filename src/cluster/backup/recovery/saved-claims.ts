@@ -1,6 +1,5 @@
 import { z } from "zod";
 import { type SavedClaim, savedClaimShape } from "../files/contents.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { pauseRemediation } from "../../../clients/flux/remediation.ts";
 import { runStep } from "../../../support/journal/step.ts";
@@ -11,7 +10,6 @@ import { type Api, find, list } from "../../../clients/kubernetes/model/read.ts"
 import { PersistentVolumeClaims } from "../../../clients/kubernetes/model/storage.ts";
 import { patchObject } from "../../../clients/kubernetes/model/write.ts";
 import { getAt } from "../../../spec/config-tree.ts";
-import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import { protectFromPruning } from "../volumes/claims/argo.ts";
 import { backsUpVolumes, type Copies } from "../volumes/claims/copies.ts";
@@ -26,6 +24,7 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { findRestore } from "../../infrastructure/effects.ts";
 import type { RecoveryRun } from "./recovery-run.ts";
 import { toRecovery } from "./restore-effects.ts";
+import { readIntactRecord } from "../../../clients/secrets/record.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these claims. */
@@ -201,13 +200,8 @@ function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefin
 }
 
 async function readSaved({ store }: Pick<CastleRun, "store">): Promise<Saved> {
-  const secret = await store.get("saved-claims");
-  const saved = secret === undefined ? { claims: [] } : savedShape.safeParse(parseJson(secret.reveal())).data;
-  if (saved !== undefined) return saved;
-  throw new CastleError("secrets/unreadable", {
-    message: `saved-claims in ${store.description} is not a list of claims`,
-    hint: "restore its previous value, or delete it there",
-  });
+  const more = ". If the cluster is running, castle up then records its current claims";
+  return (await readIntactRecord(store, "saved-claims", savedShape, more)) ?? { claims: [] };
 }
 
 async function writeSaved({ store }: StoreRun, saved: Saved): Promise<void> {

@@ -9,10 +9,10 @@ import { KEPT_SYNC_NAME, SYNC_NAME } from "../../../manifests/platform/flux-sync
 import { ISSUER_ANNOTATION, ISSUER_KIND } from "../../../manifests/platform/issuers.ts";
 import { siteNamespace } from "../../../manifests/platform/site-names.ts";
 import type { SecretName } from "../../../clients/secrets/store.ts";
-import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import { createTlsSecret, isIssuedBy, parseTlsSecret, validUntil } from "./certificate.ts";
 import type { CertificateContext } from "./saved-certificates.ts";
+import { readReplaceableRecord, FINISHED } from "../../../clients/secrets/record.ts";
 
 /**
  * Flux sets this label on objects that it applies, and cert-manager copies it. Such certificates are requested again
@@ -52,7 +52,7 @@ export async function saveWorkloadCertificates(context: CertificateContext): Pro
       if (tls?.annotations[ISSUER_ANNOTATION] !== issuer) return [];
       const { chain, key } = tls;
       const name = storeName({ namespace, secret });
-      const kept = parseSaved(await store.get(name));
+      const kept = await readReplaceableRecord(store, name, savedShape);
       if (kept?.chain === chain || validUntil({ chain }, now) === undefined) return [];
       const value = JSON.stringify({ namespace, secret, issuer, chain, key, roots } satisfies Partial<Saved>);
       return [[name, new Secret(value)] as const];
@@ -101,14 +101,14 @@ export async function forgetWorkloadCertificates(
   const prefixes = namespaces.map((namespace) => storeName({ namespace, secret: "" }));
   const saved = (await store.list()).filter(({ name }) => prefixes.some((one) => name.startsWith(one)));
   if (saved.length > 0)
-    await store.put(Object.fromEntries(saved.map(({ name }) => [name, new Secret("{}")])));
+    await store.put(Object.fromEntries(saved.map(({ name }) => [name, new Secret(FINISHED)])));
 }
 
 export async function readWorkloadCertificates({
   store,
 }: Pick<CertificateContext, "store">): Promise<readonly Saved[]> {
   const names = (await store.list()).flatMap(({ name }) => (isStoreName(name) ? [name] : []));
-  const saved = await Promise.all(names.map(async (name) => parseSaved(await store.get(name))));
+  const saved = await Promise.all(names.map((name) => readReplaceableRecord(store, name, savedShape)));
   return saved.filter((one) => one !== undefined);
 }
 
@@ -119,8 +119,4 @@ function storeName({ namespace, secret }: Pick<Saved, "namespace" | "secret">): 
 
 function isStoreName(name: string): name is `certificate-${string}` {
   return /^certificate-[^_]+_[^_]+$/.test(name);
-}
-
-function parseSaved(saved: Secret | undefined): Saved | undefined {
-  return saved === undefined ? undefined : savedShape.safeParse(parseJson(saved.reveal())).data;
 }

@@ -6,12 +6,12 @@ import { isSshAddress, withScheme, sshServer } from "../../../clients/git/addres
 import type { GitCredentials } from "../../../clients/git/credentials.ts";
 import { Repository } from "../../../clients/git/repository.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
-import { parseJson } from "../../../support/json.ts";
 import { run } from "../../../support/run.ts";
 import { openScratch } from "../../../support/scratch-folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../../infrastructure/infrastructure.ts";
+import { readIntactRecord, readReplaceableRecord } from "../../../clients/secrets/record.ts";
 
 /** The Secret in flux-system that Flux reads the repository with. */
 export const GIT_SECRET = "git-access";
@@ -52,6 +52,20 @@ interface ProvidedCredentials {
 
 type AccessRun = { readonly store: Pick<SecretStore, "get"> } & Partial<Pick<CastleRun, "signal">>;
 
+type ReadSaved = (
+  store: AccessRun["store"],
+  name: "gitops-credentials" | "gitops-read-token",
+) => Promise<SavedCredentials | undefined>;
+
+/** Otherwise Flux would get the token that can write, or a deploy key that the server does not know. */
+const requireIntact: ReadSaved = (store, name) => {
+  const variable = name === "gitops-read-token" ? "CASTLE_GIT_READ_TOKEN" : "CASTLE_GIT_TOKEN";
+  return readIntactRecord(store, name, savedShape, `. Or, for HTTPS: ${variable}=USER:TOKEN castle up`);
+};
+
+/** For reading. The lock in Git is taken before `castle up` can replace an unreadable token, so it must not fail. */
+const ignoreUnreadable: ReadSaved = (store, name) => readReplaceableRecord(store, name, savedShape);
+
 /**
  * The credentials for the repository, from the first of these sources that has them: the infrastructure's own login, a
  * token from the user, the secret store, or for an SSH address a new deploy key. New credentials are saved.
@@ -64,11 +78,12 @@ export async function ensureGitAccess(
 ): Promise<GitAccess> {
   if (endpoints.login !== undefined) return readGitAccess(run, endpoints);
   const url = endpoints.repository.outside;
-  const found = (await findCredentials(run, url, provided)) ?? (await createCredentials(run, url));
+  const found =
+    (await findCredentials(run, url, provided, requireIntact)) ?? (await createCredentials(run, url));
   if (found !== undefined) {
     await run.store.put({ "gitops-credentials": new Secret(JSON.stringify(found)) });
   }
-  const reader = await findReader(run, url, provided);
+  const reader = await findReader(run, url, provided, requireIntact);
   if (reader !== undefined) await run.store.put({ "gitops-read-token": new Secret(JSON.stringify(reader)) });
   return combineAccess(found, reader, endpoints.repository.authority);
 }
@@ -79,8 +94,9 @@ export async function createGitEntries(
   url: string,
   provided: ProvidedCredentials,
 ): Promise<Readonly<Record<string, string>>> {
-  const reader = await findReader(run, url, provided);
-  const writer = (await createCredentials(run, url)) ?? (await findCredentials(run, url, provided));
+  const reader = await findReader(run, url, provided, requireIntact);
+  const writer =
+    (await createCredentials(run, url)) ?? (await findCredentials(run, url, provided, requireIntact));
   return {
     ...(writer && { "gitops-credentials": JSON.stringify(writer) }),
     ...(reader && { "gitops-read-token": JSON.stringify(reader) }),
@@ -92,11 +108,10 @@ async function findReader(
   { store }: AccessRun,
   url: string,
   { readToken }: ProvidedCredentials,
+  read = ignoreUnreadable,
 ): Promise<SavedCredentials | undefined> {
   if (readToken === undefined) {
-    const saved = savedShape.safeParse(
-      parseJson((await store.get("gitops-read-token"))?.reveal() ?? ""),
-    ).data;
+    const saved = await read(store, "gitops-read-token");
     return saved?.address === credentialScope(url) ? saved : undefined;
   }
   if (url.startsWith("https://")) return parseToken(url, readToken.reveal());
@@ -137,10 +152,10 @@ async function findCredentials(
   { store, signal }: AccessRun,
   url: string,
   { token }: ProvidedCredentials,
+  read = ignoreUnreadable,
 ): Promise<SavedCredentials | undefined> {
   if (token !== undefined && url.startsWith("https://")) return parseToken(url, token.reveal());
-  const text = await store.get("gitops-credentials");
-  const saved = text === undefined ? undefined : savedShape.safeParse(parseJson(text.reveal())).data;
+  const saved = await read(store, "gitops-credentials");
   if (saved?.address !== credentialScope(url)) return undefined;
   if (saved.kind === "password") return saved;
   // The server's host key may have changed: the user's known hosts take precedence over the saved ones.

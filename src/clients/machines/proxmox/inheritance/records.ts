@@ -5,7 +5,6 @@ import type { Report } from "../../../../support/journal/step.ts";
 import { hasAdoptedMachine } from "../../../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../../../spec/castle.ts";
 import { getLab } from "../../../../spec/lab.ts";
-import { parseJson } from "../../../../support/json.ts";
 import { Secret } from "../../../../support/secret.ts";
 import type { MachineQuery } from "../../provider.ts";
 import { listHolders } from "../adopted-disks/inventory.ts";
@@ -15,6 +14,7 @@ import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
 import { inheritShape } from "./describe.ts";
 import { JOINING_TAG, type NewNode, UNSHAPED_TAG } from "./layout.ts";
 import { type Api, Membership, type Memberships, omitFields, readMemberships } from "./memberships.ts";
+import { readIntactRecord } from "../../../secrets/record.ts";
 
 /*
  * What a machine passes on is recorded when it is adopted and before it is deleted. The record is in the secret store,
@@ -43,8 +43,9 @@ export interface Predecessor extends MachineRecord, Pick<Memberships, "unread"> 
 }
 
 async function readRecords({ store }: InheritanceQuery): Promise<Records> {
-  const text = (await store?.get("machine-records"))?.reveal() ?? "{}";
-  return new Map(Object.entries(z.record(z.string(), MachineRecord).parse(parseJson(text))));
+  const records =
+    store && (await readIntactRecord(store, "machine-records", z.record(z.string(), MachineRecord)));
+  return new Map(Object.entries(records ?? {}));
 }
 
 /** Machines can be deleted without the key of the store, so a failure is only a warning. */

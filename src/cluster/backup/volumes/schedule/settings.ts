@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { SecretStore } from "../../../../clients/secrets/store.ts";
-import { parseJson } from "../../../../support/json.ts";
+import { readReplaceableRecord } from "../../../../clients/secrets/record.ts";
 
 /** Where the pod has its Secret, and the files in it. */
 export const SETTINGS_FOLDER = "/settings";
@@ -26,8 +26,9 @@ export const accessShape = z.object({
 /** The S3 server and its key, as the secret `backup-credentials` has them. */
 export type S3Access = z.infer<typeof accessShape>;
 
-export async function readStoredAccess(store: Pick<SecretStore, "get">): Promise<S3Access | undefined> {
-  return accessShape.safeParse(parseJson((await store.get("backup-credentials"))?.reveal() ?? "")).data;
+/** Without it, castle asks for the key in the environment, and stores that. */
+export function readStoredAccess(store: Pick<SecretStore, "get">): Promise<S3Access | undefined> {
+  return readReplaceableRecord(store, "backup-credentials", accessShape);
 }
 
 export const settingsShape = z.object({
