@@ -2,7 +2,7 @@ import { manifestParts } from "../src/parts/manifest-parts.ts";
 import { API_SERVER, BARE, CHROMIUM, FLUX, STORAGE, type Suite } from "./suite.ts";
 
 export interface ReleasePart extends Suite {
-  /** The folders of `src` whose changes it tests first. Each feature is in exactly one journey. */
+  /** The folders of `src` whose changes select it. Each feature is in exactly one journey. */
   readonly folders: readonly string[];
 }
 
@@ -24,7 +24,7 @@ export const releaseParts: readonly ReleasePart[] = [
       "test/contract/!(data-random|data-scripts|sequences|more-sequences|install)",
       "test/contract/*/*",
     ],
-    folders: ["clients", "lab", "manifests", "parts", "spec", "features/diff"],
+    folders: ["clients", "lab", "manifests", "parts", "spec"],
     sets: [...STORAGE, "monitoring"],
     parts: [
       ...API_SERVER,
@@ -51,7 +51,7 @@ export const releaseParts: readonly ReleasePart[] = [
   {
     name: "simulation",
     tests: ["test/contract/{data-scripts,more-sequences}"],
-    folders: ["cluster/change", "cluster/context", "features/secrets"],
+    folders: ["cluster", "features"],
     parts: ["restic", "talosctl"],
   },
   defineJourney(
@@ -62,9 +62,18 @@ export const releaseParts: readonly ReleasePart[] = [
       folders: [
         "cluster/platform",
         "cluster/volumes",
-        ...["access", "alerts", "apps", "dashboard", "doctor", "maintenance", "publish", "rotate"].map(
-          (name) => `features/${name}`,
-        ),
+        ...[
+          "access",
+          "alerts",
+          "apps",
+          "dashboard",
+          "diff",
+          "doctor",
+          "maintenance",
+          "publish",
+          "rotate",
+          "secrets",
+        ].map((name) => `features/${name}`),
       ],
       sets: [...STORAGE, "monitoring", "castle-metrics"],
       parts: ["metrics-server-chart", "restic", "talosctl"],
@@ -89,8 +98,7 @@ export const releaseParts: readonly ReleasePart[] = [
   defineJourney("nodes", ["up", "replace", "scale", "ghosts", "rolling-update", "upgrade"], {
     cluster: "t-nodes",
     folders: [
-      "cluster/infrastructure",
-      "cluster/node",
+      ...["change", "context", "infrastructure", "node"].map((name) => `cluster/${name}`),
       ...["ghosts", "nodes", "status", "up", "upgrade"].map((name) => `features/${name}`),
     ],
     sets: [...BARE, "storage"],

@@ -4,9 +4,9 @@ import { FIRST_DATA_SEED, FIRST_LONGHORN_SEED, formatViolations } from "../fixtu
 import { readSettings } from "../fixtures/simulation/settings.ts";
 import { simulate } from "../fixtures/simulation/simulate.ts";
 
-/** One sequence for each kind of event with which it can start. */
-const folders = readSettings({ seed: FIRST_DATA_SEED, sequences: 13 });
-const longhorn = readSettings({ seed: FIRST_LONGHORN_SEED, sequences: 8 });
+/** A sample for CI. more-sequences.test.ts has one for each kind of event with which a sequence can start. */
+const folders = readSettings({ seed: FIRST_DATA_SEED, sequences: 6 });
+const longhorn = readSettings({ seed: FIRST_LONGHORN_SEED, sequences: 3 });
 
 // A replay gives both the same seed.
 it.skipIf(!canRunLab).for(folders.seed === longhorn.seed ? [folders] : [folders, longhorn])(

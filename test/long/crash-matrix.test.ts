@@ -14,7 +14,7 @@ const VOTERS = 3;
 const NODES = `nodes: { controlPlanes: { count: ${VOTERS} }, workers: { count: 1 } }\n`;
 /** Starts and ends of steps that every verb has at least. */
 const MIN_STEP_EVENTS = 10;
-/** Without `npm run test:suite`, the first `up` compiles the parts of older releases. */
+/** Without `npm run test:soak`, the first `up` compiles the parts of older releases. */
 const SETUP_TIMEOUT_MS = 3_600_000;
 
 interface Command {

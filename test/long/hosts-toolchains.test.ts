@@ -6,7 +6,6 @@ import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { listTests, ROOT } from "../suite.ts";
-import { suites } from "../suites.ts";
 
 const PATH = (process.env["PATH"] ?? "").split(delimiter);
 const VITEST = "node_modules/vitest/vitest.mjs";
@@ -50,6 +49,9 @@ test("the infra suite passes with OpenTofu and without Terraform", async () => {
   );
   const run = withPath([await installCondaPackage("opentofu"), ...others]);
   await expect(run`terraform version`).rejects.toMatchObject({ code: "ENOENT" });
-  const files = suites.filter(({ name }) => name === "infra").flatMap((suite) => listTests(suite));
+  const files = listTests({
+    name: "infra",
+    tests: ["test/contract/{infra*,roll,hypervisor,hypervisor-clone}"],
+  });
   expect((await run`node ${VITEST} run --project contract ${files}`).stdout).toMatch(ALL_PASSED);
 });

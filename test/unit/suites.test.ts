@@ -47,7 +47,7 @@ it.each(suites)(
   },
 );
 
-it("every feature, and every folder that they share, is in exactly one part of the release", () => {
+it("every feature, and every folder that they share, is in exactly one journey", () => {
   const folders = ["features", "cluster"].flatMap((top) =>
     readdirSync(join(ROOT, "src", top)).map((name) => `${top}/${name}`),
   );
@@ -57,9 +57,9 @@ it("every feature, and every folder that they share, is in exactly one part of t
 
 it.each([
   [["README.md", "src/support/poll.ts"], ""],
-  [["src/cluster/backup/files/retention.ts"], "data"],
+  [["src/cluster/backup/files/retention.ts"], "simulation data"],
   [["src/cluster/backup/files/retention.test.ts"], ""],
-  [["src/clients/machines/deleted.ts", "src/features/doctor/health.ts"], "contracts home"],
+  [["src/clients/machines/deleted.ts", "src/features/doctor/health.ts"], "contracts simulation home"],
   [["test/journeys/nodes/scale.test.ts"], "nodes"],
 ])("changes to %j select the parts '%s'", (changed, names) => {
   expect(
