@@ -10,7 +10,7 @@ import type { ChangePlan } from "../../cluster/change/change-plan.ts";
 import { planUp, listCreations } from "../../features/up/effects.ts";
 import { confirmEmptyEtcd } from "../../cluster/node/lost-etcd.ts";
 import { up, type UpResult } from "../../features/up/up.ts";
-import { formatRecoveryList, takeRecoveryList } from "../../features/backup/recovery-list.ts";
+import { formatRecoveryList, takeRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { addBackedUpVolumes } from "../../cluster/change/lost-disks.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";

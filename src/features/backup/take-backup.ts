@@ -20,7 +20,7 @@ import { expandValues } from "../../spec/locked-files.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
 import { checkSecrets } from "../../cluster/context/current-secrets.ts";
 import { recordRecipient, resolveRecipients } from "../../cluster/context/recipients.ts";
-import { formatRecoveryList, takeRecoveryList } from "./recovery-list.ts";
+import { formatRecoveryList, takeRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
 
 /** Each overrides the section `backup` of castle.yaml. */

@@ -1,11 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
-import { type CastleContext, resolvePaths } from "../../cluster/context/context.ts";
-import { loadUserIdentity, openSecretStore } from "../../cluster/context/secret-store.ts";
+import { locateUsualFolder } from "./backup-folder.ts";
+import { type CastleContext, resolvePaths } from "./context.ts";
+import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
-import { listRecorded } from "../../cluster/backup/protection.ts";
-import { castleHome, homeOf } from "../../cluster/infrastructure/home.ts";
+import { listRecorded } from "../backup/protection.ts";
+import { castleHome, homeOf } from "../infrastructure/home.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
 import { splitKeys } from "../../clients/secrets/former-keys.ts";
 import { getLab } from "../../spec/lab.ts";

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { createComputer, createRoot, FIRST, key, locate, NAS } from "../../../test/fixtures/checkouts.ts";
 import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
-import { CLIENT_ID, CLIENT_SECRET } from "../../cluster/context/secret-store.ts";
+import { CLIENT_ID, CLIENT_SECRET } from "./secret-store.ts";
 import { serveInfisical } from "../../lab/infisical/server.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
 import { takeRecoveryList } from "./recovery-list.ts";
