@@ -1,9 +1,35 @@
 import type { MachinePatch } from "./castle.ts";
+import type { Path } from "./fault.ts";
 
-// Reads and builds parts of machine configurations that Talos has not checked yet. A path is keys joined by dots.
+// Reads and builds YAML or JSON that no schema has checked, such as a Talos patch or a manifest in Git.
+// A path in a string is keys joined by dots, such as "machine.network.hostname".
 
-export function isMapping(value: unknown): value is MachinePatch {
+export function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Empty for any other value. */
+export function asMapping(value: unknown): Record<string, unknown> {
+  return isMapping(value) ? value : {};
+}
+
+/** Empty for any other value. */
+export function asList(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}
+
+/** A string, number, or boolean as text. Empty for any other value. */
+export function asText(value: unknown): string {
+  return typeof value === "string" || typeof value === "number" || typeof value === "boolean"
+    ? `${value}`
+    : "";
+}
+
+/** Every scalar in a value, with its path. */
+export function listLeaves(value: unknown, path: Path = []): readonly { path: Path; value: unknown }[] {
+  if (Array.isArray(value)) return value.flatMap((item, index) => listLeaves(item, [...path, index]));
+  if (!isMapping(value)) return [{ path, value }];
+  return Object.entries(value).flatMap(([key, inner]) => listLeaves(inner, [...path, key]));
 }
 
 export function getAt(tree: unknown, path: string): unknown {
@@ -12,14 +38,12 @@ export function getAt(tree: unknown, path: string): unknown {
 
 /** Empty if there is no list. */
 export function getList(tree: unknown, path: string): readonly unknown[] {
-  const value = getAt(tree, path);
-  return Array.isArray(value) ? value : [];
+  return asList(getAt(tree, path));
 }
 
 /** Empty if there is no mapping. */
 export function getMapping(tree: unknown, path: string): MachinePatch {
-  const value = getAt(tree, path);
-  return isMapping(value) ? value : {};
+  return asMapping(getAt(tree, path));
 }
 
 /** Whether a patch says `$patch: delete` here. */
@@ -35,6 +59,13 @@ export function setAt(tree: MachinePatch, path: string, value: unknown): Machine
 /** A tree with only this value. */
 export function nestAt(path: string, value: unknown): MachinePatch {
   return setAt({}, path, value);
+}
+
+export function omitFields<Value>(
+  fields: Readonly<Record<string, Value>>,
+  ...names: readonly string[]
+): Record<string, Value> {
+  return Object.fromEntries(Object.entries(fields).filter(([key]) => !names.includes(key)));
 }
 
 /** Also removes the mappings that become empty. */

@@ -4,19 +4,15 @@ import { findStrayCharacter } from "./stray-characters.ts";
 import { isInScript, removePlaceholders } from "./values.ts";
 import type { SpecWarning } from "./warnings.ts";
 import { findPlaceholder, PLACEHOLDER_HINT } from "./yaml-documents.ts";
+import { listLeaves } from "./config-tree.ts";
 
 /** The single values of all patches that are not encrypted. */
 function listValues({ talos, nodes }: Castle) {
   return [...new Set([talos, ...nodes].flatMap(({ patches }) => patches))]
     .filter(({ encrypted }) => !encrypted)
-    .flatMap(({ content, origin }) => listLeaves(content, []).map((leaf) => ({ ...leaf, origin })));
-}
-
-export function listLeaves(value: unknown, keys: Path): readonly { value: unknown; keys: Path }[] {
-  if (typeof value !== "object" || value === null) return [{ value, keys }];
-  return Object.entries(value).flatMap(([key, child]) =>
-    listLeaves(child, [...keys, Array.isArray(value) ? Number(key) : key]),
-  );
+    .flatMap(({ content, origin }) =>
+      listLeaves(content).map(({ path, value }) => ({ keys: path, value, origin })),
+    );
 }
 
 function describePlace({ file, path }: UserPatch["origin"], keys: Path): string {
@@ -73,8 +69,8 @@ export function findDecimalPermissions(castle: Castle): SpecWarning | undefined 
 /** Helm ignores a key that it does not know. */
 export function findStrayValueKey({ network, bootstrap = [] }: Castle): SpecWarning | undefined {
   const key = [network.cilium, network.bootstrap?.chart, ...bootstrap.map(({ chart }) => chart)]
-    .flatMap((chart) => listLeaves(chart?.values, []))
-    .map(({ keys }) => formatPath(keys))
+    .flatMap((chart) => listLeaves(chart?.values))
+    .map(({ path }) => formatPath(path))
     .find((path) => findStrayCharacter(path) !== undefined);
   const stray = findStrayCharacter(key ?? "");
   return (

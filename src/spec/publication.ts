@@ -7,6 +7,7 @@ import { siteSection } from "./schema.ts";
 import { gitopsSection } from "./schema-gitops.ts";
 import { blameStrayCharacter } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
+import { isMapping } from "./config-tree.ts";
 
 /** Sites and their manifests without a cluster definition. Works with any cluster that Flux manages. */
 export interface Publication {
@@ -36,7 +37,7 @@ const publicationSchema = z.strictObject(
 /** Whether the file has sites but no `castle` key. */
 export function isPublication(text: string): boolean {
   const { value } = readDocument(text);
-  return typeof value === "object" && value !== null && "sites" in value && !("castle" in value);
+  return isMapping(value) && "sites" in value && !("castle" in value);
 }
 
 /** Parses a file that has only sites. Returns all faults together, as for a full castle.yaml. */

@@ -3,7 +3,6 @@ import { createServer, type RequestListener } from "node:http";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { fieldsOf, textOf } from "../../src/manifests/read/repository/objects.ts";
 import { run } from "../../src/support/run.ts";
 import {
   CONFIG_MAP,
@@ -16,6 +15,7 @@ import {
 import { writeFolder } from "../fixtures/doctor-files.ts";
 import { part } from "../fixtures/parts.ts";
 import { openRegistry } from "../fixtures/registry.ts";
+import { asMapping, asText } from "../../src/spec/config-tree.ts";
 
 const VERSIONS = ["1.0.0", "1.2.0+a", "2.0.0-rc.1"];
 const rendered = (version: string) => ({ objects: [{ data: { version } }] });
@@ -34,7 +34,7 @@ async function serve(listener: RequestListener) {
     .listen(0, "127.0.0.1");
   await once(server, "listening");
   onTestFinished(() => server.close().closeAllConnections());
-  return { url: `http://127.0.0.1:${textOf(fieldsOf(server.address())["port"])}`, requests };
+  return { url: `http://127.0.0.1:${asText(asMapping(server.address())["port"])}`, requests };
 }
 
 function from(url: string, version: string) {

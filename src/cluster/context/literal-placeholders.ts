@@ -8,7 +8,6 @@ import { queryRunningCluster } from "../infrastructure/cluster-access.ts";
 import { NodeClients } from "../infrastructure/node-clients.ts";
 import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { listLeaves } from "../../spec/patch-leftovers.ts";
 import type { Literals, Template } from "../../spec/references.ts";
 import { listPlaceholders, listTemplates, parsePlaceholder, removeEscapes } from "../../spec/values.ts";
 import { abortAfter } from "../../support/abort-after.ts";
@@ -20,6 +19,7 @@ import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import type { CastleContext } from "./context.ts";
 import { findInfrastructure } from "./infrastructure.ts";
 import { readLiterals } from "../../clients/secrets/values.ts";
+import { listLeaves } from "../../spec/config-tree.ts";
 
 /** Milliseconds for nodes that may be off. */
 const ANSWER_TIMEOUT_MS = 2_000;
@@ -122,7 +122,7 @@ async function readNodeStrings(
 }
 
 function listStrings(config: string): ReadonlySet<string> {
-  const texts = listLeaves(splitDocuments(config), []).map(({ value }) => String(value));
+  const texts = listLeaves(splitDocuments(config)).map(({ value }) => String(value));
   // Talos encodes the braces in a URL.
   return new Set([...texts, ...texts.map((text) => text.replaceAll("%7B", "{").replaceAll("%7D", "}"))]);
 }

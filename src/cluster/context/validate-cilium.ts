@@ -9,13 +9,13 @@ import { CILIUM_CHART_PART } from "../../manifests/platform/cilium.ts";
 import type { BootstrapChart } from "../../spec/castle.ts";
 import type { Path } from "../../spec/fault.ts";
 import { findCilium } from "../../spec/mistakes/cilium.ts";
-import { listLeaves } from "../../spec/patch-leftovers.ts";
 import type { SpecWarning } from "../../spec/warnings.ts";
 import { exists } from "../../support/exists.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
 import { versions } from "../../support/versions.ts";
 import type { CastleContext } from "./context.ts";
 import { openCastleParts } from "./parts.ts";
+import { listLeaves } from "../../spec/config-tree.ts";
 
 export interface ChartFinding extends SpecWarning {
   /** Where castle.yaml has the values, if the chart is certain to refuse them. */
@@ -89,9 +89,9 @@ async function locateChart(context: CastleContext, { path, version }: BootstrapC
 /** The user's value that the message names first. */
 function findNamedKeys(values: unknown, message: string): Path {
   const text = message.replaceAll("/", ".");
-  const named = listLeaves(values, []).filter(({ keys }) => text.includes(keys.join(".")));
+  const named = listLeaves(values).filter(({ path }) => text.includes(path.join(".")));
   return (
-    named.toSorted((one, other) => text.indexOf(one.keys.join(".")) - text.indexOf(other.keys.join(".")))[0]
-      ?.keys ?? []
+    named.toSorted((one, other) => text.indexOf(one.path.join(".")) - text.indexOf(other.path.join(".")))[0]
+      ?.path ?? []
   );
 }

@@ -7,6 +7,7 @@ import { bootstrapManifests, type TalosObject } from "../../clients/talos/kubern
 import { listResources } from "../../clients/talos/resources.ts";
 import type { CastleRun } from "./castle-run.ts";
 import type { NodeClients } from "./node-clients.ts";
+import { getMapping } from "../../spec/config-tree.ts";
 
 /** The field manager name that Talos uses, and the object inventory of Talos 1.13 and newer. */
 const FIELD_MANAGER = "talos";
@@ -23,14 +24,12 @@ export async function applyTalosManifests(
 ): Promise<void> {
   const objects = manifests.map((object) => ({
     ...object,
-    metadata: { ...object.metadata, annotations: { ...annotationsOf(object), ...INVENTORY } },
+    metadata: {
+      ...object.metadata,
+      annotations: { ...getMapping(object, "metadata.annotations"), ...INVENTORY },
+    },
   }));
   await applyObjects(api, objects, { fieldManager: FIELD_MANAGER, force: true, signal });
-}
-
-function annotationsOf({ metadata }: TalosObject): object {
-  const { annotations } = metadata;
-  return typeof annotations === "object" && annotations !== null ? annotations : {};
 }
 
 export interface TalosManifests {

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
-import { fieldsOf, isFields } from "../../manifests/read/repository/objects.ts";
 import { type ClusterChange, formatObject, identify, indexObjects, type Owner } from "./owner.ts";
 import { indexOwners } from "./render/rendered.ts";
 import { ASSUMED_ROOT } from "./render/tasks.ts";
 import type { ObjectChange } from "./report.ts";
+import { asMapping, isMapping } from "../../spec/config-tree.ts";
 
 const MAX_FIELDS = 20;
 
@@ -43,15 +43,15 @@ function describe(
 }
 
 function normalize({ body, namespace }: Manifest): unknown {
-  const { sops: _sops, metadata, ...rest } = fieldsOf(body);
-  return { ...rest, metadata: { ...fieldsOf(metadata), namespace } };
+  const { sops: _sops, metadata, ...rest } = asMapping(body);
+  return { ...rest, metadata: { ...asMapping(metadata), namespace } };
 }
 
 function listDifferences(before: unknown, after: unknown, path: string): readonly string[] {
   if (isDeepStrictEqual(before ?? null, after ?? null)) return [];
   if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
     return before.flatMap((item, index) => listDifferences(item, after[index], `${path}[${index}]`));
-  if (!isFields(before) || !isFields(after)) return [path];
+  if (!isMapping(before) || !isMapping(after)) return [path];
   return Object.keys({ ...before, ...after }).flatMap((key) =>
     listDifferences(before[key], after[key], path === "" ? key : `${path}.${key}`),
   );

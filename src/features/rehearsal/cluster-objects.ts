@@ -7,6 +7,7 @@ import { listOf, objectShape } from "../../clients/kubernetes/model/meta.ts";
 import { type KubernetesObject, objectName } from "../../clients/kubernetes/object.ts";
 import { unexpectedResponseError } from "../../clients/kubernetes/read-resource.ts";
 import { mapLimit } from "../../support/map-limit.ts";
+import { isMapping } from "../../spec/config-tree.ts";
 
 /** An object as its author would write it: without status, and without what the API server adds. */
 export interface DeclaredObject extends KubernetesObject {
@@ -146,13 +147,9 @@ const MAX_DEPTH = 4;
 /** The fields that differ, as paths. */
 function findDifferences(one: unknown, other: unknown, depth = 0): readonly string[] {
   if (isDeepStrictEqual(one, other)) return [];
-  if (!isFields(one) || !isFields(other) || depth === MAX_DEPTH) return [""];
+  if (!isMapping(one) || !isMapping(other) || depth === MAX_DEPTH) return [""];
   const keys = [...new Set([...Object.keys(one), ...Object.keys(other)])];
   return keys.flatMap((key) =>
     findDifferences(one[key], other[key], depth + 1).map((path) => (path === "" ? key : `${key}.${path}`)),
   );
-}
-
-function isFields(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

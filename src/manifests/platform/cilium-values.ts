@@ -1,7 +1,8 @@
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { isUntainted } from "../../spec/workload-nodes.ts";
-import { type Fields, isFields } from "./manifest.ts";
+import type { Fields } from "./manifest.ts";
+import { isMapping } from "../../spec/config-tree.ts";
 
 /** The chart's capabilities without SYS_MODULE, which Talos gives to no container. */
 const ADMIN = ["NET_ADMIN", "SYS_ADMIN", "SYS_RESOURCE"];
@@ -46,7 +47,7 @@ export function buildCiliumValues({ network, nodes, hypervisor, loadBalancer }: 
   const { bpf } = own;
   // BPF masquerading turns BPF host routing on, which bypasses the Talos name server on the node. netkit requires it.
   const needsLegacyRouting =
-    isFields(bpf) && bpf["masquerade"] === true && (bpf["datapathMode"] ?? "veth") === "veth";
+    isMapping(bpf) && bpf["masquerade"] === true && (bpf["datapathMode"] ?? "veth") === "veth";
   const layers: readonly Fields[] = [
     TALOS,
     ROLL_OUT,
@@ -63,7 +64,7 @@ export function buildCiliumValues({ network, nodes, hypervisor, loadBalancer }: 
 function mergeValues(base: Fields, top: Fields): Fields {
   const merged = Object.entries(top).map(([key, value]) => {
     const below = base[key];
-    return [key, isFields(below) && isFields(value) ? mergeValues(below, value) : value] as const;
+    return [key, isMapping(below) && isMapping(value) ? mergeValues(below, value) : value] as const;
   });
   return { ...base, ...Object.fromEntries(merged) };
 }

@@ -1,5 +1,6 @@
-import { isFields, type Manifest } from "./manifest.ts";
+import type { Manifest } from "./manifest.ts";
 import { keepOnRemoval, relabel } from "./upstream.ts";
+import { isMapping } from "../../spec/config-tree.ts";
 
 /**
  * Relabels an upstream CRD, disables pruning, and removes its descriptions. They make up 70% of what the API server
@@ -8,12 +9,12 @@ import { keepOnRemoval, relabel } from "./upstream.ts";
 export function slimDefinition(upstream: Manifest, component: string, name: string): Manifest {
   const ours = keepOnRemoval(relabel(upstream, component, name));
   const { spec } = ours;
-  if (!isFields(spec) || !Array.isArray(spec["versions"])) return ours;
+  if (!isMapping(spec) || !Array.isArray(spec["versions"])) return ours;
   return { ...ours, spec: { ...spec, versions: spec["versions"].map(stripVersion) } };
 }
 
 function stripVersion(version: unknown): unknown {
-  if (!isFields(version) || !isFields(version["schema"])) return version;
+  if (!isMapping(version) || !isMapping(version["schema"])) return version;
   const { openAPIV3Schema } = version["schema"];
   return {
     ...version,
@@ -36,7 +37,7 @@ const SCHEMAS: ReadonlyMap<string, (inside: unknown) => unknown> = new Map([
 ]);
 
 function stripDescriptions(schema: unknown): unknown {
-  if (!isFields(schema)) return schema;
+  if (!isMapping(schema)) return schema;
   const { description: _, ...rest } = schema;
   return Object.fromEntries(
     Object.entries(rest).map(([key, inside]) => [key, SCHEMAS.get(key)?.(inside) ?? inside]),
@@ -48,7 +49,7 @@ function stripList(schemas: unknown): unknown {
 }
 
 function stripNamed(schemas: unknown): unknown {
-  if (!isFields(schemas)) return schemas;
+  if (!isMapping(schemas)) return schemas;
   return Object.fromEntries(
     Object.entries(schemas).map(([name, schema]) => [name, stripDescriptions(schema)]),
   );

@@ -9,10 +9,6 @@ export interface Manifest {
 /** A nested object in a manifest. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 interface ManifestMetadata {
   readonly name: string;
   readonly namespace?: string;

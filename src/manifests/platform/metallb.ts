@@ -7,9 +7,10 @@ import {
   SPEAKER_EXCLUSIONS,
   speakerDaemonSet,
 } from "./metallb-workloads.ts";
-import { isFields, type Manifest } from "./manifest.ts";
+import type { Manifest } from "./manifest.ts";
 import { podSecurity } from "./pod.ts";
 import { relabel } from "./upstream.ts";
+import { isMapping } from "../../spec/config-tree.ts";
 
 const NAME = "metallb";
 const namespace = METALLB_NAMESPACE;
@@ -121,6 +122,6 @@ function ignoreWebhookFailure(configuration: Manifest): Manifest {
   const changes = { failurePolicy: "Ignore", timeoutSeconds: 2 };
   return {
     ...configuration,
-    webhooks: webhooks.map((webhook: unknown) => (isFields(webhook) ? { ...webhook, ...changes } : webhook)),
+    webhooks: webhooks.map((webhook: unknown) => (isMapping(webhook) ? { ...webhook, ...changes } : webhook)),
   };
 }

@@ -1,5 +1,6 @@
 import { parseAllDocuments } from "yaml";
 import type { Manifest } from "./manifest.ts";
+import { getAt } from "../../spec/config-tree.ts";
 
 /** Path → text of the upstream projects' own YAML: CRDs, RBAC and webhooks, as their modules carry them. */
 export type Sources = Readonly<Record<string, string>>;
@@ -17,7 +18,9 @@ export class SourceObjects {
 
   /** The CustomResourceDefinitions of one API group, sorted by name. */
   definitions(group: string, project = ""): readonly Manifest[] {
-    const found = this.all(project, "CustomResourceDefinition").filter((one) => groupOf(one) === group);
+    const found = this.all(project, "CustomResourceDefinition").filter(
+      (one) => getAt(one, "spec.group") === group,
+    );
     if (found.length === 0) throw new Error(`the sources contain no CustomResourceDefinition of ${group}`);
     return found.sort((one, other) => (one.metadata.name < other.metadata.name ? -1 : 1));
   }
@@ -40,10 +43,6 @@ export class SourceObjects {
   }
 }
 
-function groupOf({ spec }: Manifest): unknown {
-  return typeof spec === "object" && spec !== null && "group" in spec ? spec.group : undefined;
-}
-
 function parse(path: string, text: string) {
   return parseAllDocuments(path.includes("/chart/") ? stripTemplate(text) : text).flatMap((document) => {
     if (document.errors.length > 0) throw new Error(`${path}: ${document.errors[0]?.message}`);
@@ -64,8 +63,5 @@ function stripTemplate(text: string): string {
 }
 
 function isManifest(value: unknown): value is Manifest {
-  if (typeof value !== "object" || value === null || !("kind" in value) || !("metadata" in value))
-    return false;
-  const { metadata } = value;
-  return typeof metadata === "object" && metadata !== null && "name" in metadata;
+  return getAt(value, "kind") !== undefined && getAt(value, "metadata.name") !== undefined;
 }

@@ -1,9 +1,8 @@
 import { posix } from "node:path";
 import type { CastleNode } from "../castle.ts";
-import { getAt, getList } from "../config-tree.ts";
+import { getAt, getList, listLeaves } from "../config-tree.ts";
 import { GUEST_AGENT, isContainer } from "../driver.ts";
 import { formatPath } from "../fault.ts";
-import { listLeaves } from "../patch-leftovers.ts";
 import { minorOf } from "../versions.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments } from "./node-config.ts";
@@ -146,8 +145,8 @@ const LAST_LINE_BREAK_MINOR = 12;
 export function checkStaticPods({ castle, config, quote }: Subject): readonly Mistake[] {
   const startInList = minorOf(castle.talos.version) <= LAST_LINE_BREAK_MINOR ? /^\s/ : /^(?: |\n*\t)/;
   const documents = listDocuments(config, "KubeStaticPodConfig").map(({ pod }) => pod);
-  return listLeaves([...getList(config.v1alpha1, "machine.pods"), ...documents], [])
-    .map(({ keys, value }) => ({ keys: keys.slice(1), text: String(value) }))
+  return listLeaves([...getList(config.v1alpha1, "machine.pods"), ...documents])
+    .map(({ path, value }) => ({ keys: path.slice(1), text: String(value) }))
     .filter(({ keys, text }) => {
       const start = keys.some((key) => typeof key === "number") ? startInList : /^\n*\t/;
       return text.includes("\n") && start.test(text);

@@ -1,8 +1,7 @@
 import type { Castle, CastleNode, UserPatch } from "../castle.ts";
-import { getAt } from "../config-tree.ts";
+import { getAt, listLeaves } from "../config-tree.ts";
 import { formatPath, type Path } from "../fault.ts";
 import { listLocked } from "../locked-files.ts";
-import { listLeaves } from "../patch-leftovers.ts";
 import { identifyDocument, listUserPatches, translatePatches } from "../patch-translation.ts";
 import { formatOrigin, isJsonPatch } from "../user-patches.ts";
 import { checkCpu, checkExtensions, checkFiles, checkStaticPods } from "./boot.ts";
@@ -114,15 +113,15 @@ export function checkComponents(
 /** The first value that has all the words in the last patch with one. A merged configuration does not record this. */
 function findSource(patches: readonly UserPatch[], words: readonly string[]): FoundMistake["source"] {
   for (const { content, origin } of patches.toReversed()) {
-    const leaf = listLeaves(content, []).find(({ keys, value }) => {
+    const leaf = listLeaves(content).find(({ path, value }) => {
       const start = isJsonPatch(content)
-        ? getAt(content[Number(keys[0])], "path")
+        ? getAt(content[Number(path[0])], "path")
         : identifyDocument(content);
       // A long text is a manifest or a file, which may contain any word.
-      const text = normalize([start, ...keys, String(value).length > 2000 ? "" : value].join(" "));
+      const text = normalize([start, ...path, String(value).length > 2000 ? "" : value].join(" "));
       return words.every((word) => text.includes(normalize(word)));
     });
-    if (leaf !== undefined) return { origin, keys: leaf.keys };
+    if (leaf !== undefined) return { origin, keys: leaf.path };
   }
   return undefined;
 }

@@ -2,6 +2,7 @@ import { dirname, posix } from "node:path";
 import type { YamlFile } from "./image-edit.ts";
 import type { ImagePlace } from "./image-place.ts";
 import { parseYamlText } from "./yaml-text.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
 
 const NAMES = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
@@ -61,7 +62,7 @@ function referencesOf(file: YamlFile | undefined): readonly string[] {
       const list = document[key];
       if (!Array.isArray(list)) return [];
       return list.flatMap((entry: unknown) => {
-        const path = isRecord(entry) ? entry["path"] : entry;
+        const path = isMapping(entry) ? entry["path"] : entry;
         return typeof path === "string" && !path.includes("\n") ? [path] : [];
       });
     }),
@@ -72,7 +73,7 @@ function referencesOf(file: YamlFile | undefined): readonly string[] {
 function fluxPathOf(file: YamlFile | undefined, { object }: ImagePlace): string | undefined {
   for (const document of documentsOf(file)) {
     const { kind, metadata, spec } = document;
-    if (kind !== "Kustomization" || !isRecord(spec) || !isRecord(metadata)) continue;
+    if (kind !== "Kustomization" || !isMapping(spec) || !isMapping(metadata)) continue;
     if (metadata["name"] !== object?.name) continue;
     const { path = "." } = spec;
     return typeof path === "string"
@@ -86,10 +87,6 @@ function documentsOf(file: YamlFile | undefined): readonly Record<string, unknow
   const text = file === undefined ? undefined : parseYamlText(file.path, file.bytes);
   return (text?.documents ?? []).flatMap((document) => {
     const value: unknown = document.errors.length > 0 ? undefined : document.toJS({ maxAliasCount: -1 });
-    return isRecord(value) ? [value] : [];
+    return isMapping(value) ? [value] : [];
   });
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

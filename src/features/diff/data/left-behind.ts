@@ -1,13 +1,13 @@
 import { posix } from "node:path";
 import { selectString, selectStrings } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
-import { fieldsOf } from "../../../manifests/read/repository/objects.ts";
 import { formatObject, identify } from "../owner.ts";
 import { listDatabaseFolders } from "./database-folders.ts";
 import { listMounts, type Mount, readLastingPod } from "./mounts.ts";
 import { findDisposal } from "./operators.ts";
 import { type Location, locateClaim, locateSource } from "./storage.ts";
 import type { Tree, Trees } from "./tree.ts";
+import { asMapping } from "../../../spec/config-tree.ts";
 
 /** Data that its application no longer uses. */
 export interface Abandoned {
@@ -192,7 +192,7 @@ function describeLoss(
 }
 
 function describeVolume({ claim, volume, subPath }: Mount): string {
-  const type = Object.keys(fieldsOf(volume)).find((key) => key !== "name") ?? "emptyDir";
+  const type = Object.keys(asMapping(volume)).find((key) => key !== "name") ?? "emptyDir";
   const source = claim
     ? `the claim ${claim.namespace}/${claim.name}`
     : `the ${type} volume ${locateSource(volume)?.path ?? selectString(volume, "name")}`;

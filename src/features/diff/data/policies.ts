@@ -6,8 +6,8 @@ import {
   selectValues,
 } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
-import { textOf } from "../../../manifests/read/repository/objects.ts";
 import { identify, type Owner } from "../owner.ts";
+import { asText } from "../../../spec/config-tree.ts";
 
 const FLUX = "kustomize.toolkit.fluxcd.io";
 const HELM_POLICY = "helm.sh/resource-policy";
@@ -24,7 +24,7 @@ export function isSuspended({ body }: Manifest): boolean {
 
 function readMetadata(object: Manifest, owner: Owner, key: string, field = "annotations"): string {
   const common = selectMap(owner.manifest.body, `spec.commonMetadata.${field}`);
-  return textOf(common[key] ?? selectMap(object.body, `metadata.${field}`)[key]);
+  return asText(common[key] ?? selectMap(object.body, `metadata.${field}`)[key]);
 }
 
 /** Flux accepts a label or an annotation, in any case. */

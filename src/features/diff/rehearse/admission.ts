@@ -1,12 +1,6 @@
 import { formatObject } from "../owner.ts";
-import {
-  copyFields,
-  type Fields,
-  fieldsAt,
-  fieldsOf,
-  listOf,
-} from "../../../manifests/read/repository/objects.ts";
-import { getAt, getList } from "../../../spec/config-tree.ts";
+import { copyFields, type Fields, fieldsAt } from "../../../manifests/read/repository/objects.ts";
+import { asList, asMapping, getAt, getList } from "../../../spec/config-tree.ts";
 import { readText } from "./owners.ts";
 import { isStoppedFlux, type Scope } from "./scope.ts";
 
@@ -28,7 +22,7 @@ export const ADMISSION_RULES = [
  * @param released the owners that Flux may reconcile now
  */
 export function reviewAdmission(review: unknown, scope: Scope, released: ReadonlySet<string>) {
-  const object = copyFields(fieldsOf(getAt(review, "request.object")));
+  const object = copyFields(asMapping(getAt(review, "request.object")));
   const spec =
     object["kind"] === "PersistentVolume"
       ? keepVolume(review)
@@ -60,7 +54,7 @@ function admit(
   scope: Scope,
   released: ReadonlySet<string>,
 ): Fields | undefined {
-  const [kind, spec] = [readText(object, "kind"), fieldsOf(object["spec"])];
+  const [kind, spec] = [readText(object, "kind"), asMapping(object["spec"])];
   const name = readText(object, "metadata.name") || readText(object, "metadata.generateName");
   const owner = readText(getList(object, "metadata.ownerReferences")[0], "kind");
   if (kind === "Job") return owner === "CronJob" ? undefined : spec;
@@ -73,15 +67,15 @@ function admit(
   if (namespace === scope.flux && isStoppedFlux(name)) return undefined;
   if (namespace === scope.flux && /^(?:kustomize|helm)-controller/.test(name)) {
     // A new pod would wait for the lease of the previous one.
-    const manager = fieldsOf(listOf(spec["containers"])[0]);
-    manager["args"] = [...listOf(manager["args"]), "--enable-leader-election=false"];
+    const manager = asMapping(asList(spec["containers"])[0]);
+    manager["args"] = [...asList(manager["args"]), "--enable-leader-election=false"];
   } else if (!scope.running.has(namespace) && !scope.system.has(namespace)) return undefined;
   return fitOnOneNode(spec, owner);
 }
 
 function fitOnOneNode(spec: Fields, owner: string): Fields {
-  for (const container of [...listOf(spec["initContainers"]), ...listOf(spec["containers"])]) {
-    const requests = fieldsAt(fieldsAt(fieldsOf(container), "resources"), "requests");
+  for (const container of [...asList(spec["initContainers"]), ...asList(spec["containers"])]) {
+    const requests = fieldsAt(fieldsAt(asMapping(container), "resources"), "requests");
     for (const resource of ["cpu", "memory"]) if (resource in requests) requests[resource] = "0";
   }
   if (owner === "DaemonSet") return spec;
@@ -91,6 +85,6 @@ function fitOnOneNode(spec: Fields, owner: string): Fields {
     nodeSelector: undefined,
     affinity: undefined,
     topologySpreadConstraints: undefined,
-    tolerations: [...listOf(spec["tolerations"]), { operator: "Exists", effect: "NoSchedule" }],
+    tolerations: [...asList(spec["tolerations"]), { operator: "Exists", effect: "NoSchedule" }],
   };
 }

@@ -1,7 +1,6 @@
 import { formatObject, type Owner } from "../owner.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
-import { textOf } from "../../../manifests/read/repository/objects.ts";
-import { getAt, getList } from "../../../spec/config-tree.ts";
+import { asText, getAt, getList } from "../../../spec/config-tree.ts";
 
 export function isFluxObject({ apiVersion }: Manifest): boolean {
   return apiVersion.includes(".toolkit.fluxcd.io/");
@@ -9,7 +8,7 @@ export function isFluxObject({ apiVersion }: Manifest): boolean {
 
 /** Empty if the field is not set. */
 export function readText(body: unknown, path: string): string {
-  return textOf(getAt(body, path));
+  return asText(getAt(body, path));
 }
 
 function resolveReference(from: Manifest, reference: unknown) {

@@ -1,5 +1,4 @@
 import { z } from "zod";
-import { listLeaves } from "../../../manifests/read/repository/objects.ts";
 import { Secrets } from "../../../clients/kubernetes/model/core.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { isOwnedBy, isReady, isTerminating, objectShape } from "../../../clients/kubernetes/model/meta.ts";
@@ -10,6 +9,7 @@ import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { nameOwner, type TwinObjects } from "./checks.ts";
 import type { Scope } from "./scope.ts";
+import { listLeaves } from "../../../spec/config-tree.ts";
 
 interface Twin extends Pick<CastleRun, "report" | "signal" | "timeout"> {
   readonly api: Api;

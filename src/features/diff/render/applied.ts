@@ -3,15 +3,10 @@ import { selectString } from "../../../manifests/read/objects/fields.ts";
 import { type Manifest, manifestOf } from "../../../manifests/read/objects/manifest.ts";
 import type { WrittenApps } from "../../../manifests/read/repository/apps.ts";
 import { CLUSTER_SCOPED } from "../../../manifests/read/repository/fallback.ts";
-import {
-  type BuiltObject,
-  type Fields,
-  fieldsOf,
-  nameOf,
-  textOf,
-} from "../../../manifests/read/repository/objects.ts";
+import { type BuiltObject, type Fields, nameOf } from "../../../manifests/read/repository/objects.ts";
 import { memoize } from "../../../support/memoize.ts";
 import { isReplicated, predictSecret } from "./variable-sources.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 const REFERRED_KIND = /^(?:ConfigMap|Secret|(?:Git|Helm|OCI)Repository|HelmChart|Bucket)$/;
 
@@ -49,7 +44,7 @@ export class AppliedObjects {
 
   add(objects: readonly Manifest[]): void {
     for (const object of objects) {
-      const secret = predictSecret(fieldsOf(object.body));
+      const secret = predictSecret(asMapping(object.body));
       const one = secret === undefined ? object : { ...object, kind: "Secret", ...secret };
       if (!REFERRED_KIND.test(one.kind)) continue;
       const key = `${one.kind} ${one.name}`;
@@ -71,7 +66,7 @@ export class AppliedObjects {
     const all = this.#objects.get(key);
     const found =
       all?.get(namespace) ?? [...(all?.values() ?? [])].find((one) => isSource || isReplicated(one.body));
-    if (found !== undefined) return fieldsOf(found.body);
+    if (found !== undefined) return asMapping(found.body);
     return this.#managed.has(key) ? undefined : this.#written.findObject(kind, name, file);
   }
 
@@ -80,9 +75,9 @@ export class AppliedObjects {
     return memoize(this.#lists, this.version, () => [
       ...[...this.#objects.values()]
         .flatMap((all) => [...all.values()])
-        .filter(({ body }) => "kind" in fieldsOf(body)),
+        .filter(({ body }) => "kind" in asMapping(body)),
       ...this.#written.objects.flatMap((object) => {
-        const kind = textOf(object.body["kind"]);
+        const kind = asText(object.body["kind"]);
         if (!REFERRED_KIND.test(kind) || this.#managed.has(`${kind} ${nameOf(object)}`)) return [];
         return manifestOf(object.body, "") ?? [];
       }),

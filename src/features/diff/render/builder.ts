@@ -10,10 +10,11 @@ import { type KustomizationTree, listEntries } from "../../../manifests/read/rep
 import { Kustomize } from "../../../manifests/read/repository/kustomize.ts";
 import type { KustomizeProgram } from "../../../manifests/read/repository/kustomize-program.ts";
 import { loadTree } from "../../../manifests/read/repository/load-tree.ts";
-import { type BuiltObject, copyFields, fieldsOf } from "../../../manifests/read/repository/objects.ts";
+import { type BuiltObject, copyFields } from "../../../manifests/read/repository/objects.ts";
 import type { SourceFiles } from "../../../manifests/read/repository/source-files.ts";
 import { toManifest } from "./applied.ts";
 import { EMPTY_OUTPUT, locateFile, type Output, SECRETS_ONLY } from "./rendered.ts";
+import { asMapping } from "../../../spec/config-tree.ts";
 
 export interface RenderTools {
   readonly kustomize: KustomizeProgram;
@@ -236,7 +237,7 @@ function planMissing({ source, path, place, origin }: App, isHere: boolean): Pla
     dependsOn: _dependsOn,
     syncPolicy: _policy,
     ...spec
-  } = fieldsOf(origin.body["spec"]);
+  } = asMapping(origin.body["spec"]);
 
   const faults = isFault ? [{ place, message: reason, fix: "correct the path, or restore the folder" }] : [];
   return planOmission(reason, JSON.stringify(spec), faults);

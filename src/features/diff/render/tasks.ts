@@ -2,18 +2,13 @@ import { dirname } from "node:path";
 import { selectString, selectValues } from "../../../manifests/read/objects/fields.ts";
 import type { App } from "../../../manifests/read/repository/app.ts";
 import { createKustomization } from "../../../manifests/read/repository/flux.ts";
-import {
-  type BuiltObject,
-  fieldsOf,
-  nameOf,
-  namespaceOf,
-  textOf,
-} from "../../../manifests/read/repository/objects.ts";
+import { type BuiltObject, nameOf, namespaceOf } from "../../../manifests/read/repository/objects.ts";
 import { isBelow, type SourceFiles } from "../../../manifests/read/repository/source-files.ts";
 import { isSourceIgnored } from "../../../manifests/read/repository/source-ignore.ts";
 import { type AppliedObjects, toManifest } from "./applied.ts";
 import { type Builder, type Plan, planOmission } from "./builder.ts";
 import { readVariableSources, type VariableSources } from "./variable-sources.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 /** Flux's own Kustomization, if the repository does not have it. No real object can have this name. */
 export const ASSUMED_ROOT = "(bootstrap)";
@@ -45,7 +40,7 @@ interface Scope {
 }
 
 export function nameJob({ object }: Job): string {
-  return `${textOf(object.body["kind"])} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
+  return `${asText(object.body["kind"])} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
 }
 
 export function assumeRoot(builder: Builder, first: BuiltObject, folder: string): Task {
@@ -76,7 +71,7 @@ export function listAppTasks(job: Job, { builder, applied, here }: Scope): reado
   const { apps, unseen } = builder.apps.read(object, find);
   const isSet = object.body["kind"] === "ApplicationSet";
   if (apps.length === 0) {
-    if (isSet ? unseen.length === 0 : !/^(?:Kustomization|Application)$/.test(textOf(object.body["kind"])))
+    if (isSet ? unseen.length === 0 : !/^(?:Kustomization|Application)$/.test(asText(object.body["kind"])))
       return [];
     const reason = isSet ? "castle cannot evaluate its generators" : "castle cannot read its spec";
     return [{ ...job, plan: () => [planOmission(reason, JSON.stringify([object.body["spec"]]))] }];
@@ -89,18 +84,18 @@ export function listAppTasks(job: Job, { builder, applied, here }: Scope): reado
       selectString(body, "spec.sourceRef.kind") ?? "",
       selectString(body, "spec.sourceRef.name") ?? "",
     );
-    const { url, ref, ignore } = fieldsOf(source?.["spec"]);
+    const { url, ref, ignore } = asMapping(source?.["spec"]);
     const branches = ["spec.source", "spec.sources"]
       .flatMap((path) => selectValues(body, path))
-      .map(fieldsOf)
+      .map(asMapping)
       .filter(({ chart }) => chart === undefined)
-      .map(({ targetRevision }) => textOf(targetRevision));
+      .map(({ targetRevision }) => asText(targetRevision));
     const names = [
-      textOf(url)
+      asText(url)
         .split(/[/:]/)
         .at(-1)
         ?.replace(/\.git$/, ""),
-      ...Object.values(fieldsOf(ref)).map(textOf),
+      ...Object.values(asMapping(ref)).map(asText),
       ...branches,
     ];
     return {
@@ -128,9 +123,9 @@ export function listReleaseTasks(job: Job, { builder, applied }: Scope): readonl
   const { charts, files } = builder;
   const release = charts.describe({ kind: "flux", release: manifest, objects: applied.list() }, files);
   const sources = selectValues(object.body, "spec.valuesFrom")
-    .map(fieldsOf)
+    .map(asMapping)
     .flatMap((from) => {
-      const found = applied.find(textOf(from["kind"]), textOf(from["name"]), object);
+      const found = applied.find(asText(from["kind"]), asText(from["name"]), object);
       // A single value from a Secret is a password or the like, and decides nothing about the objects.
       const isHidden = from["targetPath"] === undefined && (found?.["kind"] === undefined || "sops" in found);
       return isHidden
@@ -139,7 +134,7 @@ export function listReleaseTasks(job: Job, { builder, applied }: Scope): readonl
     });
   const encrypted = JSON.stringify(object.body["spec"] ?? {}).match(/ENC\[[^\]]*/g) ?? [];
   const hidden = [...sources, ...encrypted].map((one) => JSON.stringify(one)).join();
-  const { kubeConfig } = fieldsOf(object.body["spec"]);
+  const { kubeConfig } = asMapping(object.body["spec"]);
   return [
     {
       ...job,

@@ -1,6 +1,7 @@
 import { selectMap, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
-import { type Fields, fieldsOf, textOf } from "../../../manifests/read/repository/objects.ts";
+import type { Fields } from "../../../manifests/read/repository/objects.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 export interface Variable {
   /** For a secret one, only a digest of what the repository has. */
@@ -22,14 +23,14 @@ export function readVariableSources(
 ): VariableSources {
   const values = new Map<string, Variable>();
   const sources = selectValues(kustomization, "spec.postBuild.substituteFrom")
-    .map(fieldsOf)
+    .map(asMapping)
     .map(({ kind, name, optional }) => {
-      const source = `${textOf(kind)} ${textOf(name)}`;
-      const body = find(textOf(kind), textOf(name));
+      const source = `${asText(kind)} ${asText(name)}`;
+      const body = find(asText(kind), asText(name));
       const isSecret = kind === "Secret" || body?.["sops"] !== undefined;
       const pairs = Object.entries({ ...selectMap(body, "data"), ...selectMap(body, "stringData") });
       for (const [key, value] of pairs)
-        values.set(key, { value: isSecret ? sha256(textOf(value)) : textOf(value), isSecret, source });
+        values.set(key, { value: isSecret ? sha256(asText(value)) : asText(value), isSecret, source });
       const isOpaque = pairs.length === 0 && (isSecret || isReplicated(body));
       const state = isOpaque ? ("opaque" as const) : ("known" as const);
       return {
@@ -39,7 +40,7 @@ export function readVariableSources(
       };
     });
   for (const [key, value] of Object.entries(selectMap(kustomization, "spec.postBuild.substitute")))
-    values.set(key, { value: textOf(value), isSecret: false, source: "postBuild.substitute" });
+    values.set(key, { value: asText(value), isSecret: false, source: "postBuild.substitute" });
   return { values, sources };
 }
 
@@ -50,7 +51,7 @@ export function isReplicated(body: unknown): boolean {
 
 /** The Secret that a controller creates for an object. It has no data if its keys are unknown. */
 export function predictSecret(body: Fields): { name: string; body: Fields } | undefined {
-  if (!/^(?:(?:External|Sealed|VaultStatic|Bitwarden)Secret|OnePasswordItem)$/.test(textOf(body["kind"])))
+  if (!/^(?:(?:External|Sealed|VaultStatic|Bitwarden)Secret|OnePasswordItem)$/.test(asText(body["kind"])))
     return undefined;
   const [name = ""] = [
     "spec.target.name",
@@ -59,8 +60,8 @@ export function predictSecret(body: Fields): { name: string; body: Fields } | un
     "metadata.name",
   ].flatMap((path) => selectStrings(body, path));
   const listed = selectValues(body, "spec.data")
-    .map(fieldsOf)
-    .map(({ secretKey, remoteRef }) => [textOf(secretKey), JSON.stringify(remoteRef)]);
+    .map(asMapping)
+    .map(({ secretKey, remoteRef }) => [asText(secretKey), JSON.stringify(remoteRef)]);
   const templated = {
     ...selectMap(body, "spec.target.template.data"),
     ...selectMap(body, "spec.encryptedData"),

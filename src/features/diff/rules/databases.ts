@@ -6,7 +6,7 @@ import {
   selectValues,
 } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
-import { type Fields, textOf } from "../../../manifests/read/repository/objects.ts";
+import type { Fields } from "../../../manifests/read/repository/objects.ts";
 import { type ClusterChange, formatObject, identify, type Owner, pairObjects } from "../owner.ts";
 import type { Problem } from "../report.ts";
 import {
@@ -19,6 +19,7 @@ import {
 import { qualifyKind, readPath } from "./fields.ts";
 import { type ImageUse, listInlineImages, pairUnrendered, readPodSpec } from "./images.ts";
 import { isSkipped } from "../data/policies.ts";
+import { asText } from "../../../spec/config-tree.ts";
 
 interface Database extends EngineVersion {
   readonly object: Manifest;
@@ -158,7 +159,7 @@ const OPERATORS = new Map(
 /** The database's version or image, if the object is a database of a known operator. */
 export function readOperatorVersion(object: Manifest): string | undefined {
   const [, ...paths] = OPERATORS.get(qualifyKind(object)) ?? [];
-  return paths.map((path) => textOf(readPath(object.body, `spec.${path}`))).find(Boolean);
+  return paths.map((path) => asText(readPath(object.body, `spec.${path}`))).find(Boolean);
 }
 
 function readCustomResource(object: Manifest): readonly Database[] {

@@ -7,8 +7,8 @@ import {
 } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { readDocuments } from "../../../manifests/read/objects/yaml-documents.ts";
-import { fieldsOf, listOf } from "../../../manifests/read/repository/objects.ts";
 import { listDifferences, readPath } from "./fields.ts";
+import { asMapping, asList } from "../../../spec/config-tree.ts";
 
 const specs = new WeakMap<Manifest, unknown>();
 
@@ -66,7 +66,7 @@ function addDefaults(schema: unknown, written: unknown): unknown {
   if (typeof value !== "object") return value;
   const keys = Object.keys({ ...selectMap(schema, "properties"), ...value });
   return Object.fromEntries(
-    keys.map((key) => [key, addDefaults(selectChild(schema, key), fieldsOf(value)[key])]),
+    keys.map((key) => [key, addDefaults(selectChild(schema, key), asMapping(value)[key])]),
   );
 }
 
@@ -85,14 +85,14 @@ function checkRules(schema: unknown, before: unknown, after: unknown, path: stri
     return match !== null && differences.some((one) => `${one}.`.startsWith(`${field}.`)) ? [field] : [];
   });
   const keys = selectStrings(schema, "x-kubernetes-list-map-keys");
-  const items = (keys.length === 0 ? [] : listOf(next)).flatMap((item) => {
-    const earlier = listOf(old).find((one) =>
-      keys.every((key) => fieldsOf(one)[key] === fieldsOf(item)[key]),
+  const items = (keys.length === 0 ? [] : asList(next)).flatMap((item) => {
+    const earlier = asList(old).find((one) =>
+      keys.every((key) => asMapping(one)[key] === asMapping(item)[key]),
     );
     return checkRules(readPath(schema, "items"), earlier, item, path);
   });
-  const fields = Object.entries(fieldsOf(next)).flatMap(([key, value]) =>
-    checkRules(selectChild(schema, key), fieldsOf(old)[key], value, `${path}.${key}`),
+  const fields = Object.entries(asMapping(next)).flatMap(([key, value]) =>
+    checkRules(selectChild(schema, key), asMapping(old)[key], value, `${path}.${key}`),
   );
   return [...own, ...items, ...fields];
 }

@@ -1,14 +1,8 @@
 import { selectMap } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
-import {
-  type Fields,
-  fieldsOf,
-  isFields,
-  listOf,
-  textOf,
-} from "../../../manifests/read/repository/objects.ts";
+import type { Fields } from "../../../manifests/read/repository/objects.ts";
 import { parseQuantity } from "../../../manifests/read/schema/formats.ts";
-import { getAt } from "../../../spec/config-tree.ts";
+import { asList, asMapping, asText, getAt, isMapping } from "../../../spec/config-tree.ts";
 
 /** KIND.GROUP, or KIND in the core group. */
 export function qualifyKind({ apiVersion, kind }: Manifest): string {
@@ -21,7 +15,7 @@ export function readPath(value: unknown, path: string): unknown {
 }
 
 export function readAnnotation({ body }: Manifest, name: string): string {
-  return textOf(selectMap(body, "metadata.annotations")[name]);
+  return asText(selectMap(body, "metadata.annotations")[name]);
 }
 
 /** The entries of a ConfigMap or Secret, however they are encoded. */
@@ -29,7 +23,7 @@ export function readEntries({ kind, body }: Manifest): Fields {
   const [plain, encoded] = kind === "Secret" ? ["stringData", "data"] : ["data", "binaryData"];
   const decode = (path: string, encoding: BufferEncoding) =>
     Object.entries(selectMap(body, path)).map(([key, value]): [string, string] => {
-      const text = textOf(value);
+      const text = asText(value);
       return [key, isUnknown(text) ? text : Buffer.from(text, encoding).toString("latin1")];
     });
   return Object.fromEntries([...decode(encoded, "base64"), ...decode(plain, "utf8")]);
@@ -40,7 +34,7 @@ const UNKNOWN = /\$\{[^${}]*\}|<path:[^<>]*>|^ENC\[.*/g;
 
 /** Whether only the cluster knows the final value. */
 export function isUnknown(value: unknown): boolean {
-  return textOf(value).search(UNKNOWN) >= 0;
+  return asText(value).search(UNKNOWN) >= 0;
 }
 
 function mayBeEqual(before: string, after: string): boolean {
@@ -94,7 +88,7 @@ const DEFAULTS: readonly (readonly [RegExp, unknown])[] = [
 function isDefault(value: unknown, path: string, parent: unknown): boolean {
   if (value === undefined || value === null) return true;
   if (path.endsWith(".imagePullPolicy")) {
-    const isLatest = /:latest(@|$)|(^|\/)[^:/]+$/.test(textOf(fieldsOf(parent)["image"]));
+    const isLatest = /:latest(@|$)|(^|\/)[^:/]+$/.test(asText(asMapping(parent)["image"]));
     return value === (isLatest ? "Always" : "IfNotPresent");
   }
   return DEFAULTS.some(([pattern, usual]) => value === usual && pattern.test(path));
@@ -104,7 +98,7 @@ function isSame(before: unknown, after: unknown, path: string): boolean {
   if (before === undefined || after === undefined) return isUnknown(before ?? after);
   if (/\.(requests|limits|sizeLimit)\b/.test(path) && parseQuantity(before) === parseQuantity(after))
     return true;
-  return mayBeEqual(textOf(before), textOf(after));
+  return mayBeEqual(asText(before), asText(after));
 }
 
 /**
@@ -121,14 +115,14 @@ export function listDifferences(
   const both = [before, after];
   if (both.some((one) => typeof one === "object") && both.some(isUnknown)) return [];
   if (both.some(Array.isArray)) {
-    const [one, other] = [listOf(before), listOf(after)];
+    const [one, other] = [asList(before), asList(after)];
     const paths = (one.length > other.length ? one : other).flatMap((_, index) =>
       listDifferences(one[index], other[index], path),
     );
     return paths.length > 0 && one.length !== other.length ? [path] : [...new Set(paths)];
   }
-  if (both.some(isFields)) {
-    const [one, other] = [fieldsOf(before), fieldsOf(after)];
+  if (both.some(isMapping)) {
+    const [one, other] = [asMapping(before), asMapping(after)];
     return Object.keys({ ...one, ...other }).flatMap((key) =>
       listDifferences(one[key], other[key], `${path}.${key}`, both),
     );

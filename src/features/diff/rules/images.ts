@@ -1,9 +1,10 @@
 import { selectString, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { readDocuments } from "../../../manifests/read/objects/yaml-documents.ts";
-import { type Fields, fieldsOf, isFields, textOf } from "../../../manifests/read/repository/objects.ts";
+import type { Fields } from "../../../manifests/read/repository/objects.ts";
 import type { ClusterChange, ObjectPair, Owner } from "../owner.ts";
 import { qualifyKind, readPath } from "./fields.ts";
+import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
 
 export interface ImageUse {
   /** The container's name, or the path of the field. */
@@ -42,10 +43,10 @@ export function listImages(object: Manifest): readonly ImageUse[] {
 }
 
 function formatImage(value: unknown): string {
-  if (!isFields(value)) return typeof value === "string" ? value : "";
+  if (!isMapping(value)) return typeof value === "string" ? value : "";
   const { registry, name, repository = name, tag, digest } = value;
-  const path = [registry, repository].map(textOf).filter(Boolean).join("/");
-  return `${path}${textOf(tag) && `:${textOf(tag)}`}${textOf(digest) && `@${textOf(digest)}`}`;
+  const path = [registry, repository].map(asText).filter(Boolean).join("/");
+  return `${path}${asText(tag) && `:${asText(tag)}`}${asText(digest) && `@${asText(digest)}`}`;
 }
 
 function searchImages(
@@ -57,7 +58,7 @@ function searchImages(
     return value.flatMap((item, index) =>
       searchImages(item, [...path, selectString(item, "name") ?? String(index)], outer),
     );
-  if (!isFields(value) || value["enabled"] === false) return [];
+  if (!isMapping(value) || value["enabled"] === false) return [];
   const parents = [value, ...outer];
   return Object.entries(value).flatMap(([key, inner]) => {
     if (/^(env|extraEnv\w*|secrets?|stringData)$/.test(key)) return [];
@@ -75,7 +76,7 @@ export function listInlineImages({ body }: Manifest): readonly ImageUse[] {
     readPath(body, "spec.values"),
     ...selectStrings(helm, "values").map((text) => readDocuments(text).documents[0]?.body),
     ...selectValues(helm, "valuesObject"),
-  ].flatMap((values) => searchImages(fieldsOf(values), []));
+  ].flatMap((values) => searchImages(asMapping(values), []));
 }
 
 function lacksWorkloads({ gaps, objects }: Owner): boolean {

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from "node:util";
 import { isTrue, selectMap, selectString } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { listReferences, type Reference } from "../../../manifests/read/objects/pod-references.ts";
-import { textOf } from "../../../manifests/read/repository/objects.ts";
 import { type ClusterChange, formatObject, type ObjectPair, pairObjects } from "../owner.ts";
 import type { ImageChange, Restart } from "../report.ts";
 import { readOperatorVersion } from "./databases.ts";
@@ -17,6 +16,7 @@ import {
 import { listImages, listInlineImages, pairUnrendered, readPodSpec } from "./images.ts";
 import { findImmutableChanges, isForced } from "./immutable.ts";
 import { isSkipped } from "../data/policies.ts";
+import { asText } from "../../../spec/config-tree.ts";
 
 const MAX_REASONS = 5;
 
@@ -139,7 +139,7 @@ function isReloaded(workload: Manifest, config: Manifest): boolean {
     return false;
   const read = (key: string) =>
     readAnnotation(workload, key) ||
-    textOf(selectMap(workload.body, "spec.template.metadata.annotations")[key]);
+    asText(selectMap(workload.body, "spec.template.metadata.annotations")[key]);
   const isListed = (key: string) =>
     read(key)
       .split(",")

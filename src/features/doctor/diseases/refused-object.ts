@@ -3,11 +3,11 @@ import { type Manifest, objectName } from "../../../manifests/read/objects/manif
 import { mayBePartial } from "../../../manifests/read/objects/partial-objects.ts";
 import { isVariable } from "../../../manifests/read/objects/variables.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
-import { listLeaves, textOf } from "../../../manifests/read/repository/objects.ts";
 import { type Mismatch, addReason, checkType, isTypeError } from "../../../manifests/read/schema/check.ts";
 import { type Definition, indexDefinitions, isCrd } from "../../../manifests/read/schema/definitions.ts";
 import { checkObjectRules } from "../../../manifests/read/schema/rules.ts";
 import { isTypo } from "../../../manifests/read/schema/suggest.ts";
+import { listLeaves, asText } from "../../../spec/config-tree.ts";
 
 type Problem = Required<Pick<DiagnosisBody, "severity" | "message" | "evidence" | "fix">>;
 
@@ -124,8 +124,8 @@ function isPlaceholder({ body, appliedBy }: Manifest, { path }: Mismatch): boole
   const wanted = path.replaceAll(/\[(\d+)\]/g, ".$1");
   const leaf = listLeaves(body).find((one) => one.path.join(".") === wanted);
   if (appliedBy !== undefined || leaf === undefined) return false;
-  const name = textOf(leaf.path.at(-1)).replaceAll(/[A-Z]/g, "_$&").toUpperCase();
-  return leaf.value === name || /^[\w./:-]*<[\w -]+>[\w./:-]*$/.test(textOf(leaf.value));
+  const name = asText(leaf.path.at(-1)).replaceAll(/[A-Z]/g, "_$&").toUpperCase();
+  return leaf.value === name || /^[\w./:-]*<[\w -]+>[\w./:-]*$/.test(asText(leaf.value));
 }
 
 function isRejected(

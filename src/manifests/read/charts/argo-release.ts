@@ -1,32 +1,24 @@
 import { join, posix } from "node:path";
 import { sha256 } from "../../../support/sha256.ts";
 import { selectString, selectStrings, selectValues } from "../objects/fields.ts";
-import {
-  type BuiltObject,
-  type Fields,
-  fieldsOf,
-  isFields,
-  listLeaves,
-  listOf,
-  nameOf,
-  textOf,
-} from "../repository/objects.ts";
+import { type BuiltObject, type Fields, nameOf } from "../repository/objects.ts";
 import type { SourceFiles } from "../repository/source-files.ts";
 import { globToRegExp } from "../repository/source-ignore.ts";
 import { attempt, locateChart, type ReleaseInputs, type RemoteChart } from "./inputs.ts";
 import { readLocalChart, readText, readValuesFile } from "./local-chart.ts";
 import { ENCRYPTED, parseSetValue, parseValues } from "./values.ts";
+import { asMapping, isMapping, listLeaves, asList, asText } from "../../../spec/config-tree.ts";
 
 /** Reads one source of an Application as Argo CD does. */
 export function readArgoRelease(application: BuiltObject, source: Fields, files: SourceFiles): ReleaseInputs {
-  const helm = fieldsOf(source["helm"]);
+  const helm = asMapping(source["helm"]);
   const destination = selectString(application.body, "spec.destination.namespace") ?? "default";
-  const namespace = textOf(helm["namespace"]) || destination;
+  const namespace = asText(helm["namespace"]) || destination;
   const remote = locateRemote(source);
-  const path = posix.join(textOf(source["path"]), ".");
+  const path = posix.join(asText(source["path"]), ".");
   const chart = remote ?? readLocalChart(files, join(files.root, path));
   const expand = (text: unknown) =>
-    textOf(text)
+    asText(text)
       .replaceAll(/\$(?:ARGOCD_APP_NAME\b|\{ARGOCD_APP_NAME\})/g, () => nameOf(application))
       .replaceAll(/\$(?:ARGOCD_APP_NAMESPACE\b|\{ARGOCD_APP_NAMESPACE\})/g, () => destination);
   const locate = (file: string) =>
@@ -44,25 +36,25 @@ export function readArgoRelease(application: BuiltObject, source: Fields, files:
       if (remote !== undefined && !file.startsWith("$")) return [{ file, isOptional }];
       return expandGlob(files, locate(file)).map((one) => readValuesFile(files, one, isOptional));
     }),
-    attempt(() => ({ values: isFields(inline) ? inline : parseValues(textOf(inline), "helm.values") })),
-    ...listOf(helm["parameters"])
-      .map(fieldsOf)
+    attempt(() => ({ values: isMapping(inline) ? inline : parseValues(asText(inline), "helm.values") })),
+    ...asList(helm["parameters"])
+      .map(asMapping)
       .map(({ name, value, forceString }) => ({
-        path: textOf(name),
+        path: asText(name),
         value: forceString === true ? expand(value) : parseSetValue(expand(value)),
       })),
-    ...listOf(helm["fileParameters"])
-      .map(fieldsOf)
+    ...asList(helm["fileParameters"])
+      .map(asMapping)
       .map(({ name, path: file }) =>
-        attempt(() => ({ path: textOf(name), value: readText(files, locate(expand(file))) })),
+        attempt(() => ({ path: asText(name), value: readText(files, locate(expand(file))) })),
       ),
   ];
   const encrypted = listLeaves(layers)
-    .filter(({ value }) => textOf(value).startsWith(ENCRYPTED))
+    .filter(({ value }) => asText(value).startsWith(ENCRYPTED))
     .map(({ value }) => value);
   const isReadable = [chart, ...layers].every((one) => !("failure" in one));
   return {
-    name: textOf(helm["releaseName"]) || nameOf(application),
+    name: asText(helm["releaseName"]) || nameOf(application),
     namespace,
     storageNamespace: namespace,
     chart: remote?.name ?? path,
@@ -76,13 +68,13 @@ export function readArgoRelease(application: BuiltObject, source: Fields, files:
     opaque: isReadable ? source["plugin"] : [source, selectValues(application.body, "spec.sources")],
     skipsCrds: helm["skipCrds"] === true,
     skipsSchema: helm["skipSchemaValidation"] === true,
-    kubernetesVersion: textOf(helm["kubeVersion"]),
+    kubernetesVersion: asText(helm["kubeVersion"]),
     apiVersions: selectStrings(helm, "apiVersions"),
   };
 }
 
 function locateRemote({ repoURL, chart, targetRevision }: Fields): RemoteChart | undefined {
-  const [url, name, version] = [textOf(repoURL), textOf(chart), textOf(targetRevision)];
+  const [url, name, version] = [asText(repoURL), asText(chart), asText(targetRevision)];
   if (url.startsWith("oci://") && (name === "" || name === posix.basename(url)))
     return locateChart(posix.dirname(url), posix.basename(url), version);
   return name === "" ? undefined : locateChart(url.includes("://") ? url : `oci://${url}`, name, version);

@@ -7,7 +7,7 @@ import { memoize } from "../../../support/memoize.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { readDocuments } from "../objects/yaml-documents.ts";
 import type { KustomizeProgram } from "../repository/kustomize-program.ts";
-import { type Fields, fieldsOf, textOf } from "../repository/objects.ts";
+import type { Fields } from "../repository/objects.ts";
 import { ChartBuilder, packChart } from "./archive.ts";
 import type { ChartDownloads, DownloadSettings } from "./downloads.ts";
 import { isSchemaError, translateError } from "./helm-errors.ts";
@@ -26,6 +26,7 @@ import { listObjects, postRender, sortObjects, splitOutput } from "./post-render
 import type { RenderedChart } from "./release.ts";
 import { isRandom, maskRandom, prepareChart, TRAPPED_LOOKUP, type Variant } from "./templates.ts";
 import { ENCRYPTED, mergeValues, replaceEncrypted, resolveLayers } from "./values.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 export interface ChartSettings extends HelmSettings, DownloadSettings {
   readonly kustomize: KustomizeProgram;
@@ -83,7 +84,7 @@ export class ChartRenderer {
     return {
       ...sortObjects(structuredClone(objects), inputs),
       crds: listObjects(readDocuments(splitOutput(first.output).crds)),
-      chartName: textOf(readChartFile(files)["name"]),
+      chartName: asText(readChartFile(files)["name"]),
       doubts: usesLookup ? ["the chart uses lookup to read objects from the cluster"] : [],
       lacksValues,
     };
@@ -112,7 +113,7 @@ export class ChartRenderer {
     if (inputs.tracksRevision !== true) return this.#write(files);
     const revision = sha256(packChart(files)).slice(0, 12);
     const chart = parseDocument(String(files.get("Chart.yaml")), { uniqueKeys: false });
-    chart.set("version", textOf(inputs.version).replace(/\+.*|$/, `+${revision}`));
+    chart.set("version", asText(inputs.version).replace(/\+.*|$/, `+${revision}`));
     return this.#write(new Map(files).set("Chart.yaml", Buffer.from(String(chart))));
   }
 
@@ -138,7 +139,7 @@ export class ChartRenderer {
     const objects = await read(first);
     const others = first === second ? objects : await read(second);
     if (objects.length !== others.length) throw new ChartError("the chart renders other objects each time");
-    return objects.map((body, at) => fieldsOf(maskRandom(body, others[at])));
+    return objects.map((body, at) => asMapping(maskRandom(body, others[at])));
   }
 
   /** Runs Helm again if the chart calls `lookup`, or if its schema rejects only what castle cannot know. */

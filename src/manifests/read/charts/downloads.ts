@@ -15,11 +15,11 @@ import { memoize } from "../../../support/memoize.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { selectMap, selectString, selectValues } from "../objects/fields.ts";
-import { listOf } from "../repository/objects.ts";
 import { ChartBuilder } from "./archive.ts";
 import { ChartError, type ChartFiles, type RemoteChart } from "./inputs.ts";
 import { isExactVersion } from "./local-chart.ts";
 import { parseValues } from "./values.ts";
+import { asList } from "../../../spec/config-tree.ts";
 
 const MAX_ARCHIVE_BYTES = 20_000_000;
 const MAX_INDEX_BYTES = 64_000_000;
@@ -166,7 +166,7 @@ async function listTags(
       { tags, filter },
       { timeout: 5000 },
     );
-    return listOf(found).map((tag) => String(tag).replace("_", "+"));
+    return asList(found).map((tag) => String(tag).replace("_", "+"));
   } catch (error) {
     throw isFailure(error)
       ? error
@@ -194,6 +194,6 @@ function listEntries(index: string, name: string): ReadonlyMap<string, () => unk
     return version === undefined ? [] : [[version, () => parseValues(`    ${item}`, "index.yaml")] as const];
   });
   if (items.length > 0 || !index.includes(name)) return new Map(items);
-  const entries = listOf(selectMap(parseJson(index) ?? parseValues(index, "index.yaml"), "entries")[name]);
+  const entries = asList(selectMap(parseJson(index) ?? parseValues(index, "index.yaml"), "entries")[name]);
   return new Map(entries.map((entry) => [selectValues(entry, "version").join(), () => entry]));
 }

@@ -1,7 +1,7 @@
 import { sha256 } from "../../../support/sha256.ts";
 import { isTrue, selectMap, selectString, selectValues } from "../objects/fields.ts";
 import type { Manifest } from "../objects/manifest.ts";
-import { copyFields, type Fields, fieldsOf, listLeaves, listOf, textOf } from "../repository/objects.ts";
+import { copyFields, type Fields } from "../repository/objects.ts";
 import type { SourceFiles } from "../repository/source-files.ts";
 import { findObject, formatReference, readFluxSource } from "./flux-source.ts";
 import { attempt, type ReleaseInputs } from "./inputs.ts";
@@ -15,6 +15,7 @@ import {
   parseValues,
   setValue,
 } from "./values.ts";
+import { asMapping, listLeaves, asList, asText } from "../../../spec/config-tree.ts";
 
 const MAX_NAME_LENGTH = 53;
 
@@ -36,7 +37,7 @@ export function readFluxRelease(
     ...source,
     ...values,
     opaque: [source.opaque, values.opaque],
-    postRenderers: selectValues(spec, "postRenderers.kustomize").map(fieldsOf).map(readPostRenderer),
+    postRenderers: selectValues(spec, "postRenderers.kustomize").map(asMapping).map(readPostRenderer),
     commonMetadata: selectMap(spec, "commonMetadata"),
     skipsCrds: selectString(spec, "install.crds") === "Skip" || isTrue(spec, "install.skipCRDs"),
     skipsHooks: isTrue(spec, "install.disableHooks") && isTrue(spec, "upgrade.disableHooks"),
@@ -47,13 +48,13 @@ export function readFluxRelease(
 /** Keeps only inline patches: a `path` would make kustomize read a file. */
 function readPostRenderer({ patches, patchesStrategicMerge, patchesJson6902, images }: Fields): Fields {
   const all = [
-    ...listOf(patches),
-    ...listOf(patchesStrategicMerge).map((patch) => ({ patch })),
-    ...listOf(patchesJson6902),
+    ...asList(patches),
+    ...asList(patchesStrategicMerge).map((patch) => ({ patch })),
+    ...asList(patchesJson6902),
   ];
   return {
     images,
-    patches: all.map(fieldsOf).map(({ patch, target }) => ({
+    patches: all.map(asMapping).map(({ patch, target }) => ({
       patch: typeof patch === "string" ? patch : JSON.stringify(patch),
       target,
     })),
@@ -64,10 +65,10 @@ function readValues({ body, namespace }: Manifest, objects: readonly Manifest[])
   const inline = copyFields(selectMap(body, "spec.values"));
   const [secrets, opaque, failures]: [string[], unknown[], ChartFailure[]] = [[], [], []];
   let values: Fields = {};
-  for (const reference of selectValues(body, "spec.valuesFrom").map(fieldsOf)) {
+  for (const reference of selectValues(body, "spec.valuesFrom").map(asMapping)) {
     const content = readReference(reference, namespace, objects);
     if (content === undefined) continue;
-    const path = textOf(reference["targetPath"]);
+    const path = asText(reference["targetPath"]);
     let added: unknown;
     if (typeof content !== "string") {
       if (path === "") opaque.push(content);
@@ -80,7 +81,7 @@ function readValues({ body, namespace }: Manifest, objects: readonly Manifest[])
       }
     } else added = reference["literal"] === true ? content : parseTargetValue(content);
     if (reference["kind"] === "Secret") secrets.push(...listSecrets(added));
-    values = mergeValues(values, path === "" ? fieldsOf(added) : inline);
+    values = mergeValues(values, path === "" ? asMapping(added) : inline);
     // As in Flux, this also changes the maps that `values` shares with `inline`.
     setValue(values, parsePath(path), added === undefined ? createPlaceholder(content) : added);
   }
@@ -89,7 +90,7 @@ function readValues({ body, namespace }: Manifest, objects: readonly Manifest[])
 }
 
 function listSecrets(values: unknown): readonly string[] {
-  return listLeaves(values).flatMap(({ value }) => (typeof value === "boolean" ? [] : textOf(value) || []));
+  return listLeaves(values).flatMap(({ value }) => (typeof value === "boolean" ? [] : asText(value) || []));
 }
 
 function parseTargetValue(text: string): unknown {
@@ -103,13 +104,13 @@ function readReference(
   objects: readonly Manifest[],
 ): string | readonly unknown[] | undefined {
   const { kind, name, optional } = reference;
-  const key = textOf(reference["valuesKey"]) || "values.yaml";
+  const key = asText(reference["valuesKey"]) || "values.yaml";
   const found = findObject(objects, { kind, name }, namespace);
   if (found === undefined && kind === "Secret") return [name, key, listProducers(name, namespace, objects)];
   const plain = selectMap(found?.body, kind === "Secret" ? "stringData" : "data")[key];
   const value = plain ?? selectMap(found?.body, "data")[key];
   if (value === undefined) return optional === true ? undefined : [name, key];
-  const text = textOf(value);
+  const text = asText(value);
   if (text.startsWith(ENCRYPTED) || (plain === undefined && text.includes("${"))) return [text];
   const decoded = plain === undefined ? Buffer.from(text, "base64").toString() : text;
   // SOPS stores a file that it does not parse under `data`.

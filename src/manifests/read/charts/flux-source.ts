@@ -2,10 +2,11 @@ import { join, posix } from "node:path";
 import { memoize } from "../../../support/memoize.ts";
 import { selectMap, selectString, selectStrings } from "../objects/fields.ts";
 import { type Manifest, objectName } from "../objects/manifest.ts";
-import { type Fields, fieldsOf, textOf } from "../repository/objects.ts";
+import type { Fields } from "../repository/objects.ts";
 import type { SourceFiles } from "../repository/source-files.ts";
 import { locateChart, type ReleaseInputs } from "./inputs.ts";
 import { readLocalChart, readValuesFile } from "./local-chart.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 type Objects = readonly Manifest[];
 type Source = Pick<ReleaseInputs, "chart" | "version" | "source" | "defaults" | "opaque" | "tracksRevision">;
@@ -20,7 +21,7 @@ export function findObject(objects: Objects, reference: Fields, namespace: strin
 }
 
 export function formatReference({ kind, name, namespace }: Fields, fallback: string): string {
-  return objectName({ kind: textOf(kind), name: textOf(name), namespace: textOf(namespace) || fallback });
+  return objectName({ kind: asText(kind), name: asText(name), namespace: asText(namespace) || fallback });
 }
 
 /** Where a HelmRelease gets its chart. */
@@ -34,26 +35,26 @@ export function readFluxSource(release: Manifest, objects: Objects, files: Sourc
   if (found?.kind === "HelmChart") return readChartSpec(spec, found.namespace, objects, files);
   if (found?.kind !== "OCIRepository")
     return {
-      chart: textOf(reference["name"]),
+      chart: asText(reference["name"]),
       version: undefined,
       ...failSource(reference, namespace, found),
     };
-  const { digest, semver, tag = "latest", semverFilter } = fieldsOf(spec["ref"]);
-  const url = textOf(spec["url"]).replace(/\/$/, "");
+  const { digest, semver, tag = "latest", semverFilter } = asMapping(spec["ref"]);
+  const url = asText(spec["url"]).replace(/\/$/, "");
   const source = {
     url,
     name: posix.basename(url),
-    version: textOf(digest ?? semver ?? tag),
+    version: asText(digest ?? semver ?? tag),
     isTag: digest !== undefined || semver === undefined,
-    tagFilter: textOf(semverFilter),
+    tagFilter: asText(semverFilter),
     isInsecure: spec["insecure"] === true,
   };
   return { chart: source.name, version: source.version, source };
 }
 
 function readChartSpec(spec: Fields, namespace: string, objects: Objects, files: SourceFiles): Source {
-  const [chart, version] = [textOf(spec["chart"]), textOf(spec["version"])];
-  const reference = fieldsOf(spec["sourceRef"]);
+  const [chart, version] = [asText(spec["chart"]), asText(spec["version"])];
+  const reference = asMapping(spec["sourceRef"]);
   const found = findObject(objects, reference, namespace);
   const repository = selectMap(found?.body, "spec");
   const valuesFiles = [...selectStrings(spec, "valuesFile"), ...selectStrings(spec, "valuesFiles")];
@@ -78,7 +79,7 @@ function readChartSpec(spec: Fields, namespace: string, objects: Objects, files:
     defaults: valuesFiles.map((file) => ({ file, isOptional })),
   };
   if (found?.kind !== "HelmRepository") return { ...known, ...failSource(reference, namespace, found) };
-  const source = locateChart(textOf(repository["url"]), chart, version);
+  const source = locateChart(asText(repository["url"]), chart, version);
   return { ...known, source: { ...source, isInsecure: repository["insecure"] === true } };
 }
 
@@ -99,7 +100,7 @@ function isOwn({ name, body }: Manifest, objects: Objects, files: SourceFiles): 
   if (name === "flux-system") return true;
   const own = memoize(ownSources, objects, () => objects.flatMap((one) => listOwnSpecs(one, objects, files)));
   const spec = selectMap(body, "spec");
-  if (own.length === 0) return Object.keys(fieldsOf(spec["ref"])).every((key) => key === "branch");
+  if (own.length === 0) return Object.keys(asMapping(spec["ref"])).every((key) => key === "branch");
   return own.some((one) => identifyRevision(one) === identifyRevision(spec));
 }
 
@@ -118,12 +119,12 @@ function listOwnSpecs(
 
 /** The same for a repository's SSH and HTTPS addresses. */
 function identifyRevision({ url, ref }: Fields): string {
-  const { commit, name, semver, tag, branch = ref } = fieldsOf(ref);
-  const repository = textOf(url)
+  const { commit, name, semver, tag, branch = ref } = asMapping(ref);
+  const repository = asText(url)
     .toLowerCase()
     .replace(/(?:\.git)?\/?$/, "")
     .split(/[/:]/)
     .slice(-2);
-  const revision = textOf(commit ?? name ?? semver ?? tag ?? branch).replace(/^refs\/\w+\//, "");
+  const revision = asText(commit ?? name ?? semver ?? tag ?? branch).replace(/^refs\/\w+\//, "");
   return `${repository.join("/")} ${revision.replace(/^(?:main|master)$/, "")}`;
 }

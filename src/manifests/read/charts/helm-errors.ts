@@ -1,5 +1,6 @@
-import { type Fields, listLeaves, textOf } from "../repository/objects.ts";
+import type { Fields } from "../repository/objects.ts";
 import { ChartError } from "./inputs.ts";
+import { listLeaves, asText } from "../../../spec/config-tree.ts";
 
 const MAX_MESSAGE_LENGTH = 500;
 /** Flux, Argo CD, or a plugin replaces these before Helm sees them. */
@@ -51,7 +52,7 @@ function listFaults(error: string): readonly string[] {
 
 function isCertain(error: string, { values, lacksValues, usesLookup }: FailedRun): boolean {
   const unknown = listLeaves(values).filter(
-    ({ path, value }) => PLACEHOLDER.test(textOf(value)) || PLACEHOLDER.test(path.join()),
+    ({ path, value }) => PLACEHOLDER.test(asText(value)) || PLACEHOLDER.test(path.join()),
   );
   if (isSchemaError(error) && !error.includes("metaschema")) {
     // The paths in a subchart's errors lack its name, so only their ends are compared.

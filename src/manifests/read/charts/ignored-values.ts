@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { copyFields, type Fields, fieldsOf, isFields, textOf } from "../repository/objects.ts";
+import { copyFields, type Fields } from "../repository/objects.ts";
 import { mergeValues, setValue } from "./values.ts";
+import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
 
 /** For one release. If values remain untried by then, the search calls `onLimit`. */
 const MAX_RENDERS = 200;
@@ -125,7 +126,7 @@ function identify({ path }: Setting): string {
 /** A list counts as one value. */
 function listSettings(values: Fields, parent: readonly string[] = []): readonly Setting[] {
   return Object.entries(values).flatMap(([key, value]) =>
-    isFields(value)
+    isMapping(value)
       ? listSettings(value, [...parent, key])
       : [{ path: [...parent, key], former: [...parent, key], value }],
   );
@@ -137,12 +138,12 @@ function listFacts(objects: readonly Fields[]): Facts {
   const visit = (value: unknown, path: string): void => {
     if (Array.isArray(value)) {
       for (const item of value)
-        visit(item, path.endsWith(".env") ? `${path}.${textOf(fieldsOf(item)["name"])}` : path);
-    } else if (isFields(value)) {
+        visit(item, path.endsWith(".env") ? `${path}.${asText(asMapping(item)["name"])}` : path);
+    } else if (isMapping(value)) {
       for (const [key, inner] of Object.entries(value))
         if (!VERSION_KEY.test(key)) visit(inner, `${path}.${key}`);
     } else {
-      for (const line of textOf(value).split("\n")) {
+      for (const line of asText(value).split("\n")) {
         const fact = `${path}\n${line}\n`;
         counts.set(fact, (counts.get(fact) ?? 0) + 1);
         facts.add(`${fact}${counts.get(fact)}`);
@@ -150,7 +151,7 @@ function listFacts(objects: readonly Fields[]): Facts {
     }
   };
   for (const body of objects)
-    visit(body["kind"] === "CustomResourceDefinition" ? body["metadata"] : body, textOf(body["kind"]));
+    visit(body["kind"] === "CustomResourceDefinition" ? body["metadata"] : body, asText(body["kind"]));
   return facts;
 }
 

@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 import { selectStrings } from "../objects/fields.ts";
-import { fieldsOf, textOf } from "../repository/objects.ts";
 import type { SourceFiles } from "../repository/source-files.ts";
 import { locateChart, type ReleaseInputs } from "./inputs.ts";
 import { readLocalChart, readValuesFile } from "./local-chart.ts";
 import type { ChartUse } from "./release.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 type Use = Extract<ChartUse, { kind: "kustomize" }>;
 
@@ -12,20 +12,20 @@ type Use = Extract<ChartUse, { kind: "kustomize" }>;
 export function readKustomizeRelease(use: Use, files: SourceFiles): ReleaseInputs {
   const { entry, globals, folder } = use;
   const [chart, repository, version] = [
-    textOf(entry["name"]),
-    textOf(entry["repo"]),
-    textOf(entry["version"]),
+    asText(entry["name"]),
+    asText(entry["repo"]),
+    asText(entry["version"]),
   ];
-  const home = textOf(globals["chartHome"]) || "charts";
+  const home = asText(globals["chartHome"]) || "charts";
   const path = resolve(folder, home, repository && version && `${chart}-${version}`, chart);
   const source =
     repository === "" || files.isFolder(path)
       ? readLocalChart(files, path)
       : locateChart(repository, chart, version || (entry["devel"] === true ? ">0.0.0-0" : ""));
-  const namespace = textOf(entry["namespace"]) || "default";
+  const namespace = asText(entry["namespace"]) || "default";
   const layers = readLayers(use, files);
   return {
-    name: textOf(entry["releaseName"]) || textOf(entry["nameTemplate"]) || "release-name",
+    name: asText(entry["releaseName"]) || asText(entry["nameTemplate"]) || "release-name",
     namespace,
     storageNamespace: namespace,
     chart,
@@ -37,7 +37,7 @@ export function readKustomizeRelease(use: Use, files: SourceFiles): ReleaseInput
     skipsCrds: entry["includeCRDs"] !== true,
     skipsHooks: entry["skipHooks"] === true,
     skipsNamespace: true,
-    kubernetesVersion: textOf(entry["kubeVersion"]),
+    kubernetesVersion: asText(entry["kubeVersion"]),
     apiVersions: selectStrings(entry, "apiVersions"),
   };
 }
@@ -50,7 +50,7 @@ function readLayers({ entry, folder }: Use, files: SourceFiles): ReleaseInputs["
         : readValuesFile(files, resolve(folder, file)),
     );
   const [base, more] = [read("valuesFile"), read("additionalValuesFiles")];
-  const inline = { values: fieldsOf(entry["valuesInline"]) };
+  const inline = { values: asMapping(entry["valuesInline"]) };
   const mode = Object.keys(inline.values).length === 0 ? "override" : entry["valuesMerge"];
   if (mode === "merge") return [inline, base[0] ?? { file: "values.yaml", isOptional: true }, ...more];
   return [...(mode === "replace" ? [] : base), inline, ...more];

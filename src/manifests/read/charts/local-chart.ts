@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "n
 import { basename, join, relative, resolve } from "node:path";
 import { memoize } from "../../../support/memoize.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import { type Fields, fieldsOf, listOf, textOf } from "../repository/objects.ts";
+import type { Fields } from "../repository/objects.ts";
 import { isBelow, type SourceFiles } from "../repository/source-files.ts";
 import { globToRegExp } from "../repository/source-ignore.ts";
 import { ChartBuilder } from "./archive.ts";
@@ -17,6 +17,7 @@ import {
 } from "./inputs.ts";
 import type { ChartFailure } from "./release.ts";
 import { parseValues } from "./values.ts";
+import { asMapping, asList, asText } from "../../../spec/config-tree.ts";
 
 const MAX_DEPENDENCY_DEPTH = 10;
 const charts = new WeakMap<SourceFiles, Map<string, LocalChart | ChartFailure>>();
@@ -41,7 +42,7 @@ export function readLocalChart(files: SourceFiles, path: string, depth = 0): Loc
         dependencies.push(...failures);
         const hashes = [...content].map(([name, bytes]) => [name, sha256(bytes)]);
         const digest = sha256(JSON.stringify([hashes, dependencies.map(identifySource)]));
-        return { digest, version: textOf(readChartFile(content)["version"]), files: content, dependencies };
+        return { digest, version: asText(readChartFile(content)["version"]), files: content, dependencies };
       }),
   );
 }
@@ -56,8 +57,8 @@ export function readChartFile(chart: ChartFiles, file = "Chart.yaml"): Fields {
 
 export function listDependencies(chart: ChartFiles, extension = "yaml"): readonly Fields[] {
   return ["Chart", "requirements"]
-    .flatMap((name) => listOf(readChartFile(chart, `${name}.${extension}`)["dependencies"]))
-    .map(fieldsOf);
+    .flatMap((name) => asList(readChartFile(chart, `${name}.${extension}`)["dependencies"]))
+    .map(asMapping);
 }
 
 /** The dependencies that are not in the folder charts. The lock file decides what a range means. */
@@ -69,13 +70,13 @@ function listMissing(chart: ChartFiles) {
   );
   const locked = listDependencies(chart, "lock");
   return listDependencies(chart)
-    .filter(({ name, repository }) => textOf(repository) !== "" && !present.has(name))
+    .filter(({ name, repository }) => asText(repository) !== "" && !present.has(name))
     .map(({ name, repository, version }) => {
-      const lock = isExactVersion(textOf(version)) ? undefined : locked.find((one) => one["name"] === name);
+      const lock = isExactVersion(asText(version)) ? undefined : locked.find((one) => one["name"] === name);
       return {
-        name: textOf(name),
-        repository: textOf(repository),
-        version: textOf(lock?.["version"] ?? version),
+        name: asText(name),
+        repository: asText(repository),
+        version: asText(lock?.["version"] ?? version),
       };
     });
 }

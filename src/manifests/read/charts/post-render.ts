@@ -7,10 +7,11 @@ import { readDocuments, type YamlFile } from "../objects/yaml-documents.ts";
 import { CLUSTER_SCOPED } from "../repository/fallback.ts";
 import { type Entry, type Kustomization, listEntries } from "../repository/kustomization.ts";
 import type { KustomizeProgram } from "../repository/kustomize-program.ts";
-import { copyFields, type Fields, fieldsAt, isFields, textOf } from "../repository/objects.ts";
+import { copyFields, type Fields, fieldsAt } from "../repository/objects.ts";
 import { ChartError, type ReleaseInputs } from "./inputs.ts";
 import type { RenderedChart } from "./release.ts";
 import { CRD_FILE } from "./templates.ts";
+import { isMapping, asText } from "../../../spec/config-tree.ts";
 
 /** Separates the files of the folder crds from the templates in Helm's output. */
 export function splitOutput(output: string): { crds: string; templates: string } {
@@ -29,7 +30,7 @@ export function listObjects({ documents, faults }: YamlFile): readonly Fields[] 
   if (faults.length > 0) throw new ChartError("castle cannot read the YAML that the chart renders");
   return documents
     .flatMap(({ body }) => itemsOf(body))
-    .filter(isFields)
+    .filter(isMapping)
     .filter((body) => "kind" in body)
     .map(copyFields);
 }
@@ -80,16 +81,16 @@ export function sortObjects(
   const [objects, hooks]: [Fields[], Fields[]] = [[], []];
   for (const body of all) {
     const metadata = fieldsAt(body, "metadata");
-    const kind = textOf(body["kind"]);
+    const kind = asText(body["kind"]);
     if (inputs.skipsNamespace !== true && kind !== "Namespace" && !CLUSTER_SCOPED.includes(kind))
       metadata["namespace"] ||= inputs.namespace;
     for (const key of ["labels", "annotations"]) {
       const pairs = inputs.commonMetadata?.[key];
-      if (isFields(pairs)) Object.assign(fieldsAt(metadata, key), pairs);
+      if (isMapping(pairs)) Object.assign(fieldsAt(metadata, key), pairs);
     }
     const hook = selectMap(metadata, "annotations")["helm.sh/hook"];
     if (hook === undefined) objects.push(body);
-    else if (/pre-|post-/i.test(textOf(hook))) hooks.push(body);
+    else if (/pre-|post-/i.test(asText(hook))) hooks.push(body);
   }
   return { objects, hooks };
 }

@@ -1,6 +1,6 @@
-import { isFields } from "../repository/objects.ts";
 import type { ChartFiles } from "./inputs.ts";
 import { bundleSchema } from "./values-schema.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
 
 const TEMPLATE = /^(?:charts\/[^/]+\/)*templates\//;
 export const CRD_FILE = /^(?:charts\/[^/]+\/)*crds\//;
@@ -64,7 +64,7 @@ export function isRandom(text: string): boolean {
 export function maskRandom(one: unknown, other: unknown): unknown {
   if (one === other) return one;
   if (Array.isArray(one) && Array.isArray(other)) return one.map((item, at) => maskRandom(item, other[at]));
-  if (isFields(one) && isFields(other))
+  if (isMapping(one) && isMapping(other))
     return Object.fromEntries(
       Object.entries(one).map(([key, value]) => [key, maskRandom(value, other[key])]),
     );

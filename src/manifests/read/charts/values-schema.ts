@@ -1,8 +1,9 @@
 import { posix } from "node:path";
 import { parseJson } from "../../../support/json.ts";
-import { type Fields, fieldsAt, isFields, listLeaves } from "../repository/objects.ts";
+import { type Fields, fieldsAt } from "../repository/objects.ts";
 import type { ChartFiles } from "./inputs.ts";
 import { setValue } from "./values.ts";
+import { isMapping, listLeaves } from "../../../spec/config-tree.ts";
 
 /** Helm has these built in. */
 const DRAFT = /^https?:\/\/json-schema\.org\/(?:draft-0[467]\/|draft\/(?:2019-09|2020-12)\/)?schema#?$/;
@@ -16,7 +17,7 @@ export function bundleSchema(files: ChartFiles, root: string): Buffer | undefine
   const schemas: Fields[] = [];
   for (const file of paths) {
     const schema = parseJson(String(files.get(file)));
-    if (!isFields(schema)) return undefined;
+    if (!isMapping(schema)) return undefined;
     schemas.push(schema);
     for (const { path, value } of listLeaves(schema)) {
       const key = String(path.at(-1));

@@ -1,8 +1,10 @@
 import { posix } from "node:path";
 import { sha256 } from "../../../support/sha256.ts";
 import { readDocuments } from "../objects/yaml-documents.ts";
-import { copyFields, type FieldPath, type Fields, fieldsOf, isFields } from "../repository/objects.ts";
+import { copyFields, type Fields } from "../repository/objects.ts";
 import { ChartError, type ChartFiles, type ReleaseInputs, unwrap } from "./inputs.ts";
+import { asMapping, isMapping } from "../../../spec/config-tree.ts";
+import type { Path } from "../../../spec/fault.ts";
 
 export const ENCRYPTED = "ENC[AES256_GCM,";
 
@@ -10,7 +12,7 @@ export const ENCRYPTED = "ENC[AES256_GCM,";
 export function mergeValues(base: Fields, over: Fields): Fields {
   const merged = Object.entries(over).map(([key, value]) => {
     const old = Object.hasOwn(base, key) ? base[key] : undefined;
-    return [key, isFields(old) && isFields(value) ? mergeValues(old, value) : value] as const;
+    return [key, isMapping(old) && isMapping(value) ? mergeValues(old, value) : value] as const;
   });
   return { ...base, ...Object.fromEntries(merged) };
 }
@@ -20,7 +22,7 @@ export function parseValues(text: string, name: string): Fields {
   const { documents, faults } = readDocuments(text);
   const [fault] = faults;
   if (fault !== undefined) throw new ChartError(`${name} is not valid YAML at line ${fault.line}`);
-  const values = documents.reduce<Fields>((all, { body }) => mergeValues(all, fieldsOf(body)), {});
+  const values = documents.reduce<Fields>((all, { body }) => mergeValues(all, asMapping(body)), {});
   if (text.includes(ENCRYPTED)) delete values["sops"];
   try {
     return copyFields(values);
@@ -45,7 +47,7 @@ export function resolveLayers(layers: ReleaseInputs["layers"], chart: ChartFiles
 }
 
 /** Reads a key of `helm --set`, such as `a.b[0].c\.d`. */
-export function parsePath(path: string): FieldPath {
+export function parsePath(path: string): Path {
   return [...path.matchAll(/\[(\d{1,4})\]|(?:\\.|[^.[\\])+/g)].map(([key, index]) =>
     index === undefined ? key.replaceAll(/\\(.)/g, "$1") : Number(index),
   );
@@ -63,12 +65,12 @@ export function parseSetValue(text: string): unknown {
 }
 
 /** Changes `parent` in place, and creates the maps and lists on the way. */
-export function setValue(parent: object, [key, ...rest]: FieldPath, value: unknown): void {
+export function setValue(parent: object, [key, ...rest]: Path, value: unknown): void {
   if (key === undefined || key === "__proto__") return;
   if (rest.length === 0) return void Reflect.set(parent, key, value);
   const old: unknown = Reflect.get(parent, key);
   const list: unknown[] = Array.isArray(old) ? old : [];
-  const child = typeof rest[0] === "number" ? list : fieldsOf(old);
+  const child = typeof rest[0] === "number" ? list : asMapping(old);
   Reflect.set(parent, key, child);
   setValue(child, rest, value);
 }
@@ -84,5 +86,5 @@ export function replaceEncrypted(values: Fields): Fields {
     if (typeof value !== "string" || !value.startsWith(ENCRYPTED)) return value;
     return /type:(?:int|float|bool)\]$/.test(value) ? undefined : createPlaceholder(value);
   });
-  return fieldsOf(JSON.parse(text));
+  return asMapping(JSON.parse(text));
 }

@@ -1,3 +1,5 @@
+import { isMapping } from "../../../spec/config-tree.ts";
+
 /**
  * The values at a dotted path. Lists are flattened at every step, and missing or null fields yield nothing, so an object
  * of the wrong shape is left to the schema check.
@@ -6,7 +8,7 @@ export function selectValues(value: unknown, path: string): readonly unknown[] {
   return path
     .split(".")
     .reduce<readonly unknown[]>(
-      (values, key) => values.flatMap((one) => (isMap(one) ? (one[key] ?? []) : [])),
+      (values, key) => values.flatMap((one) => (isMapping(one) ? (one[key] ?? []) : [])),
       [value].flat(),
     );
 }
@@ -20,7 +22,7 @@ export function selectString(value: unknown, path: string): string | undefined {
 }
 
 export function selectMap(value: unknown, path: string): Readonly<Record<string, unknown>> {
-  return selectValues(value, path).find(isMap) ?? {};
+  return selectValues(value, path).find(isMapping) ?? {};
 }
 
 export function isTrue(value: unknown, path: string): boolean {
@@ -40,12 +42,8 @@ export function listStrings(
 ): readonly StringField[] {
   if (typeof value === "string") return [{ path, text: value }];
   if (Array.isArray(value)) return value.flatMap((item) => listStrings(item, skip, path));
-  if (!isMap(value) || skip?.(value) === true) return [];
+  if (!isMapping(value) || skip?.(value) === true) return [];
   return Object.entries(value).flatMap(([key, one]) =>
     listStrings(one, skip, path === "" ? key : `${path}.${key}`),
   );
-}
-
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type YamlFault, type YamlFile, readDocuments } from "./yaml-documents.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
 
 /** One Kubernetes object as it was written or applied. */
 export interface Manifest {
@@ -93,7 +94,7 @@ export function manifestsOf({ documents, faults }: YamlFile, file: string): Read
   const manifests: Manifest[] = [];
   const others: LooseDocument[] = [];
   for (const { body, line: start } of documents) {
-    if (typeof body !== "object" || body === null || Array.isArray(body)) continue;
+    if (!isMapping(body)) continue;
     const origin = `${file}:${start}`;
     const found = itemsOf(body).map((item) => manifestOf(item, origin));
     const known = found.filter((one) => one !== undefined);

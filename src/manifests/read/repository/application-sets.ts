@@ -1,9 +1,10 @@
 import { basename, join, relative } from "node:path";
 import { z } from "zod";
 import { selectString } from "../objects/fields.ts";
-import { type BuiltObject, type Fields, fieldsOf, isFields, namespaceOf, textOf } from "./objects.ts";
+import { type BuiltObject, type Fields, namespaceOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
 import { globToRegExp } from "./source-ignore.ts";
+import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
 
 const Directories = z.array(z.object({ path: z.string(), exclude: z.boolean().nullish() }));
 const Generator = z.object({
@@ -25,7 +26,7 @@ export function generateApplications(object: BuiltObject, files: SourceFiles): r
   const spec = Template.safeParse(object.body["spec"]).data;
   const parameters = spec?.generators.map((generator) => generateParameters(generator, files));
   if (spec === undefined || parameters === undefined || parameters.includes(undefined)) return undefined;
-  const metadata = { ...fieldsOf(spec.template["metadata"]), namespace: namespaceOf(object) };
+  const metadata = { ...asMapping(spec.template["metadata"]), namespace: namespaceOf(object) };
   const template = { ...spec.template, metadata };
   const applications = parameters
     .flatMap((one) => one ?? [])
@@ -45,7 +46,7 @@ function generateParameters(generator: unknown, files: SourceFiles): readonly Fi
   if (JSON.stringify(found?.git ?? {}).includes("{{")) return undefined;
   const labels = Object.entries(found?.selector?.matchLabels ?? {});
   return listParameters(found, files)?.filter((values) =>
-    labels.every(([key, value]) => fillTemplate(`{{${key}}}`, values) === textOf(value)),
+    labels.every(([key, value]) => fillTemplate(`{{${key}}}`, values) === asText(value)),
   );
 }
 
@@ -65,7 +66,7 @@ function listParameters(
         return files.yaml(file).documents.flatMap(({ body }) =>
           [body]
             .flat()
-            .filter(isFields)
+            .filter(isMapping)
             .map((one) => ({ ...one, path: pathParameters(folder) })),
         );
       });
@@ -118,7 +119,7 @@ function fillFields(fields: Fields, values: Fields): Fields {
 /** {{path}} and {{.path.path}} are the same in the older and the newer templates. */
 function fillTemplate(value: unknown, values: Fields): unknown {
   if (Array.isArray(value)) return value.map((item) => fillTemplate(item, values));
-  if (isFields(value)) return fillFields(value, values);
+  if (isMapping(value)) return fillFields(value, values);
   if (typeof value !== "string") return value;
   return value.replaceAll(/\{\{-?\s*(.*?)\s*-?\}\}/g, (whole, pipeline: string) => {
     const [expression = "", ...calls] = pipeline.split("|").map((part) => part.trim());
@@ -130,9 +131,9 @@ function fillTemplate(value: unknown, values: Fields): unknown {
     let found: unknown = values;
     for (const key of keys)
       found = typeof found === "object" && found !== null ? Reflect.get(found, key) : undefined;
-    if (isFields(found)) found = found["path"];
+    if (isMapping(found)) found = found["path"];
     if (typeof found === "object") return whole;
-    return calls.reduce(callFunction, found === undefined ? undefined : textOf(found)) ?? whole;
+    return calls.reduce(callFunction, found === undefined ? undefined : asText(found)) ?? whole;
   });
 }
 

@@ -4,18 +4,10 @@ import { selectMap, selectString, selectStrings } from "../objects/fields.ts";
 import type { UnseenObjects } from "../objects/input.ts";
 import type { App, Apps } from "./app.ts";
 import { generateApplications } from "./application-sets.ts";
-import {
-  type BuiltObject,
-  type Fields,
-  fieldsOf,
-  listOf,
-  metadataOf,
-  nameOf,
-  namespaceOf,
-  textOf,
-} from "./objects.ts";
+import { type BuiltObject, type Fields, metadataOf, nameOf, namespaceOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
 import { globToRegExp } from "./source-ignore.ts";
+import { asMapping, asList, asText } from "../../../spec/config-tree.ts";
 
 const Source = z.looseObject({
   repoURL: z.string().default(""),
@@ -40,7 +32,7 @@ const HERE: ReadonlySet<string> = new Set(["", "in-cluster", "https://kubernetes
 
 export function isArgoApp({ body }: Pick<BuiltObject, "body">): boolean {
   return (
-    textOf(body["apiVersion"]).startsWith("argoproj.io/") &&
+    asText(body["apiVersion"]).startsWith("argoproj.io/") &&
     (body["kind"] === "Application" || body["kind"] === "ApplicationSet")
   );
 }
@@ -64,13 +56,13 @@ function readApplication(object: BuiltObject, place: string, files: SourceFiles)
   const apps: App[] = [];
   const unseen: UnseenObjects[] = [];
   const namespace = spec.destination.namespace ?? undefined;
-  const cluster = [spec.destination.server, spec.destination.name].map(textOf).find((one) => !HERE.has(one));
+  const cluster = [spec.destination.server, spec.destination.name].map(asText).find((one) => !HERE.has(one));
   const several = spec.sources ?? [];
   for (const [index, source] of (several.length > 0 ? several : [spec.source]).entries()) {
     const chart = source?.chart ?? findChart(source, files);
     if (source && (chart !== undefined || source.path !== undefined)) {
       const { path = "", repoURL, directory } = source;
-      const kustomize = fieldsOf(source.kustomize);
+      const kustomize = asMapping(source.kustomize);
       const hasPlugin =
         source.plugin !== undefined && (chart !== undefined || !isPlainKustomize(source.plugin, files));
       // Most plugins wrap kustomize.
@@ -136,13 +128,13 @@ function readKustomizeOptions(options: Fields): Fields {
     labels: pairs
       ? [{ pairs, includeSelectors, includeTemplates: options["labelIncludeTemplates"] }]
       : undefined,
-    images: listOf(options["images"]).map((text) => {
+    images: asList(options["images"]).map((text) => {
       const [, name, newName = "", newTag, digest] =
-        /^(?:([^=]+)=)?([^@]+?)(?::([\w.-]+))?(?:@(.+))?$/.exec(textOf(text)) ?? [];
+        /^(?:([^=]+)=)?([^@]+?)(?::([\w.-]+))?(?:@(.+))?$/.exec(asText(text)) ?? [];
       return { name: name ?? newName, newName, newTag, digest };
     }),
-    replicas: listOf(options["replicas"])
-      .map(fieldsOf)
+    replicas: asList(options["replicas"])
+      .map(asMapping)
       .map(({ name, count }) => ({ name, count: Number(count) })),
   };
 }

@@ -1,5 +1,5 @@
 import { type Entry, foldCase } from "./kustomization.ts";
-import { isFields } from "./objects.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
 
 const PATH_LISTS = /^(?:resources|bases|components|configurations|crds)$/;
 const CONFIGS =
@@ -27,7 +27,7 @@ export function mapPaths({ field, value, isItem }: Entry, replace: (path: string
   };
   const mapConfig = (config: unknown): unknown => {
     if (Array.isArray(config)) return config.map(mapConfig);
-    if (!isFields(config)) return config;
+    if (!isMapping(config)) return config;
     const pairs = Object.entries(config).map(([name, inner]) => {
       const key = foldCase(name);
       if (PATH_KEYS.test(key)) return [key, mapValue(key, inner)];

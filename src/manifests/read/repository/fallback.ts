@@ -13,16 +13,14 @@ import {
   type Fields,
   copyFields,
   fieldsAt,
-  fieldsOf,
   keyOf,
-  listOf,
   metadataOf,
   nameOf,
   namespaceOf,
-  textOf,
 } from "./objects.ts";
 import { applyPatch, selects } from "./patches.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { asMapping, asList, asText } from "../../../spec/config-tree.ts";
 
 /** Fields that the fallback does not implement, and that can change the result of a check. */
 const UNSUPPORTED = /^(?:namePrefix|nameSuffix|transformers|replacements|openapi|imageTags)$/;
@@ -39,8 +37,8 @@ const WORKLOAD = /^(?:Deployment|DaemonSet|StatefulSet|ReplicaSet)$/;
 export function buildWithoutProgram(files: SourceFiles, tree: KustomizationTree): Omit<Build, "unseen"> {
   const fallback = new Fallback(files);
   const objects = fallback.accumulate(tree.root, []).filter((object) => {
-    const local = fieldsOf(metadataOf(object)["annotations"])["config.kubernetes.io/local-config"];
-    return textOf(local ?? false) === "false";
+    const local = asMapping(metadataOf(object)["annotations"])["config.kubernetes.io/local-config"];
+    return asText(local ?? false) === "false";
   });
   return { objects, faults: fallback.faults.filter(({ unread }) => unread === true || !tree.isUncertain) };
 }
@@ -73,7 +71,7 @@ class Fallback {
     this.faults.push(...entry.files.flatMap((file) => listUnreadable(this.#files, file)));
     const known = new Set(objects.filter(({ isUncertain }) => isUncertain !== true).map(keyOf));
     for (const object of entry.child ? this.accumulate(entry.child, []) : readObjects(this.#files, entry)) {
-      const kind = textOf(object.body["kind"]);
+      const kind = asText(object.body["kind"]);
       if (kind.endsWith("List") && nameOf(object) === "") continue;
       if (kind === "" || nameOf(object) === "") {
         const message = `the resource has no ${kind === "" ? "kind" : "metadata.name"}`;
@@ -93,9 +91,9 @@ class Fallback {
   }
 
   #generate(objects: BuiltObject[], entry: Entry, common: unknown): void {
-    const { behavior, options } = fieldsOf(entry.value);
+    const { behavior, options } = asMapping(entry.value);
     for (const object of readObjects(this.#files, entry)) {
-      for (const { labels, annotations } of [common, options].map(fieldsOf)) {
+      for (const { labels, annotations } of [common, options].map(asMapping)) {
         addPairs(object, "metadata.labels", labels);
         addPairs(object, "metadata.annotations", annotations);
       }
@@ -108,20 +106,20 @@ class Fallback {
 
   #patch(objects: BuiltObject[], entry: Entry): void {
     this.faults.push(...entry.files.flatMap((file) => listUnreadable(this.#files, file)));
-    const { target, path: _path, patch: _patch, ...options } = fieldsOf(entry.value);
+    const { target, path: _path, patch: _patch, ...options } = asMapping(entry.value);
     const isExact = Object.keys(options).length === 0;
     if (!isExact) for (const object of objects) object.isUncertain ||= selects(target, object);
     for (const { body } of readPatches(this.#files, entry)) {
       if (body === null) continue;
-      const { kind, metadata, $patch } = fieldsOf(body);
-      const { name, namespace } = fieldsOf(metadata);
+      const { kind, metadata, $patch } = asMapping(body);
+      const { name, namespace } = asMapping(metadata);
       const selected = objects.filter((object) => selects(target ?? { kind, name, namespace }, object));
       const isComplete =
         entry.mayLackTarget !== true &&
         this.faults.length === 0 &&
         !objects.some(({ isUncertain }) => isUncertain);
       if (!target && isComplete && !objects.some((object) => selects({ kind, name }, object))) {
-        const message = `no resource matches the patch for ${textOf(kind)} ${textOf(name)}`;
+        const message = `no resource matches the patch for ${asText(kind)} ${asText(name)}`;
         this.#fail(entry, { message, fix: "specify an existing object, or remove the patch" });
       }
       for (const object of selected) {
@@ -138,15 +136,15 @@ class Fallback {
 }
 
 function transform(object: BuiltObject, { field, value }: Entry): void {
-  const fields = fieldsOf(value);
-  if (field === "namespace" && value !== "") setNamespace(object, textOf(value));
+  const fields = asMapping(value);
+  if (field === "namespace" && value !== "") setNamespace(object, asText(value));
   else if (field === "commonLabels") addLabels(object, { pairs: value, includeSelectors: true });
   else if (field === "labels") addLabels(object, fields);
   else if (field === "commonAnnotations") addPairs(object, "metadata.annotations", value);
   else if (field === "images") setImage(object.body, fields);
   else if (UNSUPPORTED.test(field)) {
-    object.isUncertain ||= listOf(fields["targets"] ?? [{}]).some((one) =>
-      selects(fieldsOf(one)["select"], object),
+    object.isUncertain ||= asList(fields["targets"] ?? [{}]).some((one) =>
+      selects(asMapping(one)["select"], object),
     );
   }
 }
@@ -154,8 +152,8 @@ function transform(object: BuiltObject, { field, value }: Entry): void {
 function setNamespace(object: BuiltObject, namespace: string): void {
   object.formerly.push({ name: nameOf(object), namespace: namespaceOf(object) });
   if (object.body["kind"] === "Namespace") metadataOf(object)["name"] = namespace;
-  else if (!CLUSTER_SCOPED.includes(textOf(object.body["kind"]))) metadataOf(object)["namespace"] = namespace;
-  for (const subject of listOf(object.body["subjects"]).map(fieldsOf)) {
+  else if (!CLUSTER_SCOPED.includes(asText(object.body["kind"]))) metadataOf(object)["namespace"] = namespace;
+  for (const subject of asList(object.body["subjects"]).map(asMapping)) {
     if (subject["kind"] === "ServiceAccount") subject["namespace"] ??= namespace;
   }
 }
@@ -165,7 +163,7 @@ function addLabels(
   { pairs, includeSelectors, includeTemplates, ...rest }: Fields,
 ): void {
   const add = (path: string) => addPairs(object, path, pairs);
-  const kind = textOf(object.body["kind"]);
+  const kind = asText(object.body["kind"]);
   object.isUncertain ||= Object.keys(rest).length > 0;
   add("metadata.labels");
   if (includeSelectors === true && kind === "Service") add("spec.selector");
@@ -177,15 +175,15 @@ function addLabels(
 
 function addPairs({ body }: BuiltObject, path: string, pairs: unknown): void {
   const map = path.split(".").reduce(fieldsAt, body);
-  for (const [key, value] of Object.entries(fieldsOf(pairs))) map[key] = textOf(value);
+  for (const [key, value] of Object.entries(asMapping(pairs))) map[key] = asText(value);
 }
 
 function setImage(value: unknown, change: Fields): void {
   if (typeof value !== "object" || value === null) return;
   for (const inner of Object.values(value)) setImage(inner, change);
   const { name, newName = name, newTag, digest } = change;
-  const container = fieldsOf(value);
-  const [, base = "", old = ""] = /^(.+?)((?::[\w.-]+)?(?:@.+)?)$/.exec(textOf(container["image"])) ?? [];
-  const version = (newTag ? `:${textOf(newTag)}` : "") + (digest ? `@${textOf(digest)}` : "");
-  if (base === name) container["image"] = textOf(newName) + (version || old);
+  const container = asMapping(value);
+  const [, base = "", old = ""] = /^(.+?)((?::[\w.-]+)?(?:@.+)?)$/.exec(asText(container["image"])) ?? [];
+  const version = (newTag ? `:${asText(newTag)}` : "") + (digest ? `@${asText(digest)}` : "");
+  if (base === name) container["image"] = asText(newName) + (version || old);
 }

@@ -3,21 +3,11 @@ import { z } from "zod";
 import { isLegacyKustomization } from "../objects/flux-objects.ts";
 import type { App } from "./app.ts";
 import type { Build } from "./build.ts";
-import {
-  type BuiltObject,
-  type Fields,
-  fieldsAt,
-  fieldsOf,
-  isFields,
-  listOf,
-  metadataOf,
-  nameOf,
-  namespaceOf,
-  textOf,
-} from "./objects.ts";
+import { type BuiltObject, type Fields, fieldsAt, metadataOf, nameOf, namespaceOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
 import { isSourceIgnored } from "./source-ignore.ts";
 import { type Variables, substitute } from "./substitute.ts";
+import { asMapping, isMapping, asList, asText } from "../../../spec/config-tree.ts";
 
 const Reference = z.object({ kind: z.string(), name: z.string(), optional: z.boolean().nullish() });
 const Spec = z.object({
@@ -45,7 +35,7 @@ const Instance = z.object({
 export type FindObject = (kind: string, name: string, near: string) => Fields | undefined;
 
 export function isFluxApp({ body }: Pick<BuiltObject, "body">): boolean {
-  const [group] = textOf(body["apiVersion"]).split("/");
+  const [group] = asText(body["apiVersion"]).split("/");
   return (
     (body["kind"] === "Kustomization" && group === "kustomize.toolkit.fluxcd.io") ||
     (body["kind"] === "FluxInstance" && group === "fluxcd.controlplane.io")
@@ -56,7 +46,7 @@ export function isFluxApp({ body }: Pick<BuiltObject, "body">): boolean {
 export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: FindObject): App | undefined {
   const place = files.place(object.file, object.line);
   const at = { ...object, path: ["spec"] };
-  const name = `${textOf(object.body["kind"])} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
+  const name = `${asText(object.body["kind"])} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
   if (object.body["kind"] === "FluxInstance") {
     const sync = Instance.safeParse(object.body["spec"]).data?.sync;
     if (sync === undefined) return undefined;
@@ -73,9 +63,9 @@ export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: Fin
   }
   const spec = Spec.safeParse(object.body["spec"]).data;
   if (spec === undefined) return undefined;
-  const fields = fieldsOf(object.body["spec"]);
+  const fields = asMapping(object.body["spec"]);
   const { kind = "GitRepository", name: source = "flux-system" } = spec.sourceRef ?? {};
-  const ignore = textOf(fieldsOf(findObject(kind, source, object.file)?.["spec"])["ignore"]);
+  const ignore = asText(asMapping(findObject(kind, source, object.file)?.["spec"])["ignore"]);
   return {
     name: `Flux ${name}`,
     place,
@@ -93,8 +83,8 @@ export function fluxApp(object: BuiltObject, files: SourceFiles, findObject: Fin
     },
     finish: (objects) => {
       for (const key of ["labels", "annotations"]) {
-        const pairs = fieldsOf(fields["commonMetadata"])[key];
-        if (isFields(pairs)) for (const one of objects) Object.assign(fieldsAt(metadataOf(one), key), pairs);
+        const pairs = asMapping(fields["commonMetadata"])[key];
+        if (isMapping(pairs)) for (const one of objects) Object.assign(fieldsAt(metadataOf(one), key), pairs);
       }
       if (spec.postBuild) substitute(objects, collectVariables(spec.postBuild, findObject, object.file));
     },
@@ -131,7 +121,7 @@ function resolvePath(
 
 /** The FluxInstance that the flux-instance chart creates from a HelmRelease or a values file. */
 export function readChartInstance(object: BuiltObject, files: SourceFiles): readonly BuiltObject[] {
-  const values = fieldsOf(fieldsOf(object.body["spec"])["values"] ?? object.body);
+  const values = asMapping(asMapping(object.body["spec"])["values"] ?? object.body);
   const sync = Instance.safeParse(values["instance"]).data?.sync;
   if (!sync?.path || !files.isFolder(join(files.root, resolvePath(files, object.file, sync)))) return [];
   const body = {
@@ -153,9 +143,9 @@ function readKustomizeOptions(spec: Fields): Fields {
     components,
     images,
     patches,
-    patchesStrategicMerge: listOf(spec["patchesStrategicMerge"]).map((patch) => JSON.stringify(patch)),
-    patchesJson6902: listOf(spec["patchesJson6902"])
-      .map(fieldsOf)
+    patchesStrategicMerge: asList(spec["patchesStrategicMerge"]).map((patch) => JSON.stringify(patch)),
+    patchesJson6902: asList(spec["patchesJson6902"])
+      .map(asMapping)
       .map(({ target, patch }) => ({ target, patch: JSON.stringify(patch) })),
   };
 }
@@ -167,11 +157,11 @@ function collectVariables(
 ): Variables {
   const found = (substituteFrom ?? []).flatMap(({ kind, name }): readonly (readonly [string, unknown])[] => {
     const { data, stringData, sops } = findObject(kind, name, near) ?? {};
-    if (kind !== "Secret" && sops === undefined) return Object.entries(fieldsOf(data));
+    if (kind !== "Secret" && sops === undefined) return Object.entries(asMapping(data));
     // Findings quote values, so secret ones are not substituted.
-    return Object.keys({ ...fieldsOf(data), ...fieldsOf(stringData) }).map((key) => [key, `\${${key}}`]);
+    return Object.keys({ ...asMapping(data), ...asMapping(stringData) }).map((key) => [key, `\${${key}}`]);
   });
   return new Map(
-    [...found, ...Object.entries(own ?? {})].map(([key, value]) => [key, textOf(value).replaceAll("\n", "")]),
+    [...found, ...Object.entries(own ?? {})].map(([key, value]) => [key, asText(value).replaceAll("\n", "")]),
   );
 }

@@ -2,8 +2,9 @@ import type { ChartUse } from "../charts/release.ts";
 import type { UnseenObjects } from "../objects/input.ts";
 import { type YamlDocument, readDocuments } from "../objects/yaml-documents.ts";
 import type { BuildFault } from "./build.ts";
-import { type BuiltObject, type Fields, fieldsOf, listOf, textOf } from "./objects.ts";
+import type { BuiltObject, Fields } from "./objects.ts";
 import type { Position, SourceFiles } from "./source-files.ts";
+import { asMapping, asList, asText } from "../../../spec/config-tree.ts";
 
 /** The fields of kustomization.yaml, in the order in which kustomize processes them. */
 export const FIELDS =
@@ -82,24 +83,24 @@ export function isResource({ field }: Entry): boolean {
 
 /** The documents of a patch entry; none for other entries. */
 export function readPatches(files: SourceFiles, entry: Entry): readonly YamlDocument[] {
-  const { kind, patch = entry.value } = fieldsOf(entry.value);
-  if (!entry.field.startsWith("patches") && !textOf(kind).startsWith("Patch")) return [];
+  const { kind, patch = entry.value } = asMapping(entry.value);
+  if (!entry.field.startsWith("patches") && !asText(kind).startsWith("Patch")) return [];
   const [file] = entry.files;
-  return (file === undefined ? readDocuments(textOf(patch), 1, "kustomize") : files.yaml(file)).documents;
+  return (file === undefined ? readDocuments(asText(patch), 1, "kustomize") : files.yaml(file)).documents;
 }
 
 /** The objects that an entry adds, before any changes. Generated names have no hash suffix. */
 export function readObjects(files: SourceFiles, entry: Entry): readonly BuiltObject[] {
   if (isResource(entry)) return entry.files.flatMap((file) => files.objects(file));
-  const config = fieldsOf(entry.value);
-  const generator = entry.field === "generators" ? textOf(config["kind"]) : entry.field;
+  const config = asMapping(entry.value);
+  const generator = entry.field === "generators" ? asText(config["kind"]) : entry.field;
   if (!/^(?:configMap|secret)Generator$/i.test(generator)) return [];
   const kind = /^s/i.test(generator) ? "Secret" : "ConfigMap";
-  const { name, namespace } = { ...fieldsOf(config["metadata"]), ...config };
+  const { name, namespace } = { ...asMapping(config["metadata"]), ...config };
   const data = readGeneratorData(files, config);
   if (kind === "Secret") {
     for (const [key, value] of Object.entries(data))
-      data[key] = Buffer.from(textOf(value)).toString("base64");
+      data[key] = Buffer.from(asText(value)).toString("base64");
   }
   const body = {
     apiVersion: "v1",
@@ -111,14 +112,14 @@ export function readObjects(files: SourceFiles, entry: Entry): readonly BuiltObj
 }
 
 function readGeneratorData(files: SourceFiles, { literals, envs, env, files: sources }: Fields): Fields {
-  const lines = [...listOf(envs), env].flatMap((file) => files.textOrEmpty(textOf(file)).split(/\r?\n/));
+  const lines = [...asList(envs), env].flatMap((file) => files.textOrEmpty(asText(file)).split(/\r?\n/));
   const data: Fields = {};
-  for (const line of [...lines, ...listOf(literals)]) {
-    const [, key, value = ""] = /^\s*([^#=\s][^=]*)=?(.*)$/s.exec(textOf(line)) ?? [];
+  for (const line of [...lines, ...asList(literals)]) {
+    const [, key, value = ""] = /^\s*([^#=\s][^=]*)=?(.*)$/s.exec(asText(line)) ?? [];
     if (key !== undefined) data[key] = value.replace(/^(["'])(.*)\1$/s, "$2");
   }
-  for (const source of listOf(sources)) {
-    const [, key, file = "", name = ""] = /^(?:([^=/]+)=)?(.*\/(.*))$/.exec(textOf(source)) ?? [];
+  for (const source of asList(sources)) {
+    const [, key, file = "", name = ""] = /^(?:([^=/]+)=)?(.*\/(.*))$/.exec(asText(source)) ?? [];
     data[key ?? name] = files.textOrEmpty(file);
   }
   return data;

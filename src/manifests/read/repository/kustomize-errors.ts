@@ -1,8 +1,9 @@
 import { findDuplicateKey } from "../objects/yaml-documents.ts";
 import { type BuildFault, listUnreadable } from "./build.ts";
 import { type Entry, isResource, readObjects, readPatches } from "./kustomization.ts";
-import { fieldsOf, listLeaves, listOf, nameOf, textOf } from "./objects.ts";
+import { nameOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { asMapping, listLeaves, asList, asText } from "../../../spec/config-tree.ts";
 
 const MAX_MESSAGE_LENGTH = 400;
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"`;
@@ -126,14 +127,14 @@ function listSecrets(files: SourceFiles, entries: readonly Entry[]): readonly st
   const values = entries
     .flatMap((entry) => [...readObjects(files, entry), ...readPatches(files, entry)])
     .flatMap(({ body }) => {
-      const { kind, data, stringData } = fieldsOf(body);
-      if (kind === "Secret") return [data, stringData, Object.values(fieldsOf(data)).map(decodeBase64)];
-      return listOf(body)
-        .map(fieldsOf)
-        .map(({ path, value }) => (/^\/(?:data|stringData)/.test(textOf(path)) ? value : ""));
+      const { kind, data, stringData } = asMapping(body);
+      if (kind === "Secret") return [data, stringData, Object.values(asMapping(data)).map(decodeBase64)];
+      return asList(body)
+        .map(asMapping)
+        .map(({ path, value }) => (/^\/(?:data|stringData)/.test(asText(path)) ? value : ""));
     });
   return listLeaves(values)
-    .flatMap(({ value }) => textOf(value).split("\n"))
+    .flatMap(({ value }) => asText(value).split("\n"))
     .flatMap((line) => (line.trim() === "" ? [] : [line.trim(), Buffer.from(line).toString("base64")]))
     .toSorted((one, other) => other.length - one.length);
 }
@@ -146,5 +147,5 @@ function mask(message: string, secret: string): string {
 }
 
 function decodeBase64(value: unknown): string {
-  return Buffer.from(textOf(value), "base64").toString();
+  return Buffer.from(asText(value), "base64").toString();
 }

@@ -7,7 +7,7 @@ import { sha256 } from "../../../support/sha256.ts";
 import { type YamlFile, formatDocument, readDocuments } from "../objects/yaml-documents.ts";
 import type { Entry, Kustomization } from "./kustomization.ts";
 import { extractError } from "./kustomize-errors.ts";
-import { fieldsOf, listOf } from "./objects.ts";
+import { asMapping, asList } from "../../../spec/config-tree.ts";
 
 const TIMEOUT_MS = 60_000;
 /** After this many timeouts, no further builds are started. */
@@ -72,7 +72,7 @@ export class KustomizeProgram {
   /** Returns a private file that a kustomization can list as a resource. */
   writeObjects(objects: readonly unknown[]): string {
     if (this.#scratch === undefined) throw new Error("select() must be called before writeObjects()");
-    const text = objects.map((object) => `---\n${formatDocument(fieldsOf(object))}\n`).join("");
+    const text = objects.map((object) => `---\n${formatDocument(asMapping(object))}\n`).join("");
     const file = join(this.#scratch.path, `${sha256(text)}.yaml`);
     if (!existsSync(file)) writeFileSync(file, text, { mode: 0o600 });
     return file;
@@ -98,7 +98,8 @@ export class KustomizeProgram {
       this.#timeouts = 0;
       const number = "output" in version ? /v\d+\.\d+\.\d+/.exec(version.output)?.[0] : undefined;
       const name = `${basename(command)} ${number ?? ""}`.trim();
-      if ("output" in probe && fieldsOf(probe.output.documents[0]?.body)["kind"] === "ConfigMap") return name;
+      if ("output" in probe && asMapping(probe.output.documents[0]?.body)["kind"] === "ConfigMap")
+        return name;
       const isOld = "error" in probe && /unknown (?:field|flag)/.test(probe.error);
       const verdict = isOld ? "is too old (kustomize 5 or kubectl 1.27 is required)" : "failed a test build";
       const reason = "failure" in probe ? probe.failure : verdict;
@@ -116,7 +117,7 @@ export class KustomizeProgram {
     for (const { field, value, isItem, isPlugin, child } of entries.filter((entry) => included.has(entry))) {
       const plain = isPlugin ? JSON.stringify(value) : value;
       const item = child === undefined ? plain : `../${basename(this.#writeCopy(child, included))}`;
-      fields.set(field, isItem ? [...listOf(fields.get(field)), item] : item);
+      fields.set(field, isItem ? [...asList(fields.get(field)), item] : item);
     }
     const text = JSON.stringify(Object.fromEntries(fields));
     const known = this.#copies.get(folder + text);

@@ -12,10 +12,11 @@ import {
 } from "./kustomization.ts";
 import { describeError, findCause } from "./kustomize-errors.ts";
 import { EMPTY_SCHEMA, type KustomizeProgram } from "./kustomize-program.ts";
-import { type BuiltObject, copyFields, fieldsOf, listLeaves, nameOf, textOf } from "./objects.ts";
+import { type BuiltObject, copyFields, nameOf } from "./objects.ts";
 import { locateObjects, trackChanges } from "./origins.ts";
 import { selects } from "./patches.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { asMapping, listLeaves, asText } from "../../../spec/config-tree.ts";
 
 const NO_TARGET =
   /no matches for|no resource matches|cannot merge or replace|nothing selected|does not match a config|cannot be mapped/;
@@ -166,10 +167,10 @@ async function bisect(
 
 /** Recognizes most patches for a remote base or chart in advance, which saves a bisection for each. */
 function targetsOmitted(files: SourceFiles, entry: Entry, sources: readonly BuiltObject[]): boolean {
-  if (entry.mayLackTarget !== true || "target" in fieldsOf(entry.value)) return false;
+  if (entry.mayLackTarget !== true || "target" in asMapping(entry.value)) return false;
   const isForeign = ({ body }: { readonly body: unknown }) => {
-    const { kind, metadata } = fieldsOf(body);
-    const name = textOf(fieldsOf(metadata)["name"]);
+    const { kind, metadata } = asMapping(body);
+    const name = asText(asMapping(metadata)["name"]);
     return name !== "" && !sources.some((one) => one.body["kind"] === kind && name.includes(nameOf(one)));
   };
   const patches = readPatches(files, entry);
@@ -187,11 +188,11 @@ function needsSchema(files: SourceFiles, entry: Entry, sources: readonly BuiltOb
   const patches = readPatches(files, entry);
   if (patches.length === 0) return entry.field.startsWith("patches");
   return patches.some(({ body }) => {
-    if (Array.isArray(body)) return body.some((operation) => fieldsOf(operation)["path"] === "/kind");
-    const { kind } = fieldsOf(fieldsOf(entry.value)["target"] ?? body);
+    if (Array.isArray(body)) return body.some((operation) => asMapping(operation)["path"] === "/kind");
+    const { kind } = asMapping(asMapping(entry.value)["target"] ?? body);
     const bodies = [body, ...sources.filter((one) => selects({ kind }, one)).map((one) => one.body)];
     return listLeaves(bodies).some(
-      ({ path, value }) => path.at(-1) === "apiVersion" && /^[^.]*$|\.k8s\.io\//.test(textOf(value)),
+      ({ path, value }) => path.at(-1) === "apiVersion" && /^[^.]*$|\.k8s\.io\//.test(asText(value)),
     );
   });
 }

@@ -13,9 +13,9 @@ import {
   type Overlay,
   type TreeChart,
 } from "./kustomization.ts";
-import { fieldsOf, textOf } from "./objects.ts";
 import { readKustomization } from "./read-kustomization.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 /** A base counts each time that it is included, so a few files can multiply without bound. */
 const MAX_ENTRIES = 20_000;
@@ -81,7 +81,7 @@ class TreeLoader implements KustomizationTree {
     const written = readKustomization(this.#source, outer.folder, overlay);
     const own = written.entries.find(({ field }) => field === "namespace");
     const globals = written.entries.find(({ field }) => field === "helmGlobals")?.value;
-    const scope = { ...outer, globals, namespace: outer.namespace || textOf(own?.value) };
+    const scope = { ...outer, globals, namespace: outer.namespace || asText(own?.value) };
     const entries = written.entries.flatMap((entry) =>
       this.#resolve({ ...entry, mayLackTarget: this.unseen.length > scope.omittedBefore }, scope),
     );
@@ -111,15 +111,15 @@ class TreeLoader implements KustomizationTree {
   #resolveChart(entry: Entry, { folder, globals, namespace: outer }: Scope): readonly Entry[] {
     const file = this.#inflated.shift();
     if (file !== undefined) return [{ ...entry, field: "resources", value: file, files: [file] }];
-    const { releaseName, name, chartName, namespace, releaseNamespace } = fieldsOf(entry.value);
+    const { releaseName, name, chartName, namespace, releaseNamespace } = asMapping(entry.value);
     const unseen = {
-      source: `Helm chart ${textOf(releaseName ?? name ?? chartName)}`,
-      namespace: outer || textOf(namespace ?? releaseNamespace) || undefined,
+      source: `Helm chart ${asText(releaseName ?? name ?? chartName)}`,
+      namespace: outer || asText(namespace ?? releaseNamespace) || undefined,
       origin: this.#source.placeOf(entry.at),
     };
-    const fields = { namespace: unseen.namespace, ...fieldsOf(entry.value) };
+    const fields = { namespace: unseen.namespace, ...asMapping(entry.value) };
     this.charts.push({
-      use: { kind: "kustomize", entry: fields, globals: fieldsOf(globals), folder },
+      use: { kind: "kustomize", entry: fields, globals: asMapping(globals), folder },
       at: entry.at,
       unseen,
     });
@@ -128,7 +128,7 @@ class TreeLoader implements KustomizationTree {
   }
 
   #resolveBase(entry: Entry, scope: Scope): readonly Entry[] {
-    const folder = this.#source.resolveLinks(resolve(scope.folder, textOf(entry.value)));
+    const folder = this.#source.resolveLinks(resolve(scope.folder, asText(entry.value)));
     const shown = this.#source.show(folder);
     if (scope.chain.includes(folder))
       return this.#fail(entry, `including ${shown} creates a cycle`, "remove the entry");
@@ -147,7 +147,7 @@ class TreeLoader implements KustomizationTree {
 
   /** Inlines the configurations of built-in plugins, because they can contain URLs too. Other plugins are omitted. */
   #resolvePlugins(entry: Entry, scope: Scope): readonly Entry[] {
-    const text = textOf(entry.value);
+    const text = asText(entry.value);
     const configs = isInline(text)
       ? readDocuments(text, 1, "kustomize").documents.map(({ body }) => ({ body, at: entry.at }))
       : this.#findPluginFiles(entry, scope).flatMap((file) => {
@@ -160,9 +160,9 @@ class TreeLoader implements KustomizationTree {
         });
     return configs.flatMap(({ body, at }) =>
       (body === null ? [] : itemsOf(body)).flatMap((value) => {
-        const { apiVersion, kind } = fieldsOf(value);
-        if (!BUILTIN_PLUGIN.test(`${textOf(apiVersion)} ${textOf(kind)}`)) {
-          return this.#omit(entry, `plugin ${textOf(kind)}`);
+        const { apiVersion, kind } = asMapping(value);
+        if (!BUILTIN_PLUGIN.test(`${asText(apiVersion)} ${asText(kind)}`)) {
+          return this.#omit(entry, `plugin ${asText(kind)}`);
         }
         return this.#resolveFiles({ ...entry, value, at, isPlugin: true }, scope);
       }),
@@ -170,7 +170,7 @@ class TreeLoader implements KustomizationTree {
   }
 
   #findPluginFiles(entry: Entry, scope: Scope): readonly string[] {
-    const path = textOf(entry.value);
+    const path = asText(entry.value);
     if (!this.#source.isFolder(resolve(scope.folder, path))) return this.#findFile(entry, scope.folder, path);
     const collect = (one: Entry): readonly string[] => {
       if (one.child !== undefined) return one.child.entries.flatMap(collect);

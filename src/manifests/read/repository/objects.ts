@@ -1,4 +1,5 @@
 import type { FieldChange } from "../objects/manifest.ts";
+import { asMapping, asText, isMapping } from "../../../spec/config-tree.ts";
 
 /** Any map of a YAML document. */
 export type Fields = Record<string, unknown>;
@@ -21,44 +22,13 @@ export interface BuiltObject {
   readonly formerly: { name: string; namespace: string | undefined }[];
 }
 
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-export function fieldsOf(value: unknown): Fields {
-  return isFields(value) ? value : {};
-}
-
-export function listOf(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : [];
-}
-
-export type FieldPath = readonly (string | number)[];
-
-/** Every scalar in a value, with its path. */
-export function listLeaves(
-  value: unknown,
-  path: FieldPath = [],
-): readonly { path: FieldPath; value: unknown }[] {
-  if (Array.isArray(value)) return value.flatMap((item, index) => listLeaves(item, [...path, index]));
-  if (!isFields(value)) return [{ path, value }];
-  return Object.entries(value).flatMap(([key, inner]) => listLeaves(inner, [...path, key]));
-}
-
 /** The map at a key, created if it is missing. */
 export function fieldsAt(parent: Fields, key: string): Fields {
   const found = parent[key];
-  if (isFields(found)) return found;
+  if (isMapping(found)) return found;
   const made: Fields = {};
   parent[key] = made;
   return made;
-}
-
-/** A scalar as a string; empty for other values. */
-export function textOf(value: unknown): string {
-  return typeof value === "string" || typeof value === "number" || typeof value === "boolean"
-    ? `${value}`
-    : "";
 }
 
 export function metadataOf({ body }: Pick<BuiltObject, "body">): Fields {
@@ -66,29 +36,29 @@ export function metadataOf({ body }: Pick<BuiltObject, "body">): Fields {
 }
 
 export function nameOf(object: BuiltObject): string {
-  return textOf(fieldsOf(object.body["metadata"])["name"]);
+  return asText(asMapping(object.body["metadata"])["name"]);
 }
 
 export function namespaceOf(object: BuiltObject): string | undefined {
-  const { namespace } = fieldsOf(object.body["metadata"]);
+  const { namespace } = asMapping(object.body["metadata"]);
   return typeof namespace === "string" && namespace !== "" ? namespace : undefined;
 }
 
 export function keyOf(object: BuiltObject): string {
   const { apiVersion, kind } = object.body;
-  return `${textOf(apiVersion)} ${textOf(kind)} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
+  return `${asText(apiVersion)} ${asText(kind)} ${namespaceOf(object) ?? "default"}/${nameOf(object)}`;
 }
 
 /** "" for the core group. */
 export function groupOf({ body }: Pick<BuiltObject, "body">): string {
-  const [group, version] = textOf(body["apiVersion"]).split("/");
+  const [group, version] = asText(body["apiVersion"]).split("/");
   return version === undefined ? "" : (group ?? "");
 }
 
 /** A copy that shares nothing with the original. */
 export function copy(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(copy);
-  return isFields(value) ? copyFields(value) : value;
+  return isMapping(value) ? copyFields(value) : value;
 }
 
 export function copyFields(fields: Fields): Fields {

@@ -4,20 +4,10 @@ import type { FieldChange, Manifest } from "../objects/manifest.ts";
 import { type YamlFile, lineAt } from "../objects/yaml-documents.ts";
 import { openCommand } from "../remedy.ts";
 import { type Entry, readPatches } from "./kustomization.ts";
-import {
-  type BuiltObject,
-  copyFields,
-  fieldsOf,
-  isFields,
-  listLeaves,
-  listOf,
-  metadataOf,
-  nameOf,
-  namespaceOf,
-  textOf,
-} from "./objects.ts";
+import { type BuiltObject, copyFields, metadataOf, nameOf, namespaceOf } from "./objects.ts";
 import { selects } from "./patches.ts";
 import type { SourceFiles } from "./source-files.ts";
+import { asMapping, isMapping, listLeaves, asList, asText } from "../../../spec/config-tree.ts";
 
 const ORIGIN = "config.kubernetes.io/origin";
 
@@ -28,13 +18,13 @@ export function locateObjects(
   defaultFile: string,
 ): readonly BuiltObject[] {
   return documents.flatMap(({ body }) => {
-    if (!isFields(body)) return [];
+    if (!isMapping(body)) return [];
     const object: BuiltObject = { body: copyFields(body), file: defaultFile, line: 1, formerly: [] };
     const metadata = metadataOf(object);
-    const { [ORIGIN]: origin, ...annotations } = fieldsOf(metadata["annotations"]);
+    const { [ORIGIN]: origin, ...annotations } = asMapping(metadata["annotations"]);
     if (Object.keys(annotations).length > 0) metadata["annotations"] = annotations;
     else delete metadata["annotations"];
-    const path = textOf(fieldsOf(parse(textOf(origin), { logLevel: "silent" }))["path"]);
+    const path = asText(asMapping(parse(asText(origin), { logLevel: "silent" }))["path"]);
     const file = path.replace(/^\.\.\/[^/]+/, "");
     const preferences: readonly ((one: BuiltObject) => boolean)[] = [
       (one) => one.body["kind"] === body["kind"],
@@ -75,8 +65,8 @@ export function trackChanges(
 function listValues(body: unknown) {
   return listLeaves(body).map(({ path, value }) => ({
     path,
-    key: textOf(path.findLast((key) => typeof key === "string")),
-    value: textOf(value),
+    key: asText(path.findLast((key) => typeof key === "string")),
+    value: asText(value),
   }));
 }
 
@@ -87,7 +77,7 @@ interface Setter {
 }
 
 function listSetters(files: SourceFiles, entry: Entry, object: BuiltObject): readonly Setter[] {
-  const { name, newName, target, targets } = fieldsOf(entry.value);
+  const { name, newName, target, targets } = asMapping(entry.value);
   const findPlace = () => files.placeOf(entry.at);
   if (entry.field === "images") {
     return [
@@ -99,22 +89,22 @@ function listSetters(files: SourceFiles, entry: Entry, object: BuiltObject): rea
     ];
   }
   if (entry.field === "replacements") {
-    return listOf(targets)
-      .map(fieldsOf)
-      .flatMap(({ select, fieldPaths }) => (selects(select, object) ? listOf(fieldPaths) : []))
-      .map((path) => ({ key: textOf(path).split(".").at(-1), sets: () => true, findPlace }));
+    return asList(targets)
+      .map(asMapping)
+      .flatMap(({ select, fieldPaths }) => (selects(select, object) ? asList(fieldPaths) : []))
+      .map((path) => ({ key: asText(path).split(".").at(-1), sets: () => true, findPlace }));
   }
   return readPatches(files, entry).flatMap(({ body, line }) => {
-    const { kind, metadata } = fieldsOf(body);
-    if (!selects(target ?? { kind, name: fieldsOf(metadata)["name"] }, object)) return [];
+    const { kind, metadata } = asMapping(body);
+    if (!selects(target ?? { kind, name: asMapping(metadata)["name"] }, object)) return [];
     return listValues(body).map(({ path, key, value }) => {
       const pointer =
-        path.length === 2 && key === "value" ? fieldsOf(listOf(body)[Number(path[0])])["path"] : undefined;
+        path.length === 2 && key === "value" ? asMapping(asList(body)[Number(path[0])])["path"] : undefined;
       return {
         key:
           pointer === undefined
             ? key
-            : textOf(pointer)
+            : asText(pointer)
                 .split("/")
                 .findLast((part) => !/^(?:\d+|-)$/.test(part)),
         sets: (other: string) => other === value,
@@ -137,7 +127,7 @@ function locateInPatch(
   const isBlock = /\|[-+]?\s*$/.test(files.textOrEmpty(at.file).split("\n")[start - 1] ?? "");
   return files.place(
     at.file,
-    start + (isBlock ? lineAt(textOf(fieldsOf(value)["patch"] ?? value), line, path) : 0),
+    start + (isBlock ? lineAt(asText(asMapping(value)["patch"] ?? value), line, path) : 0),
   );
 }
 

@@ -5,26 +5,24 @@ import {
   type Fields,
   copy,
   copyFields,
-  fieldsOf,
   groupOf,
-  isFields,
   metadataOf,
   nameOf,
   namespaceOf,
-  textOf,
 } from "./objects.ts";
+import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
 
 /** Whether the target of a patch or a replacement selects an object. Names are regular expressions. */
 export function selects(selector: unknown, object: BuiltObject): boolean {
   const { group, version, kind, name, namespace, labelSelector, annotationSelector } = Object.fromEntries(
-    Object.entries(fieldsOf(selector)).map(([key, value]) => [key, textOf(value)]),
+    Object.entries(asMapping(selector)).map(([key, value]) => [key, asText(value)]),
   );
   const { labels, annotations } = metadataOf(object);
   const called = [{ name: nameOf(object), namespace: namespaceOf(object) }, ...object.formerly];
   return (
     matches(group, groupOf(object)) &&
-    matches(version, textOf(object.body["apiVersion"]).split("/").at(-1)) &&
-    matches(kind, textOf(object.body["kind"])) &&
+    matches(version, asText(object.body["apiVersion"]).split("/").at(-1)) &&
+    matches(kind, asText(object.body["kind"])) &&
     called.some((one) => matches(name, one.name) && matches(namespace, one.namespace ?? "default")) &&
     hasAll(labelSelector, labels) &&
     hasAll(annotationSelector, annotations)
@@ -42,7 +40,7 @@ function matches(pattern: string | undefined, value = ""): boolean {
 
 /** Label selectors: a=b, a!=b, a in (b, c), a notin (b), a, !a. */
 function hasAll(selector: string | undefined, found: unknown): boolean {
-  const labels = isFields(found) ? found : {};
+  const labels = isMapping(found) ? found : {};
   return (selector ?? "")
     .split(/,(?![^(]*\))/)
     .map((term) => term.trim())
@@ -51,11 +49,11 @@ function hasAll(selector: string | undefined, found: unknown): boolean {
       const set = /^(\S+)\s+(in|notin)\s+\(([^)]*)\)$/.exec(term);
       if (set !== null) {
         const [, key = "", operator, values = ""] = set;
-        const among = values.split(",").some((value) => value.trim() === textOf(labels[key]));
+        const among = values.split(",").some((value) => value.trim() === asText(labels[key]));
         return operator === "in" ? among : !among;
       }
       const [, key = "", operator, value] = /^([^=!]+?)\s*(==?|!=)\s*(.*)$/.exec(term) ?? [];
-      if (operator !== undefined) return (textOf(labels[key]) === value) === (operator !== "!=");
+      if (operator !== undefined) return (asText(labels[key]) === value) === (operator !== "!=");
       return term.startsWith("!") ? labels[term.slice(1)] === undefined : labels[term] !== undefined;
     });
 }
@@ -72,7 +70,7 @@ const Operations = z.array(
 export function applyPatch(object: BuiltObject, patch: unknown): void {
   object.formerly.push({ name: nameOf(object), namespace: namespaceOf(object) });
   try {
-    if (isFields(patch)) mergeInto(object, patch);
+    if (isMapping(patch)) mergeInto(object, patch);
     else object.body = copyFields(immutableJSONPatch<Fields>(object.body, Operations.parse(patch)));
   } catch {
     object.isUncertain = true;
@@ -118,8 +116,8 @@ function mergeFields(target: Fields, patch: Fields, byKeys: boolean): Fields {
   for (const [key, value] of Object.entries(patch)) {
     if (key.startsWith("$")) continue;
     const before = merged[key];
-    if (value === null || (isFields(value) && value["$patch"] === "delete")) delete merged[key];
-    else if (isFields(value)) merged[key] = mergeFields(isFields(before) ? before : {}, value, byKeys);
+    if (value === null || (isMapping(value) && value["$patch"] === "delete")) delete merged[key];
+    else if (isMapping(value)) merged[key] = mergeFields(isMapping(before) ? before : {}, value, byKeys);
     else if (Array.isArray(value) && Array.isArray(before) && byKeys)
       merged[key] = mergeLists(key, before, value);
     else merged[key] = copy(value);
@@ -128,20 +126,20 @@ function mergeFields(target: Fields, patch: Fields, byKeys: boolean): Fields {
 }
 
 function mergeLists(field: string, before: readonly unknown[], patch: readonly unknown[]): unknown[] {
-  const items = patch.filter(isFields);
+  const items = patch.filter(isMapping);
   const key = (KEYS[field] ?? []).find((name) => items.some((item) => item[name] !== undefined));
   if (items.some((item) => item["$patch"] === "replace" && Object.keys(item).length === 1)) {
-    return patch.filter((item) => !isFields(item) || item["$patch"] === undefined).map(copy);
+    return patch.filter((item) => !isMapping(item) || item["$patch"] === undefined).map(copy);
   }
   if (key === undefined || items.length !== patch.length) return patch.map(copy);
   // As in kustomize, the patch's items come first. Later patches may rely on that order.
   const rest: unknown[] = [...before];
   const merged: unknown[] = [];
   for (const item of items) {
-    const at = rest.findIndex((one) => isFields(one) && one[key] === item[key] && sameProtocol(one, item));
+    const at = rest.findIndex((one) => isMapping(one) && one[key] === item[key] && sameProtocol(one, item));
     const [known] = at < 0 ? [] : rest.splice(at, 1);
     if (item["$patch"] !== "delete")
-      merged.push(isFields(known) ? mergeFields(known, item, true) : strip(item));
+      merged.push(isMapping(known) ? mergeFields(known, item, true) : strip(item));
   }
   return [...merged, ...rest];
 }

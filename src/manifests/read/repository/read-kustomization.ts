@@ -1,7 +1,8 @@
 import { relative } from "node:path";
 import { type Entry, FIELDS, type Kustomization, type Overlay, foldCase } from "./kustomization.ts";
-import { type Fields, fieldsOf, isFields } from "./objects.ts";
+import type { Fields } from "./objects.ts";
 import type { Position, SourceFiles } from "./source-files.ts";
+import { asMapping, isMapping } from "../../../spec/config-tree.ts";
 
 const NAMES = new Map(FIELDS.map((name) => [foldCase(name), name]));
 const HEADER: ReadonlySet<string> = new Set(["apiVersion", "kind"]);
@@ -43,8 +44,8 @@ function readEntries(files: SourceFiles, file: string): readonly Entry[] {
   const { documents, faults } = files.yaml(file, "kubectl");
   const { body = null, line = 1 } = documents[0] ?? {};
   // As a resource, the file gets kustomize's syntax error without any of its URLs being followed.
-  if (faults.length > 0 || (body !== null && !isFields(body))) return [asResource(file)];
-  return splitFields(fieldsOf(body), { file, line, path: [] });
+  if (faults.length > 0 || (body !== null && !isMapping(body))) return [asResource(file)];
+  return splitFields(asMapping(body), { file, line, path: [] });
 }
 
 function splitFields(fields: Fields, at: Position): readonly Entry[] {
@@ -70,7 +71,7 @@ function replaces(added: Entry, own: Entry): boolean {
   if (!added.isItem) return true;
   if (added.field === "components") return added.value === own.value;
   return (
-    /^(?:images|replicas)$/.test(own.field) && fieldsOf(added.value)["name"] === fieldsOf(own.value)["name"]
+    /^(?:images|replicas)$/.test(own.field) && asMapping(added.value)["name"] === asMapping(own.value)["name"]
   );
 }
 

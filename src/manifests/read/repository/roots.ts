@@ -1,8 +1,9 @@
 import { dirname } from "node:path";
 import { isArgoApp } from "./argo.ts";
-import { type BuiltObject, nameOf, textOf } from "./objects.ts";
+import { type BuiltObject, nameOf } from "./objects.ts";
 import { isBelow } from "./source-files.ts";
 import type { NestedSource } from "./sources.ts";
+import { asText } from "../../../spec/config-tree.ts";
 
 /** An app that a cluster may start from. */
 export interface Root {
@@ -44,7 +45,7 @@ export function findRoots(
     });
   // The roots of one folder share a cluster. If two have the same name, each file is a cluster.
   return groupBy(roots, dirname).flatMap((group) => {
-    const names = new Set(group.map(({ object }) => `${textOf(object.body["kind"])} ${nameOf(object)}`));
+    const names = new Set(group.map(({ object }) => `${asText(object.body["kind"])} ${nameOf(object)}`));
     return names.size === group.length ? [group] : groupBy(group, (file) => file);
   });
 }

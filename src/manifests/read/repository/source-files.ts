@@ -19,7 +19,9 @@ import {
   type YamlFile,
   type YamlReader,
 } from "../objects/yaml-documents.ts";
-import { type BuiltObject, type FieldPath, isFields } from "./objects.ts";
+import type { BuiltObject } from "./objects.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
+import type { Path } from "../../../spec/fault.ts";
 
 /** Folders that tools manage. */
 const SKIPPED: ReadonlySet<string> = new Set([".git", ".terraform", ".castle", "node_modules"]);
@@ -31,7 +33,7 @@ const KUSTOMIZATIONS = ["kustomization.yaml", "kustomization.yml", "Kustomizatio
 export interface Position {
   readonly file: string;
   readonly line: number;
-  readonly path: FieldPath;
+  readonly path: Path;
 }
 
 /** For one of several versions of a repository. The given folder is its root, and files outside of it do not exist. */
@@ -160,7 +162,7 @@ export class SourceFiles {
   objects(file: string, reader?: YamlReader): readonly BuiltObject[] {
     return this.yaml(file, reader).documents.flatMap(({ body, line }) =>
       itemsOf(body).flatMap((item) =>
-        isFields(item) && Object.keys(item).length > 0 ? [{ body: item, file, line, formerly: [] }] : [],
+        isMapping(item) && Object.keys(item).length > 0 ? [{ body: item, file, line, formerly: [] }] : [],
       ),
     );
   }

@@ -1,6 +1,7 @@
 import { parse } from "yaml";
 import { readDocuments } from "../objects/yaml-documents.ts";
-import { type BuiltObject, type Fields, isFields, metadataOf } from "./objects.ts";
+import { type BuiltObject, type Fields, metadataOf } from "./objects.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
 
 export type Variables = ReadonlyMap<string, string>;
 
@@ -9,7 +10,7 @@ export function substitute(objects: readonly BuiltObject[], known: Variables): v
   for (const object of objects) {
     const { labels, annotations } = metadataOf(object);
     const off = [labels, annotations].some(
-      (one) => isFields(one) && one["kustomize.toolkit.fluxcd.io/substitute"] === "disabled",
+      (one) => isMapping(one) && one["kustomize.toolkit.fluxcd.io/substitute"] === "disabled",
     );
     if (off) continue;
     object.template = object.body;
@@ -33,7 +34,7 @@ export function listVariables(text: string): readonly { name: string; fallback: 
 /** Flux substitutes in the YAML text, so a value of only digits becomes a number. Unknown variables stay. */
 function substituteValue(value: unknown, known: Variables): unknown {
   if (Array.isArray(value)) return value.map((item) => substituteValue(item, known));
-  if (isFields(value)) return substituteFields(value, known);
+  if (isMapping(value)) return substituteFields(value, known);
   if (typeof value !== "string" || !value.includes("${")) return value;
   const text = replaceVariables(value, known);
   if (text === value || value.includes("\n") || text.includes("${")) return text;

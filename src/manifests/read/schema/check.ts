@@ -1,4 +1,3 @@
-import { isFields } from "../../platform/manifest.ts";
 import { checkConstraints, describeEnum } from "./constraints.ts";
 import { appendPath, isUnresolved, joinPath } from "./fields.ts";
 import { type Format, parseQuantity } from "./formats.ts";
@@ -6,6 +5,7 @@ import type { Violation } from "./rule.ts";
 import { typeRules } from "./rules.ts";
 import type { Field, Schema } from "./schema.ts";
 import { type Scope, suggestField } from "./suggest.ts";
+import { isMapping } from "../../../spec/config-tree.ts";
 
 export interface Mismatch extends Violation {
   /** `type` includes missing fields. A `constraint` comes from a CRD, and a `rule` from rules.ts. */
@@ -55,7 +55,7 @@ export function checkType(
       checkType(schema, type.slice(1), item, { scopes, path: `${path}[${index}]` }),
     );
   }
-  return isFields(value) ? checkFields(schema, type, value, place) : [];
+  return isMapping(value) ? checkFields(schema, type, value, place) : [];
 }
 
 export function addReason(
@@ -118,7 +118,7 @@ function isBase64(text: string): boolean {
 
 const SHAPES = new Map<string, Format>([
   ["[", { fits: Array.isArray, expected: "a list" }],
-  ["{", { fits: isFields, expected: "a map" }],
+  ["{", { fits: isMapping, expected: "a map" }],
   ["string", { fits: isText, expected: "a string" }],
   ["integer", { fits: Number.isInteger, expected: "an integer" }],
   ["number", { fits: (value) => typeof value === "number", expected: "a number" }],

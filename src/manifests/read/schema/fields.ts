@@ -1,5 +1,5 @@
-import { isFields } from "../../platform/manifest.ts";
 import { isVariable } from "../objects/variables.ts";
+import { asMapping } from "../../../spec/config-tree.ts";
 
 export interface FieldValue {
   /** For example ports[0].name. */
@@ -28,7 +28,7 @@ function selectChildren({ path, value }: FieldValue, key: string): readonly Fiel
   if (isUnresolved(value)) return [{ path, value }];
   if (key === "*" && Array.isArray(value))
     return value.map((item: unknown, index) => ({ path: `${path}[${index}]`, value: item }));
-  const fields = isFields(value) ? value : {};
+  const fields = asMapping(value);
   const names = key === "*" ? Object.keys(fields) : [key];
   return names.map((name) => ({ path: joinPath(path, name), value: fields[name] ?? undefined }));
 }
@@ -39,8 +39,7 @@ export function readField(root: unknown, path: string): unknown {
 
 /** Empty if the field is not a map. */
 export function readMap(root: unknown, path: string): Readonly<Record<string, unknown>> {
-  const value = readField(root, path);
-  return isFields(value) ? value : {};
+  return asMapping(readField(root, path));
 }
 
 export function joinPath(path: string, name: string): string {

@@ -11,13 +11,13 @@ import {
   KINDS,
   type Membership,
   nameRule,
-  omitFields,
   readMemberships,
   readRows,
   splitList,
 } from "./memberships.ts";
 import { findObstacle, readJoinAccess } from "./obstacles.ts";
 import type { Inheritance, Predecessor } from "./records.ts";
+import { omitFields } from "../../../../spec/config-tree.ts";
 
 type JoinRun = ProxmoxQuery & Inheritance & { readonly report: Report };
 

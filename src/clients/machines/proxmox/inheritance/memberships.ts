@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isFailure } from "../../../../support/errors/failure.ts";
-import { isMapping } from "../../../../spec/config-tree.ts";
+import { isMapping, omitFields } from "../../../../spec/config-tree.ts";
 import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 
@@ -75,10 +75,6 @@ function formatField(value: unknown): string {
       .map(([part, one]) => `${part}=${formatField(one)}`)
       .join();
   return String(typeof value === "boolean" ? Number(value) : value);
-}
-
-export function omitFields(fields: Fields, ...names: readonly string[]): Fields {
-  return Object.fromEntries(Object.entries(fields).filter(([key]) => !names.includes(key)));
 }
 
 export function splitList(list = ""): readonly string[] {

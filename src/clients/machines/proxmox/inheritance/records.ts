@@ -13,8 +13,9 @@ import { ownershipTag } from "../ownership.ts";
 import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
 import { inheritShape } from "./describe.ts";
 import { JOINING_TAG, type NewNode, UNSHAPED_TAG } from "./layout.ts";
-import { type Api, Membership, type Memberships, omitFields, readMemberships } from "./memberships.ts";
+import { type Api, Membership, type Memberships, readMemberships } from "./memberships.ts";
 import { readIntactRecord } from "../../../secrets/record.ts";
+import { omitFields } from "../../../../spec/config-tree.ts";
 
 /*
  * What a machine passes on is recorded when it is adopted and before it is deleted. The record is in the secret store,

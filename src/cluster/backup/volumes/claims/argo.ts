@@ -9,6 +9,7 @@ import { listConsumers } from "../../../volumes/consumers.ts";
 import type { Claim } from "../../../../manifests/platform/storage/layout.ts";
 import { isSameClaim } from "../../../volumes/names.ts";
 import type { VolumeAccess } from "../stop-workloads.ts";
+import { omitFields } from "../../../../spec/config-tree.ts";
 
 /* Argo CD prunes each object that has an application's mark and no owner, unless it is in Git. */
 
@@ -22,12 +23,6 @@ const NO_PRUNE = "Prune=false";
 /** Set while the first of the sync options is castle's. */
 const PROTECTED = "castle.dev/no-prune";
 
-type Entries = Readonly<Record<string, string>>;
-
-function omit(entries: Entries, ...keys: string[]): Record<string, string> {
-  return Object.fromEntries(Object.entries(entries).filter(([key]) => !keys.includes(key)));
-}
-
 /**
  * The claim for a new cluster, where the first sync would prune it: its StatefulSet or operator does not exist yet, or it
  * has left Git since the backup. Argo CD marks what is still in Git again.
@@ -35,8 +30,8 @@ function omit(entries: Entries, ...keys: string[]): Record<string, string> {
 export function protectFromPruning(saved: SavedClaim): SavedClaim {
   const { metadata } = saved.claim;
   const [labels, annotations] = [
-    omit(metadata.labels, OWN_INSTANCE),
-    omit(metadata.annotations, TRACKING_ID),
+    omitFields(metadata.labels, OWN_INSTANCE),
+    omitFields(metadata.annotations, TRACKING_ID),
   ];
   const hasOtherMark = [TRACKING_ID, OWN_INSTANCE, "meta.helm.sh/release-name", PROTECTED].some(
     (key) => key in metadata.annotations || key in metadata.labels,
@@ -50,8 +45,8 @@ export function protectFromPruning(saved: SavedClaim): SavedClaim {
     ...saved,
     claim: { ...saved.claim, metadata: { ...metadata, labels, annotations } },
     namespace: {
-      labels: omit(saved.namespace.labels, INSTANCE, OWN_INSTANCE),
-      annotations: omit(saved.namespace.annotations, TRACKING_ID),
+      labels: omitFields(saved.namespace.labels, INSTANCE, OWN_INSTANCE),
+      annotations: omitFields(saved.namespace.annotations, TRACKING_ID),
     },
   };
 }
