@@ -1,8 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { CastleError } from "../support/errors/castle-error.ts";
-import { splitReference } from "../clients/git/edit/reference-parts.ts";
 import { type ArchivedImage, readImageArchive } from "../clients/registry/image-archive.ts";
-import { parseImageName } from "../clients/registry/image-name.ts";
+import { parseImageName, splitReference } from "../clients/registry/image-name.ts";
 import { type ImageReference, parseImageReference } from "../clients/registry/image-reference.ts";
 import { ImageStore } from "../clients/registry/image-store.ts";
 import { machineArchitecture } from "../support/architecture.ts";

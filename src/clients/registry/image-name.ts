@@ -11,14 +11,38 @@ const HUB = "docker.io";
 const REPOSITORY = /^[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*(?:\/[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*)*$/;
 const HOST = /^[a-z0-9](?:[-a-z0-9.]*[a-z0-9])?(?::[0-9]{1,5})?$/i;
 
+/** The unchecked parts of an image reference, such as `a.lan:5000/b:tag@sha256:…`. */
+export interface ReferenceParts {
+  readonly name: string;
+  readonly tag?: string;
+  readonly digest?: string;
+}
+
+export function splitReference(text: string): ReferenceParts {
+  const at = text.indexOf("@");
+  const named = at < 0 ? text : text.slice(0, at);
+  const digest = at < 0 ? {} : { digest: text.slice(at + 1) };
+  // A colon before the last slash is that of a port.
+  const colon = named.indexOf(":", named.lastIndexOf("/") + 1);
+  if (colon < 0) return { name: named, ...digest };
+  return { name: named.slice(0, colon), tag: named.slice(colon + 1), ...digest };
+}
+
+/** The registry of a name or reference, which is not checked: `localhost/web:1` is on localhost, `example/web` on docker.io. */
+export function findRegistry(text: string): string {
+  const host = findHost(text)?.toLowerCase() ?? HUB;
+  return host === "index.docker.io" || host === "registry-1.docker.io" ? HUB : host;
+}
+
+function findHost(text: string): string | undefined {
+  // Without a dot or a port, the first word is a namespace at Docker Hub.
+  return /^([^/]*[.:][^/]*|localhost)\//.exec(text)?.[1];
+}
+
 /** @throws CastleError image/reference-invalid */
 export function parseImageName(text: string): ImageName {
-  const slash = text.indexOf("/");
-  const first = slash < 0 ? "" : text.slice(0, slash);
-  // Without a dot or a port the first word is a folder at Docker Hub.
-  const isHost = /[.:]/.test(first) || first === "localhost";
-  const named = isHost ? text.slice(slash + 1) : text;
-  const registry = isHost && first !== "index.docker.io" && first !== "registry-1.docker.io" ? first : HUB;
+  const [host, registry] = [findHost(text), findRegistry(text)];
+  const named = host === undefined ? text : text.slice(host.length + 1);
   const repository = registry === HUB && !named.includes("/") ? `library/${named}` : named;
   if (!HOST.test(registry) || !REPOSITORY.test(repository)) {
     throw new CastleError("image/reference-invalid", {
@@ -26,7 +50,7 @@ export function parseImageName(text: string): ImageName {
       hint: "omit the tag and digest, for example registry.lan/example/blog",
     });
   }
-  return { registry: registry.toLowerCase(), repository };
+  return { registry, repository };
 }
 
 /** Whether two names mean the same image; a text that is no name matches none. */

@@ -1,6 +1,5 @@
 import { isFailure } from "../../support/errors/failure.ts";
-import { parseImageName } from "../../clients/registry/image-name.ts";
-import { splitReference } from "../../clients/git/edit/reference-parts.ts";
+import { parseImageName, splitReference } from "../../clients/registry/image-name.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { platformImages } from "../../manifests/platform/components.ts";

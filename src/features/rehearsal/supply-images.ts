@@ -1,9 +1,8 @@
 import { join } from "node:path";
 import type { Finding } from "../../manifests/read/finding.ts";
 import { isFailure } from "../../support/errors/failure.ts";
-import { splitReference } from "../../clients/git/edit/reference-parts.ts";
 import { mediaTypes } from "../../clients/registry/descriptor.ts";
-import { type ImageName, parseImageName } from "../../clients/registry/image-name.ts";
+import { type ImageName, parseImageName, splitReference } from "../../clients/registry/image-name.ts";
 import { pullImage } from "../../clients/registry/image-pull.ts";
 import { blobFile } from "../../clients/registry/layout-image.ts";
 import type { RegistryClient, RegistryManifest } from "../../clients/registry/registry-client.ts";

@@ -1,7 +1,6 @@
 import { join, resolve } from "node:path";
 import { readFile } from "node:fs/promises";
-import { splitReference } from "../../clients/git/edit/reference-parts.ts";
-import { isSameImage } from "../../clients/registry/image-name.ts";
+import { isSameImage, splitReference } from "../../clients/registry/image-name.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { ReplicaSets } from "../../clients/kubernetes/model/workload.ts";

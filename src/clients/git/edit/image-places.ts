@@ -11,8 +11,8 @@ import {
   type YAMLMap,
 } from "yaml";
 import type { ImagePlace, PlaceRule, Span } from "./image-place.ts";
-import { splitReference } from "./reference-parts.ts";
 import { aliasedAnchors, anchorOf, documentRule, valueOf, type YamlText } from "./yaml-text.ts";
+import { splitReference } from "../../registry/image-name.ts";
 
 /**
  * Every place of a file that names an image: a field `image` of whatever object, the entries `images` of a

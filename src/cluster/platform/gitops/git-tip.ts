@@ -1,10 +1,9 @@
 import { join } from "node:path";
 import { findImage } from "../../../clients/git/edit/image-edit.ts";
-import { isSameImage } from "../../../clients/registry/image-name.ts";
+import { isSameImage, splitReference } from "../../../clients/registry/image-name.ts";
 import { generatedFolder } from "../../../manifests/platform/flux-sync.ts";
 import { siteNamespace } from "../../../manifests/platform/site-names.ts";
 import { platformImages } from "../../../manifests/platform/components.ts";
-import { splitReference } from "../../../clients/git/edit/reference-parts.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";

@@ -14,12 +14,12 @@ import {
   type EngineVersion,
   formatEngineVersion,
   readEngineVersion,
-  splitImage,
 } from "../../../manifests/read/objects/database-engines.ts";
 import { qualifyKind, readPath } from "./fields.ts";
 import { type ImageUse, listInlineImages, pairUnrendered, readPodSpec } from "./images.ts";
 import { isSkipped } from "../data/policies.ts";
 import { asText } from "../../../spec/config-tree.ts";
+import { splitReference } from "../../../clients/registry/image-name.ts";
 
 interface Database extends EngineVersion {
   readonly object: Manifest;
@@ -166,7 +166,7 @@ function readCustomResource(object: Manifest): readonly Database[] {
   const stated = readOperatorVersion(object);
   if (stated === undefined || isTrue(object.body, "spec.storage.ephemeral")) return [];
   const [image] = OPERATORS.get(qualifyKind(object)) ?? [];
-  const version = readEngineVersion(`${image}:${splitImage(stated).tag || stated}`);
+  const version = readEngineVersion(`${image}:${splitReference(stated).tag || stated}`);
   const isConverted = /cnpg|zalan/.test(object.apiVersion);
   return version === undefined ? [] : [{ ...version, object, stores: [identify(object)], isConverted }];
 }
@@ -208,7 +208,7 @@ function readValues(object: Manifest, { release }: Owner): readonly Database[] {
   return listInlineImages(object).flatMap((use) => {
     const { name, image, parents } = use;
     // Without a repository, the chart or subchart names the database. Without a tag, the chart chooses the version.
-    const { repository, tag } = splitImage(image);
+    const { name: repository, tag = "" } = splitReference(image);
     const version = readEngineVersion(
       `${repository || (name.split(".").at(-2) ?? release?.chart ?? chart)}:${tag}`,
     );

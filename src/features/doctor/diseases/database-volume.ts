@@ -4,11 +4,7 @@ import {
   containsPath,
   listContainerMounts,
 } from "../../../manifests/read/objects/container-mounts.ts";
-import {
-  findDatabaseFolder,
-  formatEngineVersion,
-  splitImage,
-} from "../../../manifests/read/objects/database-engines.ts";
+import { findDatabaseFolder, formatEngineVersion } from "../../../manifests/read/objects/database-engines.ts";
 import {
   selectMap,
   selectString,
@@ -18,6 +14,7 @@ import {
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import { isVariable } from "../../../manifests/read/objects/variables.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
+import { splitReference } from "../../../clients/registry/image-name.ts";
 
 /** The official images, from any mirror, and those that are built on them. Others have their own folders. */
 const OFFICIAL =
@@ -108,7 +105,7 @@ function hasKnownFolder(
   container: unknown,
   mounts: readonly ContainerMount[],
 ): boolean {
-  const { repository } = splitImage(selectString(container, "image") ?? "");
+  const { name: repository } = splitReference(selectString(container, "image") ?? "");
   if (!OFFICIAL.test(repository) && !BITNAMI.test(repository)) return false;
   const args = selectStrings(container, "args");
   const imported = selectValues(container, "envFrom").map((source) => listImported(input, namespace, source));

@@ -14,6 +14,7 @@ import {
 } from "../../../manifests/read/objects/live-pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
+import { findRegistry } from "../../../clients/registry/image-name.ts";
 
 type PullError = DownloadError | "invalid" | "never" | "other";
 
@@ -96,12 +97,11 @@ function diagnosePull(input: DoctorInput, pod: LivePod, container: LiveContainer
   const error = REFUSALS[reason] ?? classifyDownloadError(words) ?? "other";
   const { why, isRegistryWide, mayPass } = EXPLANATIONS[error];
   if (mayPass && measureAge(input, pod.created) < SETTLE_MS) return undefined;
-  const registry = /^([^/]*[.:][^/]*)\//.exec(image)?.[1] ?? "docker.io";
   const missingLogin = pod.warnings.find((one) => one.reason === "FailedToRetrieveImagePullSecret");
   return {
     severity: "critical",
     object: objectName(pod.workload),
-    cause: `${error} ${isRegistryWide ? registry : image}`,
+    cause: `${error} ${isRegistryWide ? findRegistry(image) : image}`,
     message: `image ${image} cannot be pulled: ${why}`,
     evidence: [
       `${objectName(pod.manifest)} on ${pod.node}, ${title}: ${words}`,

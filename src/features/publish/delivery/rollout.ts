@@ -10,7 +10,6 @@ import {
 } from "../../../clients/flux/model.ts";
 import type { Failure, Observation } from "../../../clients/flux/wait.ts";
 import type { ImagePlace } from "../../../clients/git/edit/image-place.ts";
-import { splitReference } from "../../../clients/git/edit/reference-parts.ts";
 import { isReady, type Metadata } from "../../../clients/kubernetes/model/meta.ts";
 import { hasFinished, type Pod, type PodSpec } from "../../../clients/kubernetes/model/pod.ts";
 import { find, get } from "../../../clients/kubernetes/model/read.ts";
@@ -30,6 +29,7 @@ import {
   SchedulingWatcher,
 } from "./rollout-fault.ts";
 import { findContainer, findNewestReplicaSet, findWorkloads, listPods } from "./workload.ts";
+import { splitReference } from "../../../clients/registry/image-name.ts";
 
 /** A Deployment whose pods all run the release. */
 export interface RolledOutWorkload {

@@ -1,5 +1,4 @@
-import { splitReference } from "../../../clients/git/edit/reference-parts.ts";
-import { isSameImage } from "../../../clients/registry/image-name.ts";
+import { isSameImage, splitReference } from "../../../clients/registry/image-name.ts";
 import { isOwnedBy, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { type Container, type Pod, Pods, type PodSpec } from "../../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../../clients/kubernetes/model/read.ts";

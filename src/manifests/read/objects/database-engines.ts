@@ -1,13 +1,6 @@
 import { posix } from "node:path";
 import { selectString, selectStrings, selectValues } from "./fields.ts";
-
-export function splitImage(image: string): { repository: string; tag: string } {
-  const [named = ""] = image.split("@");
-  const colon = named.lastIndexOf(":");
-  return colon > named.lastIndexOf("/")
-    ? { repository: named.slice(0, colon), tag: named.slice(colon + 1) }
-    : { repository: named, tag: "" };
-}
+import { splitReference } from "../../../clients/registry/image-name.ts";
 
 export interface Engine {
   readonly name: string;
@@ -77,7 +70,7 @@ const NEWEST = /^(latest|lts|alpine[\d.]*|bullseye|bookworm|trixie|jammy|noble|o
 
 /** Undefined if the image is no known database, or does not show its version. */
 export function readEngineVersion(image: string): EngineVersion | undefined {
-  const { repository, tag } = splitImage(`/${image}`);
+  const { name: repository, tag = "" } = splitReference(`/${image}`);
   const engine = ENGINES.find(({ images }) => images.test(repository));
   if (engine === undefined) return undefined;
   const match =
