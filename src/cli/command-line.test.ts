@@ -121,6 +121,9 @@ describe("castle commands in printed text", () => {
     expect(createFileFlagAdder(app.root, ["status", "-f", "my $1 lab's.yaml"])("castle up")).toBe(
       String.raw`castle up -f 'my $1 lab'\''s.yaml'`,
     );
+    expect(createFileFlagAdder(app.root, ["status", "--file=~old.yaml"])("castle up")).toBe(
+      "castle up -f '~old.yaml'",
+    );
   });
 });
 

@@ -1,6 +1,7 @@
 import type { Application, Command, RouteMap } from "@stricli/core";
 import type { CommandLine } from "./context.ts";
 import { fileFlag } from "./flags.ts";
+import { quoteForShell } from "../support/quote.ts";
 
 export type Target = Application<CommandLine>["root"];
 
@@ -153,8 +154,4 @@ function findFileFlag(words: readonly string[]): string | undefined {
       return value.length > 0 ? [value.join("=")] : (own[index + 1] ?? []);
     })
     .at(-1);
-}
-
-function quoteForShell(text: string): string {
-  return /^[\w./~+:@%-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -62,5 +62,10 @@ function mask(line: string, patterns: readonly RegExp[], length: number): string
 
 /** Quotes a word only if necessary. */
 export function quoteForShell(word: string): string {
-  return /^[\w./@%+=:,-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
+  return /^[\w./@%+=:,-]+$/.test(word) ? word : quoteAlways(word);
+}
+
+/** Also for a word that the shell would take for syntax at the start of a command, such as `A=b` or `if`. */
+export function quoteAlways(word: string): string {
+  return `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

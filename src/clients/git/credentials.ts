@@ -1,6 +1,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Secret } from "../../support/secret.ts";
+import { quoteAlways } from "../../support/quote.ts";
 
 /** How castle and a Git server authenticate each other. Undefined: by the user's own Git settings. */
 export type GitCredentials =
@@ -104,5 +105,5 @@ function sshCommand(key: string, knownHosts: string): string {
     `UserKnownHostsFile=${knownHosts}`,
   ];
   const words = ["ssh", "-F", "/dev/null", "-i", key, ...options.flatMap((option) => ["-o", option])];
-  return words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" ");
+  return words.map(quoteAlways).join(" ");
 }

@@ -3,6 +3,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
+import { listTarFiles } from "../registry/tar-files.ts";
 
 /**
  * A fresh administrator's kubeconfig, made by a control plane; its server is the cluster's endpoint on the VIP.
@@ -22,16 +23,11 @@ export async function downloadKubeconfig(client: TalosClient, settings: CallSett
   return new Secret(content);
 }
 
-const BLOCK_BYTES = 512;
-const SIZE_FIELD = { start: 124, end: 136 } as const;
-
-/** Talos sends a gzipped tar of one file, without padding or an end mark, so a strict tar reader would refuse it. */
+/** Talos sends a gzipped tar of one file. */
 function firstTarEntry(archive: Buffer): string | undefined {
   try {
-    const tar = gunzipSync(archive);
-    const size = Number.parseInt(tar.toString("ascii", SIZE_FIELD.start, SIZE_FIELD.end), 8);
-    if (!(size > 0) || tar.length < BLOCK_BYTES + size) return undefined;
-    return tar.toString("utf8", BLOCK_BYTES, BLOCK_BYTES + size);
+    const [file] = listTarFiles(gunzipSync(archive));
+    return file === undefined || file.isCutShort ? undefined : file.content.toString() || undefined;
   } catch {
     return undefined;
   }

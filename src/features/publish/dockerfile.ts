@@ -16,6 +16,7 @@ import { FIRST_TIME, SMALLEST_COMPRESSED, TEXT_ENDINGS, TIME_SPAN } from "./pack
 import { renderServerConfiguration, SITE_ROOT } from "./pack/server-configuration.ts";
 import type { PublishHost } from "./publish-site.ts";
 import type { SiteLock } from "./release.ts";
+import { quoteAlways } from "../../support/quote.ts";
 
 interface DockerfileOptions {
   readonly lock: SiteLock;
@@ -46,7 +47,7 @@ ARG BASE=${lock.base}
 # Stage 1: build the pages and the nginx configuration.
 FROM \${BUILDER} AS builder
 USER 0
-ENV TZ=UTC LC_ALL=C LANG=C CI=true GOPROXY=off HUGO_SECURITY_HTTP_URLS=${lock.remote === undefined ? "none" : quoteForShell(remoteUrls(lock.remote))}
+ENV TZ=UTC LC_ALL=C LANG=C CI=true GOPROXY=off HUGO_SECURITY_HTTP_URLS=${lock.remote === undefined ? "none" : quoteAlways(remoteUrls(lock.remote))}
 WORKDIR /src
 COPY . .
 ARG COMMITTED
@@ -107,22 +108,18 @@ RUN folder=$(hugo config | tr "'" '"' | sed -nE \\
       done; \\
     fi`;
   }
-  const copy = `mkdir -p ${target} && cp -R ${quoteForShell(`${build.output}/.`)} ${target}`;
+  const copy = `mkdir -p ${target} && cp -R ${quoteAlways(`${build.output}/.`)} ${target}`;
   if (build.kind === "none") return `RUN ${copy}`;
-  return `RUN SOURCE_DATE_EPOCH=$(date -d "$COMMITTED" +%s) ${build.command.map(quoteForShell).join(" ")} && ${copy}`;
+  return `RUN SOURCE_DATE_EPOCH=$(date -d "$COMMITTED" +%s) ${build.command.map(quoteAlways).join(" ")} && ${copy}`;
 }
 
 /** With printf, because not every builder supports here-documents. */
 function writeText(path: string, text: string): string {
-  const lines = text.replace(/\n$/, "").split("\n").map(quoteForShell);
+  const lines = text.replace(/\n$/, "").split("\n").map(quoteAlways);
   const folder = path.slice(0, path.lastIndexOf("/"));
   return `RUN mkdir -p ${folder} && printf '%s\\n' \\
 ${lines.map((line) => `      ${line} \\`).join("\n")}
     | sed "s/${RELEASE}/\${RELEASE:?docker build --build-arg RELEASE=TAG}/" > ${path}`;
-}
-
-function quoteForShell(word: string): string {
-  return `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 /** Files that Hugo leaves behind when it is run manually. */

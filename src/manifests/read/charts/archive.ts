@@ -34,7 +34,8 @@ export class ChartBuilder {
   addArchive(archive: Buffer, prefix = ""): this {
     const tar = decompress(archive);
     this.reserve(tar.length);
-    for (const { path, content } of listTarFiles(tar)) {
+    for (const { path, content, isCutShort } of listTarFiles(tar)) {
+      if (isCutShort) throw new ChartError("the archive of the chart is cut short");
       this.reserve(0);
       if (path.includes("/")) this.add(prefix + posix.normalize(path.replace(/^[^/]*\//, "")), content);
     }
