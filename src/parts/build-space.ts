@@ -8,8 +8,8 @@ import { GoCaches, neededModules } from "./go-caches.ts";
 import { type Part, pinsFiles } from "./part.ts";
 import type { PartsPlan } from "./plan.ts";
 import type { PartsStore } from "./store.ts";
+import { GIB } from "../support/units.ts";
 
-const GIB = 1024 ** 3;
 /** Measured from the caches and output of a full build, plus a reserve for other programs. */
 const BYTES_PER_SECOND_OF_BUILD = (15 * GIB) / 1460;
 const RESERVED_BYTES = 2 * GIB;

@@ -7,6 +7,7 @@ import { run } from "../support/run.ts";
 import type { GoCaches } from "./go-caches.ts";
 import { type PartSource, type PinnedModule, pinsFile } from "./part.ts";
 import { prepareStandIns } from "./stand-ins.ts";
+import { GIB } from "../support/units.ts";
 
 export interface GoToolchainOptions {
   /** The folder `parts/` with the pinned modules. */
@@ -27,8 +28,6 @@ const PARALLEL_DOWNLOADS = 8;
  */
 const GIVE_WAY =
   'echo 10 2>/dev/null >/proc/self/autogroup; command -v nice >/dev/null && exec nice -n 10 go "$@"; exec go "$@"';
-
-const GIB = 1024 ** 3;
 
 /** Bytes for each of the compilers, of which one runs on each processor. */
 function chooseHeapLimit(): number {

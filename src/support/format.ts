@@ -1,6 +1,4 @@
-const KIB = 1024;
-const MIB = 1024 ** 2;
-const GIB = 1024 ** 3;
+import { GIB, KIB, MIB } from "./units.ts";
 
 /** "12 KiB", "3.4 MiB", "2 GiB" */
 export function formatBytes(bytes: number): string {

@@ -13,8 +13,8 @@ import { getLab } from "../../spec/lab.ts";
 import { machineArchitecture } from "../../support/architecture.ts";
 import { exists } from "../../support/exists.ts";
 import { formatBytes } from "../../support/format.ts";
+import { MIB } from "../../support/units.ts";
 
-const MIB = 1024 ** 2;
 /**
  * The minimum memory for a lab. Its machines only consume what they use, not their configured size: 2.6 GiB for three
  * control planes and two workers, and 4.1 GiB with the platform (docs/performance.md).

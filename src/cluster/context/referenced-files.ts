@@ -12,10 +12,10 @@ import { decodeText } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
 import type { HostContext } from "./context.ts";
 import { listLocked } from "../../spec/locked-files.ts";
+import { MIB } from "../../support/units.ts";
 
 const MAX_FILE_MIB = 8;
 const MAX_TOTAL_MIB = 24;
-const MIB = 2 ** 20;
 
 /** What a backup adds to the files on disk. */
 export interface FileFallback {

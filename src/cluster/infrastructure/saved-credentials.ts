@@ -6,6 +6,7 @@ import { readAuthority } from "../../clients/talos/authorities.ts";
 import { extendCertificate } from "../../clients/talos/extended-certificate.ts";
 import { readCredentials, readTargets } from "../../clients/talos/talosconfig.ts";
 import type { CastleRun } from "./castle-run.ts";
+import { DAY_MS } from "../../support/units.ts";
 
 interface ClientCertificate {
   /** PEM. */
@@ -66,7 +67,6 @@ export function isStillValid(saved: ClientCertificate, fresh: ClientCertificate,
   }
 }
 
-const DAY_MS = 24 * 3_600_000;
 /** The same lifetime as the Talos certificates. */
 const LIFE_MS = 365 * DAY_MS;
 /** Credentials are renewed this early, so that they last until the end of the run. */

@@ -5,6 +5,7 @@ import { supportEnd } from "../../spec/support.ts";
 import type { DashboardDocument, DashboardNode, DashboardSilence, DashboardSite } from "./document.ts";
 import type { Readings } from "./readings.ts";
 import { isNotRaised, judge } from "./verdict.ts";
+import { DAY_MS } from "../../support/units.ts";
 
 const SOURCES = [
   ["spec", "the configuration"],
@@ -167,8 +168,6 @@ function describeSite(
     ...(pages.value?.has(name) === true ? { page } : {}),
   };
 }
-
-const DAY_MS = 86_400_000;
 
 function describeSupport({ talos, kubernetes }: Castle, now: Date): DashboardDocument["support"] {
   return (["Talos", "Kubernetes"] as const).map((product) => {

@@ -1,13 +1,5 @@
 import { z } from "zod";
-import {
-  type ChartKind,
-  DAY_MINUTES,
-  isRecent,
-  lineOf,
-  MINUTE_MS,
-  minuteOf,
-  type Samples,
-} from "./samples.ts";
+import { type ChartKind, DAY_MINUTES, isRecent, lineOf, minuteOf, type Samples } from "./samples.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
@@ -16,6 +8,7 @@ import { isMonitored } from "../../spec/monitoring.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { MINUTE_MS } from "../../support/units.ts";
 
 const PROXY = `/api/v1/namespaces/${namespace}/services/prometheus:${port.prometheus}/proxy/api/v1`;
 

@@ -9,10 +9,10 @@ import { findInterrupted, readLedger } from "../../cluster/infrastructure/ledger
 import { resumeCommand } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { identify } from "../../support/process-identity.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
+import { DAY_MS } from "../../support/units.ts";
 
 /** How many of castle's runs are read. */
 const MAX_RUNS = 30;
-const DAY_MS = 86_400_000;
 /** Tolerance for comparing process and run start times: the clocks have a 10 ms resolution and may be adjusted. */
 const TOLERANCE_MS = 2_000;
 /** The kernel reports a process's start time in hundredths of a second since boot. */

@@ -17,8 +17,7 @@ import { createVisitor } from "./dashboard-visit.ts";
 import { examineCastle, openStatusSources } from "../status/examination.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-
-const DAY_MS = 86_400_000;
+import { DAY_MS } from "../../support/units.ts";
 
 /** Opens the data sources of a cluster. Its spec may be edited while they are in use. */
 export function openDashboardSources(first: CastleContext): DashboardSources {

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { DAY_MS } from "../../support/units.ts";
 
 /** An observation about a cluster. It is valid until the next fact with the same subject. */
 export const factShape = z.object({
@@ -18,7 +19,6 @@ export type Fact = Readonly<z.infer<typeof factShape>>;
 
 /** Enough even for a day with many incidents. */
 const MAX_FACTS = 2_000;
-const DAY_MS = 86_400_000;
 
 /** A fact supersedes earlier facts with the same subject. */
 export function subjectOf({ at, kind, object, text = "", check = "" }: Fact): string {

@@ -1,11 +1,11 @@
 import type { DashboardChart } from "./document.ts";
+import { MINUTE_MS } from "../../support/units.ts";
 
 export type ChartKind = DashboardChart["kind"];
 
 /** Measured values by minute since 1970, then by line: "cpu fortress-cp-1". */
 export type Samples = ReadonlyMap<number, Readonly<Record<string, number>>>;
 
-export const MINUTE_MS = 60_000;
 export const DAY_MINUTES = 1_440;
 /** More values would not be visible in a chart. */
 const MAX_VALUES = 288;

@@ -1,6 +1,7 @@
 import type { DashboardEvent, DashboardEventKind, DashboardRun } from "./document.ts";
 import { type Fact, subjectOf } from "./facts.ts";
-import { minuteOf, MINUTE_MS, type Samples } from "./samples.ts";
+import { minuteOf, type Samples } from "./samples.ts";
+import { DAY_MS, MINUTE_MS } from "../../support/units.ts";
 
 interface Witnessed {
   readonly facts: readonly Fact[];
@@ -12,7 +13,6 @@ interface Witnessed {
 /** The object name used in events. */
 export const API_OBJECT = "Kubernetes API";
 
-const DAY_MS = 86_400_000;
 /** After a gap of this length, the exact time of a change is treated as unknown. */
 const PAUSE_MINUTES = 3;
 /** Milliseconds. */

@@ -1,6 +1,6 @@
 import type { CertificateLifetime } from "./examination.ts";
+import { DAY_MS } from "../../support/units.ts";
 
-const DAY_MS = 24 * 3_600_000;
 /** How long before expiry a certificate is reported. */
 const WARN_BEFORE_MS = 14 * DAY_MS;
 /** The threshold for short-lived certificates, as a fraction of their lifetime. Renewal happens earlier. */

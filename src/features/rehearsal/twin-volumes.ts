@@ -17,6 +17,7 @@ import { parseHeldClaim } from "../../cluster/backup/volumes/restore-plan.ts";
 import { buildRestoreArguments } from "../../cluster/backup/volumes/restore-source.ts";
 import { matches } from "../../cluster/backup/volumes/selection.ts";
 import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify-volumes.ts";
+import { GIB } from "../../support/units.ts";
 
 /** A volume of the cluster on the twin. Without a copy or a reason, it is meant to start empty. */
 export interface TwinVolume {
@@ -90,7 +91,6 @@ function explainAbsence({ volumes }: Pick<Manifest, "volumes">, claim: string): 
   return isExcluded ? "it is excluded from backups" : "it is not in the backup";
 }
 
-const GIB = 1024 ** 3;
 /** As downloaded, in the lab's registry, on a node, and unpacked there. */
 const IMAGE_COPIES = 4;
 /** An allowance for etcd, logs, and what pods write. */

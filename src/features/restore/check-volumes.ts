@@ -23,6 +23,7 @@ import { decideRestores, listRestoreEffects } from "../../cluster/change/decide-
 import { listHeldClaims } from "../../cluster/change/hold-claims.ts";
 import { planDatabases } from "./plan-databases.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
+import { GIB } from "../../support/units.ts";
 
 export interface VolumeFlags {
   readonly overwriteVolumes: boolean;
@@ -35,7 +36,6 @@ interface CheckedVolumes extends VolumesToRestore {
 }
 
 const SKIP_HINT = "--skip-volumes restores the objects only";
-const GIB = 1024 ** 3;
 
 /**
  * Checks the volumes of `castle restore` before anything is wiped, and warns of what the backup lacks.

@@ -1,8 +1,8 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readFreeBytes } from "../../support/disk-full.ts";
 import type { LabFolders } from "../folders.ts";
+import { MIB } from "../../support/units.ts";
 
-const MIB = 1024 ** 2;
 /** A new lab may have to copy its images. An existing lab only writes logs. */
 const REQUIRED_BYTES = { fresh: 2048 * MIB, kept: 128 * MIB };
 

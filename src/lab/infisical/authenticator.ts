@@ -1,6 +1,7 @@
 import { createHmac, randomUUID, timingSafeEqual } from "node:crypto";
 import { invalidToken, rateLimitExceeded, unauthorized } from "./api-error.ts";
 import type { InfisicalSettings } from "./settings.ts";
+import { MINUTE_MS } from "../../support/units.ts";
 
 /** The project that the stand-in has, and the machine identity that may use it. */
 export interface InfisicalIdentity {
@@ -8,8 +9,6 @@ export interface InfisicalIdentity {
   readonly clientId: string;
   readonly clientSecret: string;
 }
-
-const MINUTE_MS = 60_000;
 
 /** Authentication: logins with their lockout, tokens with their expiry, and the rate limit. */
 export class Authenticator {

@@ -5,6 +5,7 @@ import type { MachineHost } from "./host.ts";
 import type { MachineConfig } from "./machine.ts";
 import { NETNS_FOLDER } from "../namespaces.ts";
 import type { MachineNames } from "./names.ts";
+import { MIB } from "../../support/units.ts";
 
 /** Places of a Talos machine that keep their content over a power-off; each is a folder of the machine's disk. */
 export const DISK_FOLDERS = [
@@ -38,7 +39,6 @@ const PLAIN_INIT: InitChange = { args: ["/usr/sbin/init"], mounts: [] };
 export type OciSpec = Readonly<Record<string, unknown>>;
 
 const CPU_PERIOD_US = 100_000;
-const MIB = 1024 * 1024;
 
 /** The machine as runc's config.json. Pure: the same machine on the same host gives the same bytes. */
 export function ociSpec(

@@ -3,8 +3,7 @@ import { isContainer } from "../driver.ts";
 import { OTHER_DISK, parseVolumeSize } from "../volume-documents.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments } from "./node-config.ts";
-
-const GIB = 1024 ** 3;
+import { GIB } from "../../support/units.ts";
 
 /** Talos creates EPHEMERAL before the user's volumes, and never shrinks a partition. */
 export function checkVolumes({ castle, node, config, quote }: Subject): readonly Mistake[] {

@@ -4,8 +4,7 @@ import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import { NodesResponse } from "./proxmox-responses.ts";
-
-const MIB = 1024 ** 2;
+import { MIB } from "../../../support/units.ts";
 
 /** Proxmox accepts any size, and fails only when the machine starts. A lab's machines share the host without limits. */
 export async function findSizeFaults(

@@ -5,8 +5,8 @@ import { findMissingImages, listImages } from "./image.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
 import type { Disk } from "./virtual-machine.ts";
+import { GIB } from "../../../support/units.ts";
 
-const GIB = 1024 ** 3;
 /** GiB that a machine writes in its first hours. Thin-provisioned storage needs only this much. */
 const FIRST_USE_GIB = 6;
 /** An upper bound for the size of a Talos image, even with large extensions. */

@@ -4,10 +4,10 @@ import type { Castle } from "../../../spec/castle.ts";
 import { minorOf, runsKubernetes } from "../../../spec/versions.ts";
 import { type ClusterIdentity, clusterIdentity } from "../../../clients/talos/cluster-identity.ts";
 import type { BackupContents, Manifest } from "./contents.ts";
+import { DAY_MS } from "../../../support/units.ts";
 
 /** The age at which a restore requires --allow-old. */
 const MAX_AGE_DAYS = 7;
-const DAY_MS = 24 * 60 * 60 * 1000;
 
 export interface RestoreCandidate {
   /** The name used in error messages. */

@@ -4,6 +4,7 @@ import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
 import type { StoredCopy } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import { isDescribed, type StoredBackup } from "./stored-backups.ts";
+import { DAY_MS } from "../../../support/units.ts";
 
 /** Which backups to keep. If neither field is set, all are kept. */
 export interface Retention {
@@ -16,8 +17,6 @@ export interface Retention {
 export function keepsAll({ count, days }: Retention): boolean {
   return count === undefined && days === undefined;
 }
-
-const DAY_MS = 24 * 60 * 60 * 1000;
 
 /**
  * The backups that no rule keeps. The newest backup and the newest verified one never expire, so a cluster always has a

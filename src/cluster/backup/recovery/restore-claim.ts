@@ -39,6 +39,7 @@ import { recoverGroup } from "./recover-group.ts";
 import type { RecoveryRun } from "./recovery-run.ts";
 import { listOverwrites, toRestoreEffect } from "./restore-effects.ts";
 import { mergeClaims } from "./saved-claims.ts";
+import { GIB } from "../../../support/units.ts";
 
 export interface ClaimRequest {
   readonly source: Copy;
@@ -257,8 +258,6 @@ async function assertClassExists(api: Api, name: string, signal: AbortSignal): P
         : `--class accepts ${names.join(", ")}`,
   });
 }
-
-const GIB = 1024 ** 3;
 
 /** Without the original's labels, with which Helm, Flux or an operator would take it for their own. */
 function defineCopy(claim: Claim, source: HeldVolume, original: SavedClaim | undefined): SavedClaim {

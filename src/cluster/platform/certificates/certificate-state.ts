@@ -16,6 +16,7 @@ import type { ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, listIfServed, tryFind } from "../../../clients/kubernetes/model/read.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../../manifests/platform/site-names.ts";
 import type { Castle } from "../../../spec/castle.ts";
+import { DAY_MS } from "../../../support/units.ts";
 
 interface IssuedCertificate
   extends Pick<CertificateProgress, "error" | "message" | "nextTry" | "notAfter" | "state"> {
@@ -48,8 +49,6 @@ interface ReadOptions {
   readonly now: Date;
   readonly signal?: AbortSignal | undefined;
 }
-
-const DAY_MS = 86_400_000;
 
 /** The state and issuer of every certificate. @throws CastleError kubernetes/… */
 export async function readCertificates(

@@ -1,7 +1,7 @@
 import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
+import { HOUR_MS } from "../../../support/units.ts";
 
-const HOUR_MS = 60 * 60 * 1000;
 const MAX_PROOF_DAYS = 90;
 const VERIFY = "castle backup verify";
 

@@ -4,8 +4,8 @@ import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts
 import type { Check } from "../check.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
 import type { Finding } from "../../../manifests/read/finding.ts";
+import { HOUR_MS } from "../../../support/units.ts";
 
-const HOUR_MS = 60 * 60 * 1000;
 const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
 
 export const backupSchedule: Check = {

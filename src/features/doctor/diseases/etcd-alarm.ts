@@ -1,8 +1,7 @@
 import type { Disease, DiagnosisBody } from "../disease.ts";
 import { reachableControlPlanes } from "../examination.ts";
 import { ETCD_QUOTA_BYTES, isNearlyFull } from "../etcd-quota.ts";
-
-const MIB = 1024 ** 2;
+import { MIB } from "../../../support/units.ts";
 
 /** With NOSPACE, workloads keep running, but etcd rejects all writes. */
 export const etcdAlarm: Disease = {

@@ -3,8 +3,8 @@ import { statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { availableMemory } from "node:process";
 import type { SiteLock, SourceFacts } from "../release.ts";
+import { MIB } from "../../../support/units.ts";
 
-const MIB = 1024 * 1024;
 /** Linux' magic number of a file system in memory (linux/magic.h). */
 const TMPFS = 0x01021994;
 /** Size of tree, pages, compressed copies and image together, as a multiple of the sources. */

@@ -2,8 +2,8 @@ import { hostOf } from "../../../../spec/identity.ts";
 import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../datastore-faults.ts";
 import type { StorageResponse } from "../proxmox-responses.ts";
 import type { RackHost } from "./inventory.ts";
+import { GIB } from "../../../../support/units.ts";
 
-const GIB = 1024 ** 3;
 /** Memory that stays free on each host. */
 const RESERVE_GIB = 1;
 

@@ -1,4 +1,5 @@
-const MIB = 1024 ** 2;
+import { MIB } from "../../../../support/units.ts";
+
 /** What the CronJobs of earlier releases request, and the step in which a request grows. */
 export const MEMORY_STEP_MIB = 128;
 /** The program without a snapshot. */
