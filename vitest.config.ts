@@ -6,6 +6,7 @@ process.env["CASTLE_PARTS_SOURCE"] = "build";
 process.env["CASTLE_PART_HASHES"] = "off";
 process.env["CASTLE_LAB_UPSTREAMS"] = "*=deny";
 
+const CHECK_DOCUMENTS = "test/setup/check-documents.ts";
 // The default of one second is too short on a busy machine.
 const expect = { poll: { timeout: 30_000 } };
 const withParts = {
@@ -18,7 +19,7 @@ const withParts = {
 // docs/decisions/one-cluster-at-a-time.md
 const withCluster = {
   ...withParts,
-  setupFiles: ["test/setup/print-diagnostics.ts"],
+  setupFiles: [CHECK_DOCUMENTS, "test/setup/print-diagnostics.ts"],
   fileParallelism: false,
   maxWorkers: 1,
 };
@@ -30,7 +31,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["src/**/*.test.ts", "bench/**/*.test.ts", "test/unit/**/*.test.ts"],
-          setupFiles: ["test/setup/unit.ts", "test/setup/loopback-only.ts"],
+          setupFiles: [CHECK_DOCUMENTS, "test/setup/unit.ts", "test/setup/loopback-only.ts"],
           expect,
           // Many tests run Git and other programs, which is slow on a busy machine.
           testTimeout: 120_000,
@@ -46,7 +47,7 @@ export default defineConfig({
           name: "contract",
           include: ["test/contract/**/*.test.ts"],
           ...withParts,
-          setupFiles: ["test/setup/loopback-only.ts"],
+          setupFiles: [CHECK_DOCUMENTS, "test/setup/loopback-only.ts"],
           maxWorkers: 2,
         },
       },

@@ -12,6 +12,8 @@ export interface CommandLine extends CommandContext, Omit<HostContext, "report">
   readonly terminated: AbortSignal;
   /** Adds `-f FILE` of this command line to castle's own commands in a text; used for all output. */
   readonly addFileFlag: (text: string) => string;
+  /** Only in tests, which check it against its schema: gets a command's document as JSON, even if text is printed. */
+  readonly recordDocument?: ((json: string) => void) | undefined;
 }
 
 /** What a command works with. */

@@ -83,7 +83,7 @@ export const documents = {
       code: z.string().meta({ description: "A stable error code, listed in docs/errors.md" }),
       message: z.string(),
       hint: z.string().optional().meta({ description: "The next command, or the change to make" }),
-      details: z.record(z.string(), z.unknown()),
+      details: z.looseObject({ plan: changePlan }).describe("Its other fields depend on the code"),
     })
     .meta({ description: "Why a command failed; every command may print it instead of its own document" }),
   SpecWritten: z.object({ file: path }).meta({ description: "castle init" }),

@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
-import { realpathSync } from "node:fs";
+import { appendFileSync, realpathSync } from "node:fs";
 import { run } from "@stricli/core";
+import { CastleError } from "../support/errors/castle-error.ts";
 import { app } from "./app.ts";
 import { chooseColor, type ColorChoice, createFileFlagAdder, splitWords } from "./command-line.ts";
 import { COMPLETE_COMMAND, completeWords } from "./completion.ts";
@@ -29,6 +30,7 @@ export async function main(process: NodeJS.Process): Promise<void> {
     ...signals,
     now: () => new Date(),
     addFileFlag: createFileFlagAdder(app.root, words),
+    recordDocument: createRecorder(process.env["CASTLE_TEST_DOCUMENTS"]),
     executable: realpathSync(process.argv[1] ?? ""),
     node: process.execPath,
     uid: process.getuid?.() ?? -1,
@@ -46,7 +48,7 @@ export async function main(process: NodeJS.Process): Promise<void> {
   // stricli's own exit codes are negative; all of them mean a wrong command line.
   if (typeof process.exitCode === "number" && process.exitCode < 0) {
     process.exitCode = USAGE_EXIT_CODE;
-    if (wantsJson(words)) await printUsageError(process);
+    if (wantsJson(words)) await printUsageError(context);
   }
 }
 
@@ -61,17 +63,22 @@ function wantsJson(argv: readonly string[]): boolean {
 }
 
 /** stricli prints the error as text only, so readers of JSON get this document. */
-async function printUsageError(process: NodeJS.Process): Promise<void> {
-  const { API_VERSION } = await import("./documents.ts");
-  const document = {
-    apiVersion: API_VERSION,
-    kind: "Error",
-    code: "command/usage",
-    message: "Unknown command or flag; see standard error",
-    hint: "castle --help",
-    details: {},
+async function printUsageError(context: CommandLine): Promise<void> {
+  const { printError } = await import("./output.ts");
+  const message = "Unknown command or flag; see standard error";
+  printError(context, "json", new CastleError("command/usage", { message, hint: "castle --help" }));
+}
+
+/** Appends each document to the file that test/setup/check-documents.ts reads. */
+function createRecorder(file = ""): CommandLine["recordDocument"] {
+  if (file === "") return undefined;
+  return (json) => {
+    try {
+      appendFileSync(file, `${json}\n`, { mode: 0o600 });
+    } catch {
+      // The command has done its work, and must still print its result.
+    }
   };
-  process.stdout.write(`${JSON.stringify(document, undefined, 2)}\n`);
 }
 
 /** Wraps the real process, so that its exit code cannot be set to undefined. */

@@ -129,8 +129,8 @@ function printResult<K extends DocumentKind>(
   output: OutputFormat,
   { kind, data, text, exit = 0 }: ResultOf<K>,
 ): void {
-  if (output === "json") printDocument(context, kind, data);
-  else if (text !== "") {
+  emitDocument(context, output, kind, data);
+  if (output === "text" && text !== "") {
     context.process.stdout.write(context.addFileFlag(text.endsWith("\n") ? text : `${text}\n`));
   }
   context.process.exitCode = exit;
@@ -144,19 +144,27 @@ export function printError(
 ): void {
   const { code, message, hint, exitCode } = error;
   const details = { ...error.details, plan };
-  if (output === "json") {
-    printDocument(context, "Error", { code, message, ...(hint === undefined ? {} : { hint }), details });
-  } else {
+  emitDocument(context, output, "Error", { code, message, hint, details });
+  if (output === "text") {
     const isDebugging = context.env["CASTLE_DEBUG"] !== undefined;
     context.process.stderr.write(context.addFileFlag(formatError(error, isDebugging)));
   }
   context.process.exitCode = exitCode;
 }
 
-function printDocument<K extends DocumentKind>(context: CommandLine, kind: K, data: DocumentData<K>): void {
-  const addSpec = (_: string, value: unknown) =>
+/** Every document passes through this function. */
+function emitDocument<K extends DocumentKind>(
+  context: CommandLine,
+  output: OutputFormat,
+  kind: K,
+  data: DocumentData<K>,
+): void {
+  const document = { apiVersion, kind, ...data };
+  context.recordDocument?.(JSON.stringify(document));
+  if (output !== "json") return;
+  const addFileFlag = (_: string, value: unknown) =>
     typeof value === "string" ? context.addFileFlag(value) : value;
-  context.process.stdout.write(`${JSON.stringify({ apiVersion, kind, ...data }, addSpec, 2)}\n`);
+  context.process.stdout.write(`${JSON.stringify(document, addFileFlag, 2)}\n`);
 }
 
 function toCastleError(thrown: unknown, signal: AbortSignal): CastleError {

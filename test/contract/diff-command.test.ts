@@ -10,6 +10,7 @@ import { canRunLab, part } from "../fixtures/parts.ts";
 const INSTALLATION = join(import.meta.dirname, "../..");
 const executable = join(INSTALLATION, "bin/castle.js");
 const CASTLE_PARTS = resolvePaths({ env: process.env, executable }).parts;
+const { CASTLE_TEST_DOCUMENTS } = process.env;
 const CASES = readdirSync(CHANGES, { recursive: true, encoding: "utf8" }).flatMap(
   (path) => /^(.*)\/expected\.txt$/.exec(path)?.[1] ?? [],
 );
@@ -17,7 +18,7 @@ const CASES = readdirSync(CHANGES, { recursive: true, encoding: "utf8" }).flatMa
 function diff({ cwd, env }: ReturnType<typeof createRepository>, ...words: readonly string[]) {
   return execa(process.execPath, [executable, "diff", ...words], {
     cwd,
-    env: { ...env, CASTLE_PARTS, CASTLE_PARTS_SOURCE: "build" },
+    env: { ...env, CASTLE_PARTS, CASTLE_PARTS_SOURCE: "build", CASTLE_TEST_DOCUMENTS },
     extendEnv: false,
     reject: false,
   });

@@ -42,6 +42,12 @@ const castle = z.object({
       stage: z.string().meta({ description: "The Talos stage, or why it is unknown" }),
       etcd: z.enum(["leader", "voter", "learner"]).optional(),
       vip: z.boolean(),
+      unknown: z
+        .array(z.enum(["etcd", "vip"]))
+        .optional()
+        .describe(
+          "The fields that the node did not report, so it may still be a member of etcd or hold the VIP",
+        ),
       kubernetes: z.enum(["ready", "not-ready", "missing", "unknown"]),
       talos: z.string().optional(),
       kubelet: z.string().optional(),
@@ -77,7 +83,14 @@ const castle = z.object({
       links: z.record(z.string(), z.string()).describe("The URL for a browser on this machine, by address"),
     }),
   ),
-  components: z.array(z.object({ name: z.string(), ready: z.boolean(), message: z.string() })),
+  components: z.array(
+    z.object({
+      name: z.string(),
+      ready: z.boolean(),
+      applying: z.boolean().describe("Flux is applying a new revision"),
+      message: z.string(),
+    }),
+  ),
   findings: z.array(finding),
   backups: z.union([
     z.object({

@@ -8,6 +8,7 @@ const labMachine = z.object({
   host: z.string(),
   state: z.enum(["running", "stopped"]),
   addresses: z.array(z.string()),
+  accelerator: z.enum(["kvm", "tcg"]).optional().describe("Only for a virtual machine; tcg is emulation"),
 });
 
 /** JSON documents of `castle lab …`. */

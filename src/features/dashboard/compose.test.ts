@@ -1,5 +1,7 @@
 import { expect, it } from "vitest";
 import { healthyExamination } from "../../../test/fixtures/examination/healthy.ts";
+import { listSchemaViolations } from "../../../test/fixtures/schema-violations.ts";
+import { API_VERSION } from "../../cli/documents.ts";
 import { judgeHealth } from "../doctor/health.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { composeDashboard } from "./compose.ts";
@@ -90,6 +92,24 @@ it("a machine that has just started is shown as booting, not with its earlier st
   const powerSince = new Map([[first?.name ?? "", NOW]]);
   const { nodes } = compose({ ...readPower("stopped"), powerSince, status: { value, begun: THEN } });
   expect(nodes.map(({ stage }) => stage)).toEqual(["booting", ...Array(4).fill("running")]);
+});
+
+it("the document matches its schema while Flux applies a component and a control plane does not respond", () => {
+  const unknown = ["fortress-cp-2"];
+  const components = [{ name: "traefik", ready: false, applying: true, message: "Reconciling" }];
+  const value = {
+    castle: castle.name,
+    healthy: false,
+    nodes: [],
+    etcd: { voters: [], leader: undefined, unknown },
+    vip: { address: apiAddress(castle), holder: undefined, unknown },
+    kubernetes: "v1.37.2",
+    platform: { healthy: true, source: "", components, ingress: {}, sites: [] },
+  };
+  const castles = [compose({ ...readPower("running"), status: { value } })];
+  expect(castles[0]?.nodes[1]?.unknown).toEqual(["etcd", "vip"]);
+  const text = JSON.stringify({ apiVersion: API_VERSION, kind: "Dashboard", castles });
+  expect(listSchemaViolations(text)).toEqual([]);
 });
 
 const WORKER = "fortress-worker-2";
