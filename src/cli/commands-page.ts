@@ -20,6 +20,9 @@ You can set any flag with an environment variable prefixed with \`CASTLE_\`: \`C
 \`castle status --file lab.yaml\`, \`CASTLE_YES=1 castle down\` is \`castle down --yes\`. A flag on the command line takes precedence.
 When castle suggests a command, it includes the \`-f FILE\` that you passed.
 
+A later release can add fields to a JSON document, at any depth. The schemas allow further fields, and your scripts should
+ignore those that they do not know.
+
 \`castle --version\` prints the version. Exit codes are listed in [errors.md](errors.md).
 
 ## Overview

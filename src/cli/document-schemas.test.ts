@@ -9,6 +9,11 @@ test.each(documentKinds)("the schema of kind %s is up to date; `npm run schemas`
   expect(readFileSync(new URL(schemaFile(kind), root), "utf8")).toBe(renderDocumentSchema(kind));
 });
 
+test("the published schemas allow further fields at any depth", () => {
+  const closed = documentKinds.filter((kind) => renderDocumentSchema(kind).includes('Properties": false'));
+  expect(closed).toEqual([]);
+});
+
 test("every schema file belongs to an existing document kind", () => {
   const files = readdirSync(new URL("docs/schemas/output", root));
   expect(files.toSorted(order)).toEqual(

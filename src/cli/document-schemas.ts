@@ -9,7 +9,12 @@ export function schemaFile(kind: DocumentKind): string {
   return `docs/schemas/output/${name}.schema.json`;
 }
 
-/** Renders the JSON Schema of a kind. The result only depends on its shape. */
+/** Renders the JSON Schema of a kind. Its objects allow further fields, so that it accepts later releases' documents. */
 export function renderDocumentSchema(kind: DocumentKind): string {
-  return `${JSON.stringify(z.toJSONSchema(documentShape(kind)), undefined, 2)}\n`;
+  const schema = z.toJSONSchema(documentShape(kind), {
+    override: ({ jsonSchema }) => {
+      if (jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties;
+    },
+  });
+  return `${JSON.stringify(schema, undefined, 2)}\n`;
 }
