@@ -1,6 +1,6 @@
 import { type FluxObject, revisionCommit } from "./model.ts";
 
-interface History {
+export interface History {
   fetchTip(): Promise<unknown>;
   isAncestor(ancestor: string, descendant: string): Promise<boolean>;
 }

@@ -1,5 +1,8 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll, type PollOptions } from "../../support/poll.ts";
+import { objectName } from "../kubernetes/object.ts";
+import type { FluxKind, FluxObject } from "./model.ts";
+import { assessAttempt, isInvalidManifest, isUnknownKind } from "./readiness.ts";
 
 /** A failure that may be temporary: Flux retries every few seconds, and shows the earlier failure until it has. */
 export interface Failure {
@@ -10,6 +13,34 @@ export interface Failure {
   readonly object?: string;
   /** Called after the grace period. True starts another one, because the failure will end by itself. */
   readonly isExcused?: () => Promise<boolean>;
+}
+
+export const GRACE_PERIOD_MS = {
+  /** A retry is unlikely to help, but the failure may be from before the request. */
+  refused: 8_000,
+  /** Longer than the `retryInterval` of castle's Kustomizations, which is at most 15 s. */
+  retried: 20_000,
+} as const;
+
+/** Error messages of Go's network packages, which Flux passes on. */
+const NETWORK_ERROR = /\blookup\b|dial tcp|timeout|deadline exceeded|connection reset/i;
+
+/**
+ * Milliseconds for which a failure may be temporary. For example, a retry may reach a Git server that did not respond,
+ * but does not correct a password.
+ */
+export function findGracePeriod(kind: FluxKind, message: string): number {
+  const mayRecover =
+    kind === "GitRepository"
+      ? NETWORK_ERROR.test(message)
+      : !isInvalidManifest(message) && !isUnknownKind(message);
+  return mayRecover ? GRACE_PERIOD_MS.retried : GRACE_PERIOD_MS.refused;
+}
+
+/** The failure that an object reports. It ends the wait with this error if it lasts. */
+export function toFailure(object: FluxObject, error: CastleError): Failure {
+  const gracePeriod = findGracePeriod(object.kind, assessAttempt(object).words);
+  return { error, gracePeriod, object: objectName(object) };
 }
 
 /** The state of work that is not finished. */

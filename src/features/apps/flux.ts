@@ -1,10 +1,11 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { CommitTracker } from "../../clients/flux/commit-tracker.ts";
+import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { CommitTracker, type History } from "../../clients/flux/commit-tracker.ts";
 import { FLUX_KINDS, type FluxObject, Kustomizations, revisionCommit } from "../../clients/flux/model.ts";
-import { assessAttempt } from "../../clients/flux/readiness.ts";
+import { adviseOnFailure, assessAttempt } from "../../clients/flux/readiness.ts";
 import { requestReconcile } from "../../clients/flux/request.ts";
-import type { Pending } from "../../clients/flux/wait.ts";
-import { find } from "../../clients/kubernetes/model/read.ts";
+import { type Pending, toFailure } from "../../clients/flux/wait.ts";
+import { type Api, find } from "../../clients/kubernetes/model/read.ts";
 import { appKustomization, APPS } from "../../manifests/platform/app-names.ts";
 import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { quoteMessage } from "../../support/quote.ts";
@@ -12,17 +13,21 @@ import { type AppRun, waitInStep } from "./app-run.ts";
 import type { ChartReference } from "./chart-reference.ts";
 import { SOURCE_KINDS } from "./manifests.ts";
 
+interface FluxRun extends Pick<AppRun, "name" | "folder" | "report" | "now" | "timeout" | "signal"> {
+  readonly api: Api;
+  readonly castle: Pick<AppRun["castle"], "name">;
+  readonly repository: History;
+}
+
 /** The GitRepository and the HelmRelease that turn folders into applications have the same name. */
 const FOLDERS = { namespace: FLUX_NAMESPACE, name: APPS };
-/** Until Flux has tried again, it shows the failure from before the commit. */
-const FAILURE_GRACE_MS = 8_000;
 
 /**
  * Checks the Flux objects that turn folders into applications.
  * @returns the failure of one of them
  * @throws CastleError app/not-enabled
  */
-export async function checkFlux({ api, castle, signal }: AppRun): Promise<string | undefined> {
+export async function checkFlux({ api, castle, signal }: FluxRun): Promise<Pending> {
   for (const kind of ["GitRepository", "HelmRelease"] as const) {
     const object = await find(api, FLUX_KINDS[kind], { ...FOLDERS, signal });
     if (object === undefined) {
@@ -33,9 +38,9 @@ export async function checkFlux({ api, castle, signal }: AppRun): Promise<string
     }
     assertNotSuspended(object);
     const verdict = assessAttempt(object);
-    if (verdict.kind === "false") return `${kind} ${APPS}: ${verdict.words}`;
+    if (verdict.kind === "false") return describeFailure(object, `${kind} ${APPS}: ${verdict.words}`);
   }
-  return undefined;
+  return { hasRecovered: true };
 }
 
 export function assertNotSuspended({ kind, metadata, spec }: FluxObject): void {
@@ -47,20 +52,26 @@ export function assertNotSuspended({ kind, metadata, spec }: FluxObject): void {
   });
 }
 
-export async function requestFetch({ api, now, signal }: AppRun): Promise<void> {
-  // If this is refused, Flux fetches at its next interval.
-  await requestReconcile(api, { kind: "GitRepository", metadata: FOLDERS }, now().toISOString(), signal);
+export async function requestFetch({ api, now, signal }: FluxRun): Promise<void> {
+  // If this is refused or lost, Flux fetches at its next interval.
+  await requestReconcile(
+    api,
+    { kind: "GitRepository", metadata: FOLDERS },
+    now().toISOString(),
+    signal,
+  ).catch(ignoreSilentApi);
 }
 
-/** Ends a wait with app/failed if the failure persists. @param failure undefined: Flux works */
-export function describeFailure(failure: string | undefined): Pending {
-  if (failure === undefined) return { hasRecovered: true };
-  const error = new CastleError("app/failed", { message: quoteMessage(failure), hint: "castle doctor" });
-  return { failure: { error, gracePeriod: FAILURE_GRACE_MS } };
+/** Ends a wait with app/failed if the object's failure lasts. */
+export function describeFailure(object: FluxObject, message: string): Pending {
+  const hint = adviseOnFailure(message) ?? "castle doctor";
+  return {
+    failure: toFailure(object, new CastleError("app/failed", { message: quoteMessage(message), hint })),
+  };
 }
 
 /** Triggers a fetch and waits until Flux has applied the folder at this commit or a later one. */
-export async function applyCommit(run: AppRun, commit: string, id: string): Promise<void> {
+export async function applyCommit(run: FluxRun, commit: string, id: string): Promise<void> {
   const { api, name, repository, signal } = run;
   const key = { namespace: FLUX_NAMESPACE, name: appKustomization(name), signal };
   const tracker = new CommitTracker(repository, commit);
@@ -71,11 +82,11 @@ export async function applyCommit(run: AppRun, commit: string, id: string): Prom
     if (stage === "applied") return { result: { detail: commit.slice(0, 7) } };
     if (object !== undefined) assertNotSuspended(object);
     if (object === undefined || stage === "behind")
-      return { message: "waiting for Flux to read the commit", ...describeFailure(await checkFlux(run)) };
+      return { message: "waiting for Flux to read the commit", ...(await checkFlux(run)) };
     const { kind, words } = assessAttempt(object);
     const message = quoteMessage(words);
     if (kind !== "false") return { message };
-    return { message, ...describeFailure(`Flux cannot apply ${run.folder}: ${words}`) };
+    return { message, ...describeFailure(object, `Flux cannot apply ${run.folder}: ${words}`) };
   });
 }
 

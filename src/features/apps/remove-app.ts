@@ -89,9 +89,9 @@ async function waitForUninstall(run: AppRun, { deployers, namespaces }: Removal)
     if (left === undefined) return { result: { detail: own.join(", ") || "nothing to remove" } };
     const { words } = assessAttempt(left);
     const failure = /^(?:Uninstall|Prune)Failed/.test(words)
-      ? `${objectName(left)}: ${words}`
+      ? describeFailure(left, `${objectName(left)}: ${words}`)
       : await checkFlux(run);
-    return { message: `${objectName(left)} still exists`, ...describeFailure(failure) };
+    return { message: `${objectName(left)} still exists`, ...failure };
   });
 }
 

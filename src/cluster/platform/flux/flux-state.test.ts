@@ -7,7 +7,6 @@ const atTip: FluxSource = {
   fetchedAt: undefined,
   handled: undefined,
   verdict: { kind: "true", words: "" },
-  isAway: false,
   isSuspended: false,
 };
 const failed: FluxSource = {

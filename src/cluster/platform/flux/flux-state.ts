@@ -22,10 +22,6 @@ export interface FluxSource {
   /** The last request that was handled. */
   readonly handled: string | undefined;
   readonly verdict: Verdict;
-  /**
-   * It failed because the repository's server or name server did not respond. That may be temporary, unlike a refusal.
-   */
-  readonly isAway: boolean;
   readonly isSuspended: boolean;
 }
 
@@ -50,9 +46,6 @@ export interface FluxComponent {
   /** Its readiness as the commands report it. */
   readonly health: Verdict;
 }
-
-/** Error messages of Go's network packages, which Flux passes on. */
-const NETWORK_ERROR = /\blookup\b|dial tcp|timeout|deadline exceeded|connection reset/i;
 
 /** The state that Flux reports. */
 export interface FluxState {
@@ -83,13 +76,11 @@ function assessSources(repositories: readonly GitRepository[]): FluxState["sourc
       .filter(({ spec: { url, ref } }) => url === own?.url && ref?.branch === own.ref?.branch)
       .map((repository) => {
         const { artifact, lastHandledReconcileAt } = repository.status;
-        const verdict = assessAttempt(repository);
         const source: FluxSource = {
           revision: artifact?.revision,
           fetchedAt: artifact?.lastUpdateTime,
           handled: lastHandledReconcileAt,
-          verdict,
-          isAway: verdict.kind === "false" && NETWORK_ERROR.test(verdict.words),
+          verdict: assessAttempt(repository),
           isSuspended: repository.spec.suspend,
         };
         return [repository.metadata.name, source] as const;

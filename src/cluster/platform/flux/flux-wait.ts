@@ -2,7 +2,12 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreSilentApi } from "../../../support/errors/failure.ts";
 import { adviseOnFailure, isInvalidManifest, isUnknownKind } from "../../../clients/flux/readiness.ts";
 import { isHandled } from "../../../clients/flux/request.ts";
-import { type Observation, waitForFlux } from "../../../clients/flux/wait.ts";
+import {
+  findGracePeriod,
+  GRACE_PERIOD_MS,
+  type Observation,
+  waitForFlux,
+} from "../../../clients/flux/wait.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import type { Verdict } from "../../../clients/kubernetes/conditions.ts";
 import { isPullingNameServer } from "../../../clients/kubernetes/image-pulls.ts";
@@ -25,9 +30,8 @@ import {
 } from "./flux-state.ts";
 import { describeCommand, StalledWorkloads } from "./stalled-workloads.ts";
 
-/** Milliseconds between queries, and for how long a failure that Flux reports may be temporary. */
+/** Milliseconds between queries. */
 const POLL_INTERVAL_MS = 300;
-const GRACE_PERIOD_MS = { source: 6_000, sourceAway: 20_000, component: 20_000 } as const;
 /** A busy API server is queried after at most this many intervals. */
 const MAX_INTERVALS = 5;
 
@@ -153,7 +157,7 @@ export async function waitForSources(
         read: ({ sources }) => {
           const source = sources.get(name);
           const isDone = request === undefined || isHandled(source?.handled, request);
-          const gracePeriod = source?.isAway === true ? GRACE_PERIOD_MS.sourceAway : GRACE_PERIOD_MS.source;
+          const gracePeriod = findGracePeriod("GitRepository", source?.verdict.words ?? "");
           return {
             verdict: source?.verdict,
             answer: isDone ? source?.revision : undefined,
@@ -191,7 +195,7 @@ export async function waitForKustomizations(
             const isDone = request === undefined || isHandled(found?.handled, request);
             const isDefined = isRoot(name) || allReady(state, components.filter(isRoot));
             const isFinal = request !== undefined && isHopeless(found, components.length);
-            const gracePeriod = isFinal ? 0 : GRACE_PERIOD_MS.component;
+            const gracePeriod = isFinal ? 0 : GRACE_PERIOD_MS.retried;
             return {
               verdict: found?.verdict,
               answer: isDone && found?.current === true ? true : undefined,

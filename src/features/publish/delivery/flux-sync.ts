@@ -24,8 +24,8 @@ import { poll } from "../../../support/poll.ts";
 import { quoteMessage } from "../../../support/quote.ts";
 import type { DeliveryCluster } from "./delivery.ts";
 
-/** Milliseconds in which an error of Flux does not count: it retries every few seconds. */
-export const FLUX_GRACE_PERIOD_MS = 5_000;
+/** Milliseconds for which the preflight waits for Flux to recover. Nothing has been changed yet, so it fails early. */
+const RECOVERY_TIMEOUT_MS = 5_000;
 
 /** The Flux objects that apply a file of the repository. */
 export interface FluxSync {
@@ -130,7 +130,7 @@ export async function waitForFluxSync(
     },
     {
       interval: 500,
-      timeout: FLUX_GRACE_PERIOD_MS,
+      timeout: RECOVERY_TIMEOUT_MS,
       signal,
       onTimeout: () => refusal ?? new Error("the Flux check failed without a reason"),
     },

@@ -57,6 +57,11 @@ it("the wait for a source tolerates one failed fetch, even a late one", async ()
   await expect(fetching).resolves.toBeUndefined();
 });
 
+it("the wait for a source tolerates a Git server that is unreachable for some seconds", async () => {
+  const cluster = await openFluxStub((at) => (at < 12_000 ? { condition: late } : fetched));
+  await expect(waitForSource(context, cluster, { source }, tracker)).resolves.toBeUndefined();
+});
+
 it("a persistent fetch error is reported within seconds, with Flux's message", async () => {
   const began = performance.now();
   const refused = waitForSource(
@@ -85,6 +90,24 @@ it("the wait for a Kustomization succeeds if the second attempt to apply succeed
     tracker,
   );
   await expect(taken).resolves.toBeUndefined();
+});
+
+it.each([
+  ["ReconciliationFailed", "etcdserver: leader changed", "applied"],
+  ["BuildFailed", "no such file", "publish/flux"],
+])("%s (%s) until Flux retries after 15 s: %s", async (reason, message, outcome) => {
+  const cluster = await openFluxStub((at) =>
+    at < 15_000
+      ? { condition: ready("False", reason, message), status }
+      : { condition: fetched.condition, status: { lastAppliedRevision: REVISION } },
+  );
+  const waiting = waitForKustomizations(context, cluster, { kustomizations: [kustomization] }, tracker);
+  expect(
+    await waiting.then(
+      () => "applied",
+      ({ code }: { code: string }) => code,
+    ),
+  ).toBe(outcome);
 });
 
 it("repeated failures to apply are reported, also between two attempts", async () => {

@@ -13,7 +13,7 @@ import {
   isWaitingForDependency,
 } from "../../../clients/flux/readiness.ts";
 import { requestReconcile } from "../../../clients/flux/request.ts";
-import type { Failure, Observation } from "../../../clients/flux/wait.ts";
+import { type Failure, type Observation, toFailure } from "../../../clients/flux/wait.ts";
 import { showsRelease } from "../../../clients/git/edit/image-edit.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { findCondition } from "../../../clients/kubernetes/model/meta.ts";
@@ -22,7 +22,7 @@ import { objectName } from "../../../clients/kubernetes/object.ts";
 import { unexpectedResponseError } from "../../../clients/kubernetes/read-resource.ts";
 import { pollCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
-import { FLUX_GRACE_PERIOD_MS, type FluxSync } from "./flux-sync.ts";
+import type { FluxSync } from "./flux-sync.ts";
 import { readLiveRelease } from "./live-release.ts";
 
 const POLL_INTERVAL_MS = 100;
@@ -31,6 +31,8 @@ const POLL_INTERVAL_MS = 100;
  * the revision twice.
  */
 const SELF_RECONCILE_MS = 1_000;
+/** Milliseconds for which a retry must run without an error. Until it fails, it looks like a first attempt. */
+const RETRY_PROBATION_MS = 5_000;
 /** Timeout for Flux to fetch and apply the commit. */
 const RECONCILE_TIMEOUT_MS = 60_000;
 
@@ -82,8 +84,7 @@ export async function waitForKustomizations(
     return reconcileObject(context, api, kustomization, async (found) => {
       const { stage, failure } = await assessApply(api, found, commit, context.signal);
       if (stage === "refused") refusedAt = performance.now();
-      // After an error, the next attempt first looks like a success, so it has to last longer than the failed one.
-      const hasBegun = stage === "attempted" && performance.now() - refusedAt >= FLUX_GRACE_PERIOD_MS;
+      const hasBegun = stage === "attempted" && performance.now() - refusedAt >= RETRY_PROBATION_MS;
       return stage === "applied" || hasBegun ? { result: true } : { failure };
     });
   };
@@ -139,15 +140,11 @@ export async function assessApply(
   const failed = findFailedDependency<FluxObject>(found, await list(api, Kustomizations, { signal }));
   if (failed === undefined) return { stage };
   const cause = `because it depends on ${objectName(failed)}: ${assessAttempt(failed).words}`;
-  return { stage, failure: describeFailure(found, `cannot apply the commit, ${cause}`) };
+  return { stage, failure: toFailure(failed, stuckError(found, `cannot apply the commit, ${cause}`)) };
 }
 
 function describeFailure(object: FluxObject, problem: string): Failure {
-  return {
-    error: stuckError(object, problem),
-    gracePeriod: FLUX_GRACE_PERIOD_MS,
-    object: objectName(object),
-  };
+  return toFailure(object, stuckError(object, problem));
 }
 
 function stuckError(object: FluxObject, problem: string): CastleError {
