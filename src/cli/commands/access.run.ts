@@ -1,12 +1,11 @@
 import { prepareAccessFile } from "../../cluster/context/access.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { type AccessRequest, issueAccess, planAccess } from "../../features/access/issue-access.ts";
-import { runChange } from "../../cluster/change/run-change.ts";
+import type { AccessRequest } from "../../features/access/issue-access.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand, type Warning } from "../output.ts";
+import { createCommand } from "../output.ts";
+import { runAccess } from "../../features/access/run-access.ts";
 
 interface AccessFlags<Role> extends FileFlags, OutputFlags {
   readonly lan: boolean;
@@ -19,13 +18,6 @@ interface AccessFlags<Role> extends FileFlags, OutputFlags {
 
 const DEFAULT_TTL_MS = 12 * 3_600_000;
 const KINDS = { kubeconfig: "Kubeconfig", talosconfig: "Talosconfig" } as const;
-
-/** Talos does not mark its manifest resources as sensitive, so all roles that read resources can read them. */
-const MANIFESTS_WARNING: Warning = {
-  message:
-    "This talosconfig can read the cluster's join token, and every Secret in its inline and extra manifests. The token stays valid after the talosconfig expires or the CA is rotated; only castle rebuild --new-cluster-secrets replaces it, and wipes all nodes",
-  hint: "for someone who must not read Secrets, use castle kubeconfig --role reader",
-};
 
 export const printKubeconfig = createCommand(async (context, flags: AccessFlags<"reader" | "admin">) =>
   flags.role === undefined
@@ -67,26 +59,8 @@ async function printAdmin(context: Context, file: keyof typeof KINDS, flags: Acc
 async function printIssued(context: Context, { file, dryRun }: AccessFlags<string>, request: AccessRequest) {
   const castleContext = await loadCastle(context, file);
   const { file: credential, role, user, lan } = request;
-  const plan = async () => ({
-    ...(await planAccess({ ...castleContext, store: openSecretStore(castleContext) }, request)),
-    effects: [{ kind: "issue-credential" } as const],
-  });
-  const { plan: planned, result: issued } = await runChange(
-    castleContext,
-    { dryRun },
-    {
-      verb: credential,
-      plan,
-      planWithoutLab: plan,
-      checksFirst: true,
-      apply: (run) => issueAccess(run, request),
-    },
-  );
-  const expires = (issued ?? planned).expires.toISOString();
+  const { issued, expires, warnings } = await runAccess(castleContext, request, dryRun);
   const castle = castleContext.castle.name;
-  const warnings = credential === "talosconfig" && role !== "admin" ? [MANIFESTS_WARNING] : [];
-  // Standard output is the credential itself.
-  for (const warning of warnings) context.report({ type: "warning", ...warning });
   return {
     kind: "CredentialIssued" as const,
     data: {

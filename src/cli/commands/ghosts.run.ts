@@ -1,31 +1,18 @@
-import { findNewestBackup } from "../../cluster/context/backups.ts";
-import type { CastleContext } from "../../cluster/context/context.ts";
-import { openStatusSources } from "../../features/status/examination.ts";
-import { collectProblems } from "../../cluster/context/preflight.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ExitCode } from "../../support/errors/exit-code.ts";
 import { formatCure } from "../../features/ghosts/classify/cure-text.ts";
 import type { AssessedGhost } from "../../features/ghosts/classify/ghost.ts";
 import { findNonVoters } from "../../features/ghosts/classify/non-voters.ts";
 import type { Quorum } from "../../features/ghosts/classify/quorum.ts";
-import { cureGhosts, type GhostCure, assertCurePossible, planCure } from "../../features/ghosts/cure.ts";
-import type { ReportSources } from "../../features/ghosts/membership-report.ts";
-import { type GhostScan, scanForGhosts } from "../../features/ghosts/scan.ts";
-import { castleHome } from "../../cluster/infrastructure/home.ts";
-import { readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
-import { assertNoMaintenance } from "../../cluster/infrastructure/maintenance.ts";
-import { readSourcesMaintenance } from "../../features/status/status.ts";
-import { runChange } from "../../cluster/change/run-change.ts";
+import type { GhostCure } from "../../features/ghosts/cure.ts";
+import type { GhostScan } from "../../features/ghosts/scan.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
-import { MISSING_SECRETS_HINT } from "../../clients/secrets/require-secret.ts";
-import type { Context } from "../context.ts";
-import type { FileFlags, OutputFlags, YesFlags, BudgetFlags } from "../flags.ts";
+import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
+import { type GhostsOutcome, runGhosts } from "../../features/ghosts/run-ghosts.ts";
 
 interface GhostsFlags extends FileFlags, OutputFlags, YesFlags, BudgetFlags {
   readonly cure: boolean;
@@ -36,13 +23,8 @@ interface GhostsFlags extends FileFlags, OutputFlags, YesFlags, BudgetFlags {
 
 export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {
   const castleContext = await loadCastle(context, flags.file);
-  const sources = await openReportSources(castleContext);
-  const [scan, maintenance] = await Promise.all([scanForGhosts(sources), readSourcesMaintenance(sources)]);
-  if (flags.cure) assertNoMaintenance(maintenance, "ghosts --cure");
-  if (flags.cure) {
-    const cured = await cureCastleGhosts(castleContext, flags, { sources, scan });
-    if (!flags.dryRun) return cured;
-  }
+  const { scan, maintenance, cure } = await runGhosts(castleContext, flags);
+  if (cure !== undefined) return toCureResult(castleContext.castle, scan, cure);
   const result = toGhostsResult(castleContext.castle, scan);
   const note =
     maintenance.size === 0 ? "" : `\n${describeMaintenance(groupByHost(maintenance))}, so no ghost is cured`;
@@ -77,39 +59,13 @@ function exitCodeFor({ ghosts, quorum }: GhostScan): ExitCode {
   return quorum.state === "holds" ? 0 : 4;
 }
 
-/** Only the repair takes the lock; the scan and the prompt do not need it. */
-async function cureCastleGhosts(
-  context: Context & CastleContext,
-  flags: GhostsFlags,
-  { sources, scan }: { readonly sources: ReportSources; readonly scan: GhostScan },
-): Promise<ResultOf<"GhostsCured">> {
-  const { castle, folder } = context;
-  const start = performance.now();
-  const home = await castleHome(folder, castle.name);
-  const { unfinished, missing } = await readLedger(home);
-  const isInterrupted = unfinished !== undefined || missing.length > 0;
-  const needed = isInterrupted || scan.ghosts.length > 0 || scan.quorum.state !== "holds";
-  // A repair may wipe a node and configure it again.
-  if (needed) await assertConfigsValid(context);
-  const outcome = needed
-    ? await runChange(context, flags, {
-        verb: "ghosts",
-        effects: [{ kind: "repair-members" }],
-        reports: ({ code }) => code === "lifecycle/quorum",
-        plan: async (run) => ({
-          ...(await planCure(run, scan)),
-          question: describeCures(scan),
-          refusals: await collectProblems(() => assertCurePossible(run, scan)),
-        }),
-        apply: (run) => cureGhosts(run, sources),
-      })
-    : undefined;
-  if (!needed) context.showPlan?.({ effects: [], refusals: [], notes: [] });
-  const { cured = [], left = [], waiting = [] } = outcome?.result ?? {};
-  const milliseconds = {
-    verdict: scan.milliseconds,
-    cure: needed ? Math.round(performance.now() - start) : 0,
-  };
+function toCureResult(
+  castle: Castle,
+  scan: GhostScan,
+  cure: NonNullable<GhostsOutcome["cure"]>,
+): ResultOf<"GhostsCured"> {
+  const { cured, left, waiting } = cure;
+  const milliseconds = { verdict: scan.milliseconds, cure: cure.milliseconds };
   return {
     kind: "GhostsCured",
     data: {
@@ -126,27 +82,6 @@ async function cureCastleGhosts(
     text: formatCureSummary(castle.name, { cured, left, waiting }, milliseconds.cure),
     exit: left.length + waiting.length === 0 ? 0 : 3,
   };
-}
-
-async function openReportSources(context: CastleContext): Promise<ReportSources> {
-  const sources = await openStatusSources(context);
-  if (sources.credentials !== undefined) {
-    return { ...sources, newestBackup: () => findNewestBackup(context) };
-  }
-  throw new CastleError("lifecycle/not-raised", {
-    message: `Cluster ${sources.castle.name} has no credentials in its secret store, so its nodes cannot be queried`,
-    hint: MISSING_SECRETS_HINT,
-  });
-}
-
-/** Completes the question "This will …. Continue?" */
-function describeCures({ ghosts }: GhostScan): string {
-  const cures = ghosts
-    .filter(({ curable }) => curable)
-    .flatMap(({ class: name, subject, cures: all }) =>
-      all.map((cure) => `${formatCure(cure)} (${name} ${subject})`),
-    );
-  return cures.length === 0 ? "resume an interrupted repair" : cures.join("; ");
 }
 
 type GhostData = ResultOf<"Ghosts">["data"]["ghosts"][number];

@@ -1,24 +1,14 @@
-import { openStatusSources } from "../../features/status/examination.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { type CastleStatus, readCastleStatus } from "../../features/status/status.ts";
+import type { CastleStatus } from "../../features/status/status.ts";
 import type { PlatformStatus } from "../../cluster/platform/status.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
-import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
-import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
+import { runStatus } from "../../features/status/run-status.ts";
 
 export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const status = await readCastleStatus(await openStatusSources(castleContext));
-  warnOfUntested(
-    context,
-    ...status.nodes.map((node) => ({ talos: node.talosVersion, kubernetes: node.kubeletVersion })),
-    { kubernetes: status.kubernetes },
-  );
-  if (!status.healthy && status.nodes.some(({ talos }) => talos !== "silent"))
-    await warnIfOutdated(castleContext);
+  const status = await runStatus(await loadCastle(context, file));
   return {
     kind: "CastleStatus",
     data: { ...status },

@@ -119,3 +119,18 @@ function classifyFailure({ code, message, hint, details }: CastleError, castle: 
   const isOutdated = code.endsWith("/refused") && details["isExpired"] !== true;
   return { status: STATUSES[code] ?? "unknown", reason: message, hint: isOutdated ? update : hint };
 }
+
+export const CREDENTIAL_TITLES = {
+  "secret-store": "The secret store",
+  "proxmox-token": "The Proxmox token",
+  talosconfig: "The talosconfig",
+  kubeconfig: "The kubeconfig",
+} as const;
+
+export function toCredentialWarning({ name, status, reason, consequence, hint }: CredentialCheck) {
+  const finding = status === "unknown" ? "could not be tested" : `is ${status}`;
+  return {
+    message: `${CREDENTIAL_TITLES[name]} ${finding}: ${reason}. ${consequence}`,
+    ...(hint !== undefined && { hint }),
+  };
+}

@@ -1,0 +1,39 @@
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { type AccessRequest, issueAccess, planAccess } from "./issue-access.ts";
+import { runChange } from "../../cluster/change/run-change.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+
+/** Talos does not mark its manifest resources as sensitive, so all roles that read resources can read them. */
+const MANIFESTS_WARNING = {
+  message:
+    "This talosconfig can read the cluster's join token, and every Secret in its inline and extra manifests. The token stays valid after the talosconfig expires or the CA is rotated; only castle rebuild --new-cluster-secrets replaces it, and wipes all nodes",
+  hint: "for someone who must not read Secrets, use castle kubeconfig --role reader",
+};
+
+/**
+ * `castle kubeconfig --role` and `castle talosconfig --role`. A dry run has no `issued`.
+ * Without a role, these commands only call `prepareAccessFile`.
+ */
+export async function runAccess(context: CastleContext, request: AccessRequest, dryRun: boolean) {
+  const { file: credential, role } = request;
+  const plan = async () => ({
+    ...(await planAccess({ ...context, store: openSecretStore(context) }, request)),
+    effects: [{ kind: "issue-credential" } as const],
+  });
+  const { plan: planned, result: issued } = await runChange(
+    context,
+    { dryRun },
+    {
+      verb: credential,
+      plan,
+      planWithoutLab: plan,
+      checksFirst: true,
+      apply: (run) => issueAccess(run, request),
+    },
+  );
+  const expires = (issued ?? planned).expires.toISOString();
+  const warnings = credential === "talosconfig" && role !== "admin" ? [MANIFESTS_WARNING] : [];
+  // Standard output is the credential itself.
+  for (const warning of warnings) context.report({ type: "warning", ...warning });
+  return { issued, expires, warnings };
+}
