@@ -1,9 +1,11 @@
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { chmod, mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { writeFileAtomic } from "../support/write-file.ts";
-import { treeDigest, treeStamp } from "./tree-digest.ts";
+import { lstatSync } from "node:fs";
+import { tarStream } from "../clients/registry/tar-stream.ts";
+import { treeEntries } from "../clients/registry/tree-entries.ts";
 
 const recordShape = z.object({
   name: z.string(),
@@ -118,4 +120,24 @@ function findStamp(folder: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** The hash of a tree's paths, modes, links and contents: that of its deterministic tar. */
+async function treeDigest(folder: string): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of tarStream(treeEntries(folder))) hash.update(chunk);
+  return hash.digest("hex");
+}
+
+/** A value that changes whenever a file in the tree is written. It is cheap to compute and is not a content digest. */
+function treeStamp(folder: string): string {
+  const hash = createHash("sha256");
+  for (const entry of treeEntries(folder)) {
+    hash.update(`${entry.type}\0${entry.path}\0`);
+    if (entry.type === "symlink" || entry.type === "hardlink") hash.update(entry.target);
+    if (entry.type !== "file") continue;
+    const { size, mtimeMs, mode } = lstatSync(join(folder, entry.path));
+    hash.update(`${size}\0${mtimeMs}\0${mode}\0`);
+  }
+  return hash.digest("hex");
 }

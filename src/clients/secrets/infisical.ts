@@ -2,16 +2,17 @@ import type { InfisicalSDK } from "@infisical/sdk";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
 import {
+  approvalPendingError,
   type InfisicalPlace,
   type InfisicalTask,
-  unreachableError,
-  approvalPendingError,
-  toInfisicalError,
   isTokenRejected,
+  toInfisicalError,
+  unknownEnvironmentError,
+  unreachableError,
   unreadableError,
 } from "./infisical-failure.ts";
-import { assertEnvironment } from "./infisical-environment.ts";
 import { type SecretStore, assertSameCastle } from "./store.ts";
+import { z } from "zod";
 
 export interface InfisicalSettings {
   /** Infisical's cloud by default. */
@@ -238,4 +239,39 @@ async function withDeadline<T>(
 function hasStatus(error: unknown, status: number, words: RegExp): boolean {
   if (!(error instanceof CastleError) || error.code !== "secrets/refused") return false;
   return error.details["status"] === status && words.test(error.message);
+}
+
+const LOOK_TIMEOUT_MS = 4_000;
+
+const projectShape = z.object({
+  workspace: z.object({ environments: z.array(z.object({ slug: z.string() })) }),
+});
+
+/** Any project member can list folders, and that call distinguishes a missing environment. */
+async function assertEnvironment(place: InfisicalPlace, client: InfisicalSDK): Promise<void> {
+  const { project: projectId, environment } = place;
+  try {
+    await client.folders().listFolders({ projectId, environment, path: "/" });
+  } catch (error) {
+    if (!(error instanceof Error) || !/StatusCode=404\].*environment/i.test(error.message)) throw error;
+    throw unknownEnvironmentError(place, await listEnvironments(place, client), error);
+  }
+}
+
+/** The SDK cannot list environments. @returns an empty list if Infisical does not provide them */
+async function listEnvironments(
+  { url, project }: InfisicalPlace,
+  client: InfisicalSDK,
+): Promise<readonly string[]> {
+  try {
+    const answer = await fetch(`${url}/api/v1/workspace/${encodeURIComponent(project)}`, {
+      headers: { authorization: `Bearer ${client.auth().getAccessToken() ?? ""}` },
+      signal: AbortSignal.timeout(LOOK_TIMEOUT_MS),
+      redirect: "error",
+    });
+    const { workspace } = projectShape.parse(await answer.json());
+    return workspace.environments.map(({ slug }) => slug);
+  } catch {
+    return [];
+  }
 }

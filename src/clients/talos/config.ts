@@ -17,9 +17,9 @@ import { encryptSeparateVolume } from "./disk-encryption.ts";
 import { getInstallDisk, pinInstallDisk, selectImageArgs } from "./install-config.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
-import { omitRepeatedExemptions } from "./pod-security.ts";
 import { hidePatchValues } from "./rejections.ts";
 import { runTalosctl, type Talosctl, withScratchFolder } from "./talosctl.ts";
+import { getAt, getList, getMapping } from "../../spec/config-tree.ts";
 
 /** Inputs of the configurations that must not change between runs. */
 export interface ConfigSecrets {
@@ -156,4 +156,25 @@ async function renderNode(
     message: `talosctl cannot apply the patches of ${node.name}: ${reasons.join("; ")}`,
     hint: "castle validate shows the line of the patch",
   });
+}
+
+/**
+ * Lists each of PodSecurity's exemptions once. Talos exempts kube-system and appends the lists of patches, and the API
+ * server exits on a duplicate. A configuration without one keeps its bytes.
+ */
+function omitRepeatedExemptions(config: string): string {
+  if (!config.includes("PodSecurity")) return config;
+  const documents = splitDocuments(config);
+  const plugins = documents
+    .flatMap((document) =>
+      document["kind"] === "KubeAdmissionControlConfig"
+        ? document
+        : getList(document, "cluster.apiServer.admissionControl"),
+    )
+    .filter((plugin) => getAt(plugin, "name") === "PodSecurity");
+  const repeating = plugins
+    .flatMap((plugin) => Object.values(getMapping(plugin, "configuration.exemptions")))
+    .filter((list): list is unknown[] => Array.isArray(list) && new Set(list).size < list.length);
+  for (const list of repeating) list.splice(0, list.length, ...new Set(list));
+  return repeating.length === 0 ? config : formatDocuments(documents).reveal();
 }

@@ -1,6 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { findPowerSince, hasChanged } from "./changes.ts";
 import { Chronicle } from "./chronicle.ts";
 import { composeDashboard } from "./compose.ts";
 import type { DashboardDocument } from "./document.ts";
@@ -9,6 +8,7 @@ import type { Source } from "./observe.ts";
 import { withOwnSignal } from "./own-signal.ts";
 import { type Failure, NO_READINGS, type Picture, type Reading, type Readings } from "./readings.ts";
 import { Schedule } from "./schedule.ts";
+import { findRunning } from "./runs.ts";
 
 /** The dashboard's data sources. Each may fail at any time. */
 export type DashboardSources = {
@@ -180,4 +180,30 @@ function describeFailure(error: unknown, since: Date): Failure {
     ...(fix === undefined ? {} : { fix }),
     ...(code === "lifecycle/not-raised" ? { isNotRaised: true } : {}),
   };
+}
+
+/** Whether earlier readings are outdated because a machine's power or the cluster's health changed, or a run ended. */
+function hasChanged(before: Readings, after: Readings): boolean {
+  const powers = before.machines.value;
+  for (const [name, { power }] of after.machines.value ?? []) {
+    const was = powers?.get(name)?.power;
+    if (was !== undefined && was !== power) return true;
+  }
+  const wasRunning = findRunning(before.runs.value) !== undefined;
+  if (wasRunning && findRunning(after.runs.value) === undefined) return true;
+  const wasHealthy = before.status.value?.healthy;
+  return wasHealthy !== undefined && wasHealthy !== after.status.value?.healthy;
+}
+
+/** When each machine was seen to go on or off. */
+function findPowerSince(before: Readings, after: Readings, now: Date): Readings["powerSince"] {
+  const since = new Map<string, Date>();
+  for (const [name, { power }] of after.machines.value ?? []) {
+    const was = before.machines.value?.get(name)?.power;
+    // On the first reading, it is unknown how long the machine has been in this state.
+    if (was === undefined) continue;
+    const known = (was === "running") === (power === "running") ? before.powerSince.get(name) : now;
+    if (known !== undefined) since.set(name, known);
+  }
+  return since;
 }

@@ -3,7 +3,7 @@ import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import { find } from "../../clients/kubernetes/model/read.ts";
+import { type Api, find } from "../../clients/kubernetes/model/read.ts";
 import {
   formatQuorum,
   getQuorumStatus,
@@ -29,13 +29,21 @@ import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { getShare } from "../../cluster/infrastructure/providers.ts";
 import { SHUTDOWN_TIMEOUT_MS } from "../../cluster/node/change-node.ts";
 import type { ExaminationSources } from "../doctor/examine-castle.ts";
-import { findOutages, type Outage } from "./outages.ts";
 import { assertAllOff, shutDownNode } from "./shut-down-node.ts";
 import { startNodes } from "./start-nodes.ts";
 import { takeDown } from "../../cluster/node/drain/take-down.ts";
 import { forgetBaseline, loadBaseline, storeBaseline } from "./stored-baseline.ts";
 import { waitForRecovery } from "../../cluster/node/drain/recovery.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";
+import { isReady } from "../../clients/kubernetes/model/meta.ts";
+import { findOwner, type Pod } from "../../clients/kubernetes/model/pod.ts";
+import { isMovable } from "../../clients/kubernetes/node-removal.ts";
+import {
+  isStranded,
+  listPinnedVolumes,
+  type Placement,
+  readPlacement,
+} from "../../cluster/node/drain/placement.ts";
 
 export interface HostPlan {
   readonly host: string;
@@ -241,4 +249,41 @@ export async function endMaintenance(
     if (baseline !== undefined) await waitForRecovery(run, api, baseline, "warning");
     await withApiRetry(run, () => forgetBaseline(api, nodes, run.signal));
   });
+}
+
+/** A workload with pods that cannot run while a host is in maintenance. */
+interface Outage {
+  /** For example StatefulSet db/postgres. */
+  readonly workload: string;
+  readonly reason: string;
+}
+
+async function findOutages(
+  api: Api,
+  leaving: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly Outage[]> {
+  return listOutages(await readPlacement(api, signal), leaving);
+}
+
+/** Considers volumes, taints and node selectors, but not the capacity of the remaining nodes. */
+function listOutages({ pods, nodes, volumes }: Placement, leaving: readonly string[]): readonly Outage[] {
+  const remaining = nodes.filter(
+    (node) => !leaving.includes(node.metadata.name) && isReady(node) && !node.spec.unschedulable,
+  );
+  const explain = (pod: Pod) => {
+    if (findOwner(pod) === undefined) return "it is deleted, and no controller recreates it";
+    const pinned = listPinnedVolumes(pod, volumes, remaining);
+    if (pinned.length > 0)
+      return `its volume ${pinned.map(({ spec }) => spec.claimRef?.name).join(", ")} is on ${pod.spec.nodeName}`;
+    return isStranded(pod, remaining) ? "no other node can run it" : undefined;
+  };
+  const outages = pods
+    .filter((pod) => leaving.includes(pod.spec.nodeName ?? "") && isMovable(pod))
+    .flatMap((pod) => {
+      const { kind, name } = findOwner(pod) ?? { kind: "Pod", name: pod.metadata.name };
+      const reason = explain(pod);
+      return reason === undefined ? [] : { workload: `${kind} ${pod.metadata.namespace}/${name}`, reason };
+    });
+  return [...new Map(outages.map((outage) => [JSON.stringify(outage), outage])).values()];
 }

@@ -17,7 +17,6 @@ import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts"
 import { recreateClaims, saveClaims } from "../../cluster/backup/recovery/saved-claims.ts";
 import { uncordonLeftovers } from "../../cluster/node/change-node.ts";
 import { waitUntilHealthy } from "./health.ts";
-import { installManifests } from "./install-manifests.ts";
 import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./kubelets.ts";
 import { allNodesReady, waitForApi } from "./kubernetes.ts";
 import { applyLabelsAndTaints } from "./labels-and-taints.ts";
@@ -26,6 +25,11 @@ import { hasBootstrap, raisePodNetwork } from "./pod-network/raise.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
 import { saveKubeconfig, type TalosCluster } from "./talos-phases.ts";
 import type { UpRun } from "./up-run.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { tryPoll } from "../../support/poll.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { applyTalosManifests, readTalosManifests } from "../../cluster/infrastructure/talos-manifests.ts";
 
 /* The phases of `up` from the Kubernetes API on. `up.ts` has their order. */
 
@@ -178,4 +182,25 @@ export async function prepareClaims(run: RecoveryRun, { api, isEmpty }: OpenClus
   await withApiRetry(run, async () => run.recovery?.hold?.(api));
   await restoreExternalVolumes(run, api);
   await withApiRetry(run, () => recreateClaims(run, api, isEmpty));
+}
+
+/** Milliseconds. A new API has no kube-system for a moment. */
+const MANIFESTS_RETRY_MS = 250;
+const MANIFESTS_TIMEOUT_MS = 20_000;
+
+/**
+ * Applies the manifests that nodes need to join a new cluster. Talos does this too, but up to 14 s later: it connects
+ * through KubePrism, which has not found an API server yet and does not recheck immediately. A failure here is
+ * therefore harmless.
+ */
+async function installManifests(
+  run: Pick<CastleRun, "castle" | "signal">,
+  clients: NodeClients,
+  api: KubernetesApi,
+): Promise<void> {
+  const apply = () =>
+    readTalosManifests(run, clients)
+      .then(({ own }) => applyTalosManifests(api, own, run.signal))
+      .then(() => true, ignoreFailure);
+  await tryPoll(apply, { interval: MANIFESTS_RETRY_MS, timeout: MANIFESTS_TIMEOUT_MS, signal: run.signal });
 }

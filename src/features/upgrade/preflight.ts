@@ -12,8 +12,11 @@ import { readDiskSpace } from "../../clients/talos/free-space.ts";
 import { hasSecureBoot } from "../../clients/talos/extensions.ts";
 import { listMovers } from "../../cluster/volumes/mover.ts";
 import { type ClusterAccess, requireApi } from "../../cluster/infrastructure/cluster-access.ts";
-import { findMember, readEtcdMembership } from "../../cluster/infrastructure/etcd/membership.ts";
-import { findBarePods } from "./bare-pods.ts";
+import {
+  findMember,
+  type MembershipRun,
+  readEtcdMembership,
+} from "../../cluster/infrastructure/etcd/membership.ts";
 import { findRemovedApis } from "./deprecated-apis.ts";
 import { findBlockingBudgets } from "../../cluster/node/drain/disruption-budgets.ts";
 import { findRequiredProblems } from "./health.ts";
@@ -22,10 +25,17 @@ import { selectKernelArgs } from "./schematics.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
 import { isSingleNode, listStorageNodes } from "../../spec/workload-nodes.ts";
-import { findOutdatedEtcd } from "./outdated-etcd.ts";
 import { findTupprUpgrades } from "./tuppr.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleNode } from "../../spec/castle.ts";
+import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { Pods } from "../../clients/kubernetes/model/pod.ts";
+import { list } from "../../clients/kubernetes/model/read.ts";
+import { isMovable } from "../../clients/kubernetes/node-removal.ts";
+import { findEtcdChange, pinsEtcd, readEtcdVersions } from "../../cluster/infrastructure/etcd/versions.ts";
+import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { isOlder } from "../../support/version.ts";
+import { releasesFor } from "./releases.ts";
 
 /** Required free space in /var: one version's unpacked images, in addition to the current ones. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
@@ -208,4 +218,51 @@ export async function findUnreachableDisks(
       message: "its data disk cannot be backed up, because no mover pod is ready there",
       fix: "castle up",
     }));
+}
+
+/** Pods that no controller recreates after their node is drained. */
+async function findBarePods(api: KubernetesApi, signal: AbortSignal): Promise<readonly Finding[]> {
+  const pods = await list(api, Pods, { fieldSelector: "spec.nodeName!=", signal });
+  const bare = pods.filter((pod) => isMovable(pod) && pod.metadata.ownerReferences.length === 0);
+  return bare.map(({ metadata }) => ({
+    severity: "critical",
+    object: `Pod ${metadata.namespace}/${metadata.name}`,
+    message: "no controller recreates it, so it is lost when its node is drained",
+    fix: "make it a Deployment, or delete it",
+  }));
+}
+
+/** Members that are too old for the first Talos step. Later steps start from a release that castle has chosen. */
+async function findOutdatedEtcd(
+  run: MembershipRun,
+  clients: NodeClients,
+  steps: readonly UpgradeStep[],
+): Promise<readonly Finding[]> {
+  const { castle } = run;
+  const step = steps.find(({ product }) => product === "talos");
+  const change = step && findEtcdChange(step.from[0] ?? step.to, step.to);
+  if (change === undefined) return [];
+  const { members, unreachable } = await readEtcdVersions(run, clients);
+  // Once a member runs the newer etcd, finishing the step is the only way to the same version everywhere.
+  if (members.some(({ version }) => !isOlder(version, change.newer))) return [];
+  const talos = releasesFor(castle.hypervisor).talos.get(change.talos - 1);
+  const kubernetes = steps.find(({ product }) => product === "kubernetes")?.from.at(-1);
+  const findings = unreachable.map(
+    (object): Finding => ({
+      severity: "critical",
+      object,
+      message: "its etcd does not report its version",
+      fix: "castle status",
+    }),
+  );
+  for (const { node, version } of members) {
+    if (!isOlder(version, change.minimum) || (await pinsEtcd(run, clients, node))) continue;
+    findings.push({
+      severity: "critical",
+      object: node.name,
+      message: `it runs etcd ${version}, but etcd ${change.newer} in Talos 1.${change.talos} requires ${change.minimum} or later first`,
+      fix: `castle upgrade --talos ${talos}${kubernetes === undefined ? "" : ` --kubernetes ${kubernetes}`}`,
+    });
+  }
+  return findings;
 }

@@ -1,13 +1,13 @@
 import type { ComponentFiles, Descriptor, Image, Program, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { bindClusterAdmin, renderAccess } from "./flux-access.ts";
-import { FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
+import { FLUX_METRICS_PORT, FLUX_NAMESPACE, fluxController } from "./flux-controller.ts";
 import { nameService, renderEventArgs, renderFeatureGates } from "./flux-extras.ts";
-import { networkPolicies } from "./flux-network.ts";
 import { SOPS_SECRET } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
 import { podSecurity } from "./pod.ts";
 import { keepOnRemoval } from "./upstream.ts";
+import type { Manifest } from "./manifest.ts";
 
 const NAME = "flux-system";
 const SOURCE = "source-controller";
@@ -150,5 +150,32 @@ function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>
         }),
       ],
     },
+  };
+}
+
+/**
+ * As in the upstream Flux installation: only Flux can fetch artifacts, any client can read metrics, and egress is
+ * unrestricted.
+ */
+function networkPolicies(): Manifest[] {
+  return [
+    policy("allow-egress", {
+      egress: [{}],
+      ingress: [{ from: [{ podSelector: {} }] }],
+      policyTypes: ["Ingress", "Egress"],
+    }),
+    policy("allow-scraping", {
+      ingress: [{ from: [{ namespaceSelector: {} }], ports: [{ port: FLUX_METRICS_PORT, protocol: "TCP" }] }],
+      policyTypes: ["Ingress"],
+    }),
+  ];
+}
+
+function policy(name: string, spec: object): Manifest {
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name, namespace: FLUX_NAMESPACE, labels: labels("flux-system", "flux") },
+    spec: { podSelector: {}, ...spec },
   };
 }

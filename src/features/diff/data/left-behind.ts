@@ -1,13 +1,13 @@
 import { posix } from "node:path";
-import { selectString, selectStrings } from "../../../manifests/read/objects/fields.ts";
+import { selectString, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { formatObject, identify } from "../owner.ts";
-import { listDatabaseFolders } from "./database-folders.ts";
 import { listMounts, type Mount, readLastingPod } from "./mounts.ts";
 import { findDisposal } from "./operators.ts";
 import { type Location, locateClaim, locateSource } from "./storage.ts";
 import type { Tree, Trees } from "./tree.ts";
 import { asMapping } from "../../../spec/config-tree.ts";
+import { findDatabaseFolder, UNKNOWN_MAJOR } from "../../../manifests/read/objects/database-engines.ts";
 
 /** Data that its application no longer uses. */
 export interface Abandoned {
@@ -218,4 +218,13 @@ export function findReplacement(object: Manifest, { before, after }: Trees): Aba
     reason: `${formatObject(next)} takes its place.`,
     advice: `Keep the old name, or add ${formatObject(next)} in a commit of its own and copy the data to it.`,
   };
+}
+
+/** Where a workload's databases keep their files. `server` is the engine with its major version. */
+function listDatabaseFolders(workload: Manifest): readonly { server: string; path: string }[] {
+  return selectValues(readLastingPod(workload), "containers").flatMap((container) => {
+    const found = findDatabaseFolder(container);
+    if (found === undefined || found.path.includes(UNKNOWN_MAJOR)) return [];
+    return { server: `${found.engine.name} ${found.major}`, path: found.path };
+  });
 }

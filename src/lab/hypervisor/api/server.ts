@@ -3,12 +3,12 @@ import { type Server, createServer } from "node:https";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import { type HypervisorSettings, REFUSAL_DELAY_MS } from "../settings.ts";
+import { type ApiToken, type HypervisorSettings, REFUSAL_DELAY_MS } from "../settings.ts";
 import { Access, type PoolMembers } from "./access.ts";
 import { ApiError } from "./api-error.ts";
 import { type Input, parseForm, parseJsonBody } from "./input.ts";
 import { type Route, matchRoute } from "./route.ts";
-import { findTokenFault } from "./token.ts";
+import { createHash, timingSafeEqual } from "node:crypto";
 
 const PREFIX = "/api2/json/";
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -188,4 +188,21 @@ function reasonPhrase(message: string): string {
 function splitOnce(text: string, separator: string): readonly string[] {
   const at = text.indexOf(separator);
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
+}
+
+const SCHEME = "PVEAPIToken=";
+
+/**
+ * Why a call is rejected; undefined: it is not. Digests are compared, so that the response time reveals neither content
+ * nor length of the secret.
+ */
+function findTokenFault(authorization: string | undefined, token: ApiToken): string | undefined {
+  if (authorization === undefined || !authorization.startsWith(SCHEME)) return "No ticket";
+  const given = digest(authorization.slice(SCHEME.length));
+  const expected = digest(`${token.id}=${token.secret.reveal()}`);
+  return timingSafeEqual(given, expected) ? undefined : "Authentication failed!";
+}
+
+function digest(text: string): Buffer {
+  return createHash("sha256").update(text).digest();
 }

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { copyFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
@@ -14,14 +14,20 @@ import { enterNamespace } from "../../lan/namespace.ts";
 import { lanNamespace } from "../../namespaces.ts";
 import { cgroupProcesses, createCgroup, removeCgroup, weighSharedCgroup } from "../cgroup.ts";
 import { hasBeenReady, openConsole, rotateConsole } from "../console.ts";
-import { createOnce } from "../data-disk.ts";
-import type { Exit, MachineConfig, MachineDriver, PowerState, VirtualHardware } from "../machine.ts";
+import { assertDiskFormat, createOnce } from "../data-disk.ts";
+import type {
+  Exit,
+  MachineConfig,
+  MachineDriver,
+  PowerState,
+  VirtualDisk,
+  VirtualHardware,
+} from "../machine.ts";
 import { type LabLocation, machineNames, runFolder, SHARED_CGROUP } from "../names.ts";
 import { connectTaps, setCables, unplug } from "../network.ts";
 import { type MachineUsage, readUsage } from "../usage.ts";
 import { writeCloudInitDrive } from "./cloud-init.ts";
 import { buildArguments } from "./command-line.ts";
-import { prepareDisk } from "./disks.ts";
 import { hasKvm } from "./host.ts";
 import { findFirmware } from "../../../parts/firmware.ts";
 
@@ -245,4 +251,20 @@ async function pressPowerButton(monitor: string): Promise<void> {
   } finally {
     socket.destroy();
   }
+}
+
+const IMPORT_TIMEOUT_MS = 600_000;
+
+/**
+ * Creates the disk as a sparse file, empty or from its image, or grows it to its size.
+ * @throws CastleError machine/no-image, machine/disk-format
+ */
+async function prepareDisk({ file, size, findImage }: VirtualDisk): Promise<void> {
+  await createOnce(file, async (partial) => {
+    if (findImage === undefined) return;
+    const formats = ["-f", "qcow2", "-O", "raw"];
+    await run("qemu-img", ["convert", ...formats, findImage(), partial], { timeout: IMPORT_TIMEOUT_MS });
+  });
+  await assertDiskFormat(file, "qemu");
+  if ((await stat(file)).size < size) await truncate(file, size);
 }

@@ -1,7 +1,6 @@
-import type { Castle } from "../../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { METALLB_NAMESPACE } from "../metallb-workloads.ts";
 import { namespace, port } from "./names.ts";
-import { controlPlaneTargets, nodeTargets, type TargetGroup } from "./targets.ts";
 import { API_PORT } from "../../../spec/control-planes.ts";
 
 /** The interval for both scrapes and rule evaluations. */
@@ -150,4 +149,23 @@ function podsJob(name: string, metallb: "drop" | "keep") {
       },
     ],
   };
+}
+
+interface TargetGroup {
+  /** HOST:PORT */
+  readonly targets: readonly string[];
+  readonly labels: { readonly node: string; readonly role: string; readonly pool: string };
+}
+
+/** Nodes come from the spec: one that never registered is down, and not merely unknown. */
+function nodeTargets({ nodes }: Castle, port: number): readonly TargetGroup[] {
+  return nodes.map((node) => target(node, port));
+}
+
+function controlPlaneTargets({ nodes }: Castle, port: number): readonly TargetGroup[] {
+  return nodes.filter(({ role }) => role === "controlplane").map((node) => target(node, port));
+}
+
+function target({ name, address, role, pool }: CastleNode, port: number): TargetGroup {
+  return { targets: [`${address}:${port}`], labels: { node: name, role, pool } };
 }

@@ -1,10 +1,9 @@
-import { basename, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { UnseenObjects } from "../objects/input.ts";
 import { itemsOf } from "../objects/manifest.ts";
 import { readDocuments } from "../objects/yaml-documents.ts";
 import { type BuildFault, listUnreadable } from "./build.ts";
 import { isInline, isRemote, mapPaths } from "./entry-paths.ts";
-import { listFleetCharts } from "./fleet.ts";
 import {
   type Entry,
   isResource,
@@ -14,8 +13,9 @@ import {
   type TreeChart,
 } from "./kustomization.ts";
 import { readKustomization } from "./read-kustomization.ts";
-import type { SourceFiles } from "./source-files.ts";
+import { isBelow, type SourceFiles } from "./source-files.ts";
 import { asMapping, asText } from "../../../spec/config-tree.ts";
+import { selectStrings } from "../objects/fields.ts";
 
 /** A base counts each time that it is included, so a few files can multiply without bound. */
 const MAX_ENTRIES = 20_000;
@@ -256,4 +256,17 @@ class TreeLoader implements KustomizationTree {
     if (CHANGES_OBJECTS.test(field)) this.isUncertain = true;
     return [];
   }
+}
+
+/** The chart of the Rancher Fleet bundle that contains a folder. Fleet adds its output to the kustomization's resources. */
+function listFleetCharts(files: SourceFiles, folder: string): readonly UnseenObjects[] {
+  const file = ["fleet.yaml", "fleet.yml"].map((name) => join(folder, name)).find((one) => files.isFile(one));
+  if (file === undefined) return isBelow(folder, files.root) ? listFleetCharts(files, dirname(folder)) : [];
+  const body = files.objects(file)[0]?.body;
+  const hasChart =
+    files.isFile(join(folder, "Chart.yaml")) ||
+    ["helm.chart", "helm.repo", "targetCustomizations.helm.chart"].some(
+      (field) => selectStrings(body, field).length > 0,
+    );
+  return hasChart ? [{ source: `Helm chart ${files.show(folder)}`, origin: files.place(file, 1) }] : [];
 }
