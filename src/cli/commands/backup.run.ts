@@ -1,48 +1,33 @@
 import { listClaims } from "../../cluster/backup/files/claims.ts";
-import { listCopies, listLosses } from "../../cluster/backup/files/copies.ts";
-import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
-import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
-import { planRetention } from "../../cluster/backup/files/retention.ts";
-import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
-import {
-  type BackupLocation,
-  findBackup,
-  findBackupFile,
-  openBackupStorage,
-  openStorageAt,
-} from "../../cluster/context/backups.ts";
+import { summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
+import {
+  backUp,
+  previewBackup,
+  type VerifyOptions,
+  verifyStoredBackup,
+} from "../../features/backup/backup.ts";
+import { listBackups } from "../../features/backup/list-backups.ts";
+import type { BackupOptions } from "../../features/backup/take-backup.ts";
+import { isVerified, type Verification } from "../../features/backup/verify/verify-backup.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes } from "../../support/format.ts";
-import { summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
+import { formatTable } from "../table.ts";
 import {
   formatClaims,
   formatKept,
-  toKeptData,
   formatProofCell,
   formatVerification,
   formatVolumesCell,
+  toKeptData,
   toVerificationData,
 } from "./backup-output.ts";
-import { formatTable } from "../table.ts";
-import { isVerified, verifyBackup } from "../../features/backup/verify/verify-backup.ts";
-import { resolve } from "node:path";
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { exists } from "../../support/exists.ts";
-import type { Context } from "../context.ts";
-import { type BackupOptions, planBackup, takeBackup } from "../../features/backup/take-backup.ts";
-import { previewClaims } from "../../features/backup/preview-claims.ts";
 
-interface BackupFlags extends BackupOptions, FileFlags, OutputFlags {
-  readonly noLab: boolean;
-  readonly dryRun: boolean;
-  readonly installTools: boolean;
-  /** Milliseconds. */
-  readonly timeout?: number;
-}
+interface BackupFlags extends BackupOptions, VerifyOptions, FileFlags, OutputFlags {}
 
 interface CreateFlags extends BackupFlags {
   readonly prove: boolean;
@@ -80,17 +65,17 @@ export const verifyCastleBackup = createCommand(async (context, flags: VerifyFla
   return verifyExisting(castleContext, flags, backup ?? "newest", flags.from ?? flags.to);
 });
 
+type Result = ResultOf<"CastleBackup">;
+
 async function createBackup(
-  castleContext: CastleContext,
+  context: CastleContext,
   flags: BackupFlags,
   { verifies }: { readonly verifies: boolean },
-): Promise<ResultOf<"CastleBackup">> {
-  const { castle } = castleContext;
-  if (flags.dryRun) return previewBackup(castleContext, flags);
-  const { storage, name, fileKey, taken, bytes, objects, removed, volumes, losses } = await takeBackup(
-    castleContext,
-    flags,
-  );
+): Promise<Result> {
+  const { castle } = context;
+  if (flags.dryRun) return formatPreview(context, await previewBackup(context, flags));
+  const { backup, isComplete, verification } = await backUp(context, { ...flags, verifies });
+  const { storage, name, taken, bytes, objects, removed, volumes, losses } = backup;
   const held = volumes === undefined ? "" : `, and ${summarizeVolumes(volumes)}`;
   const title = `Backup ${name} of cluster ${castle.name}: ${objects} objects, ${formatBytes(bytes)}${held}, in ${storage.description}`;
   const claims = listClaims(volumes);
@@ -108,27 +93,28 @@ async function createBackup(
     claims,
     ...(volumes === undefined ? {} : { volumes }),
   };
-  if (volumes !== undefined && volumes.missing.length > 0) {
-    const next = `The backup is incomplete${verifies ? " and was not verified" : ""}. Fix the cause, then run the command again`;
-    return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: 3 };
-  }
-  if (!verifies)
-    return {
-      kind: "CastleBackup",
-      data,
-      text: `${summary}\nNext: castle backup verify${flags.to === undefined ? "" : ` ${storage.description}/${name}`}`,
-    };
-  return addVerification(castleContext, flags, { storage, name, fileKey }, { data, text: title });
+  if (verification !== undefined) return addVerification({ data, text: title }, verification);
+  const next = isComplete
+    ? `Next: castle backup verify${flags.to === undefined ? "" : ` ${storage.description}/${name}`}`
+    : `The backup is incomplete${verifies ? " and was not verified" : ""}. Fix the cause, then run the command again`;
+  return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: isComplete ? 0 : 3 };
 }
 
-async function addVerification(
+async function verifyExisting(
   context: CastleContext,
   flags: BackupFlags,
-  location: BackupLocation,
-  { data, text }: Pick<ResultOf<"CastleBackup">, "data" | "text">,
-): Promise<ResultOf<"CastleBackup">> {
-  const withoutLab = flags.noLab ? "You passed --no-lab" : undefined;
-  const verification = await verifyBackup(context, { ...flags, withoutLab }, location);
+  backup: string,
+  from: string | undefined,
+): Promise<Result> {
+  const { location, verification } = await verifyStoredBackup(context, backup, { ...flags, from });
+  const [name, place] = [location.name, location.storage.description];
+  const data = { castle: context.castle.name, place, name, dryRun: flags.dryRun, removed: [] };
+  return verification === undefined
+    ? { kind: "CastleBackup", data, text: `This would verify ${name} in ${place}` }
+    : addVerification({ data, text: `Backup ${name} in ${place}` }, verification);
+}
+
+function addVerification({ data, text }: Pick<Result, "data" | "text">, verification: Verification): Result {
   const { claims, objects } = verification;
   return {
     kind: "CastleBackup",
@@ -138,36 +124,10 @@ async function addVerification(
   };
 }
 
-async function verifyExisting(
-  context: Context & CastleContext,
-  flags: BackupFlags,
-  backup: string,
-  place: string | undefined,
-): Promise<ResultOf<"CastleBackup">> {
-  const location = (await findBackupFile(context, backup)) ?? (await findBackup(context, backup, place));
-  const { name, storage } = location;
-  const data = {
-    castle: context.castle.name,
-    place: storage.description,
-    name,
-    dryRun: flags.dryRun,
-    removed: [],
-  };
-  if (flags.dryRun)
-    return { kind: "CastleBackup", data, text: `This would verify ${name} in ${storage.description}` };
-  return addVerification(context, flags, location, {
-    data,
-    text: `Backup ${name} in ${storage.description}`,
-  });
-}
-
-async function previewBackup(
-  context: CastleContext,
-  options: BackupOptions,
-): Promise<ResultOf<"CastleBackup">> {
-  const { castle } = context;
-  const { storage, name, removed } = await planBackup(context, options);
-  const claims = await previewClaims(context);
+function formatPreview(
+  { castle }: CastleContext,
+  { storage, name, removed, claims }: Awaited<ReturnType<typeof previewBackup>>,
+): Result {
   return {
     kind: "CastleBackup",
     data: { castle: castle.name, place: storage.description, name, dryRun: true, removed, claims },
@@ -187,17 +147,8 @@ interface BackupsFlags extends FileFlags, OutputFlags {
 }
 
 /** @throws CastleError backup/place */
-export const listBackups = createCommand(async (context, { file, from }: BackupsFlags) => {
-  const { castle, storage } = await openListing(context, file, from);
-  const backups = await readBackups(storage, castle);
-  const copies = await listCopies(storage, castle, backups);
-  const kept = backups
-    .flatMap(({ origin }) => origin ?? [])
-    .filter((origin, index, all) => all.findIndex((one) => isSameOrigin(one, origin)) === index)
-    .flatMap((writer) => planRetention(backups, { writer, retention: {}, now: context.now() }, copies).kept);
-  const listGone = (name: string | undefined) =>
-    copies.filter((copy) => copy.backup === name && copy.isMissing);
-  const losses = listLosses(copies, backups[0]?.name);
+export const showBackups = createCommand(async (context, { file, from }: BackupsFlags) => {
+  const { castle, place, backups, newest, kept, losses } = await listBackups(context, file, from);
   const hasPins = backups.some(({ origin }) => origin?.isPinned);
   const hasVolumes = backups.some(({ volumes, origin }) => volumes !== undefined || origin?.hasVolumes);
   const origins = backups.map(({ origin }) =>
@@ -218,28 +169,17 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
     backup.taken.toISOString(),
     formatBytes(backup.bytes),
     formatProofCell(backup),
-    ...(hasVolumes ? [formatVolumesCell(backup, listGone(backup.name).length)] : []),
+    ...(hasVolumes ? [formatVolumesCell(backup, backup.missingCopies.length)] : []),
     ...(isMixed ? origins.slice(index, index + 1) : []),
     ...(hasPins ? [backup.origin?.isPinned ? "yes" : "no"] : []),
   ]);
-  const gone = listGone(backups[0]?.name);
-  const claims = formatClaims(
-    listClaims(backups[0]?.volumes).filter(({ claim }) =>
-      gone.every((copy) => copy.claim !== claim && !copy.covers?.includes(claim)),
-    ),
-    {
-      missing: [
-        ...(backups[0]?.volumes?.missing ?? []),
-        ...gone.map((copy) => ({ ...copy, reason: `${castle}.volumes lacks its snapshot` })),
-      ],
-    },
-  );
+  const claims = formatClaims(newest.claims, newest);
   return {
     kind: "CastleBackups",
     data: {
       castle,
-      place: storage.description,
-      backups: backups.map(({ name, taken, bytes, proof, volumes, origin }) => ({
+      place,
+      backups: backups.map(({ name, taken, bytes, proof, volumes, origin, missingCopies }) => ({
         name,
         taken: taken.toISOString(),
         bytes,
@@ -247,16 +187,16 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
         ...(proof === undefined ? {} : { proved: proof.at, level: proof.level ?? "cluster" }),
         ...(volumes === undefined ? {} : { volumes }),
         ...(origin?.isPinned && { pinned: true }),
-        ...(listGone(name).length > 0 && { missingSnapshots: listGone(name).map(({ claim }) => claim) }),
+        ...(missingCopies.length > 0 && { missingSnapshots: missingCopies.map(({ claim }) => claim) }),
       })),
       kept: kept.map(toKeptData),
       losses,
     },
     text:
       rows.length === 0
-        ? `${storage.description} has no backup of cluster ${castle}`
+        ? `${place} has no backup of cluster ${castle}`
         : [
-            storage.description,
+            place,
             formatTable([header, ...rows]),
             ...(claims.length === 0 ? [] : ["Claims of the newest backup:", ...claims]),
             ...formatKept(kept),
@@ -264,19 +204,3 @@ export const listBackups = createCommand(async (context, { file, from }: Backups
           ].join("\n"),
   };
 });
-
-/** With --from, a missing castle.yaml is no obstacle: the files have the cluster's name. */
-async function openListing(context: Context, file: string, from: string | undefined) {
-  if (from === undefined || (await exists(resolve(context.cwd, file)))) {
-    const castleContext = await loadCastle(context, file);
-    return { castle: castleContext.castle.name, storage: openBackupStorage(castleContext, from) };
-  }
-  const storage = openStorageAt(context, from, context.cwd);
-  const names = new Set((await storage.list()).flatMap(({ name }) => parseBackupName(name)?.castle ?? []));
-  const [castle] = names;
-  if (castle !== undefined && names.size === 1) return { castle, storage };
-  throw new CastleError("backup/not-found", {
-    message: `${storage.description} has ${castle === undefined ? "no backups" : `backups of several clusters: ${[...names].join(", ")}`}`,
-    hint: "check the location, or select a cluster with -f FILE",
-  });
-}

@@ -103,7 +103,7 @@ export const backupListCommand = buildCommand({
     },
     aliases,
   },
-  loader: async () => (await import("./backup.run.ts")).listBackups,
+  loader: async () => (await import("./backup.run.ts")).showBackups,
 });
 
 const pruneCommand = buildCommand({
@@ -125,7 +125,7 @@ const pruneCommand = buildCommand({
     },
     aliases: aliasesWithYes,
   },
-  loader: async () => (await import("./backup-retention.run.ts")).pruneBackups,
+  loader: async () => (await import("./backup-retention.run.ts")).runPrune,
 });
 
 function buildPinCommand(name: "pinBackup" | "unpinBackup", brief: string, fullDescription: string) {

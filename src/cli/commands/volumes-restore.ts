@@ -50,5 +50,5 @@ export const volumesRestoreCommand = buildCommand({
       ],
     },
   },
-  loader: async () => (await import("./volumes-restore.run.ts")).restoreVolume,
+  loader: async () => (await import("./volumes-restore.run.ts")).runVolumeRestore,
 });

@@ -1,19 +1,17 @@
+import { requireSecret } from "../../clients/secrets/require-secret.ts";
+import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { applyRetention, readRetentionPlan } from "../../cluster/backup/files/apply-retention.ts";
 import { completeBackups } from "../../cluster/backup/files/complete-backups.ts";
-import { findLostCopy, listCopies, type StoredCopy } from "../../cluster/backup/files/copies.ts";
+import {
+  describeSize,
+  findLostCopy,
+  listCopies,
+  type StoredCopy,
+} from "../../cluster/backup/files/copies.ts";
 import { nameData } from "../../cluster/backup/files/data-loss.ts";
 import { listOfRenamed } from "../../cluster/backup/files/needed-snapshots.ts";
 import { isSameOrigin, nameHypervisor, type Origin } from "../../cluster/backup/files/origin.ts";
 import { readBackups, readFileless, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
-import { addStoredAccess } from "../../cluster/context/backups.ts";
-import type { CastleContext } from "../../cluster/context/context.ts";
-import { findRestic } from "../../cluster/context/programs.ts";
-import { loadUserIdentity, openSecretStore } from "../../cluster/context/secret-store.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
-import { requireSecret } from "../../clients/secrets/require-secret.ts";
-import { known } from "../../spec/known.ts";
-import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import {
   assertRepositoryOpens,
   isInitialized,
@@ -21,6 +19,13 @@ import {
 } from "../../cluster/backup/volumes/repository.ts";
 import { readWriters } from "../../cluster/backup/volumes/restic-locks.ts";
 import { listClusterIds } from "../../cluster/change/backup-copies.ts";
+import { addStoredAccess } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { findRestic } from "../../cluster/context/programs.ts";
+import { loadUserIdentity, openSecretStore } from "../../cluster/context/secret-store.ts";
+import { known } from "../../spec/known.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import { freeRepository } from "./free-repository.ts";
 import { type BackupOptions, openTarget } from "./take-backup.ts";
 
@@ -28,13 +33,40 @@ export interface PruneOptions extends BackupOptions {
   /** NAMESPACE/CLAIM, or CLAIM if that is unique. */
   readonly release?: string;
   readonly yes: boolean;
+  readonly dryRun: boolean;
+}
+
+/**
+ * Deletes the expired backups, and frees their space. `losses` describes the data that is given up beyond that.
+ * @param confirm throws unless the user agrees
+ * @throws CastleError lifecycle/needs-yes, and as `planPrune`
+ */
+export async function pruneBackups(
+  context: CastleContext,
+  options: PruneOptions,
+  confirm: (what: string) => Promise<void>,
+) {
+  const { apply, ...planned } = await planPrune(context, options);
+  const { plan, released, deleted } = planned;
+  const losses = [
+    ...released.map(
+      (copy) =>
+        `give up ${describeSize(copy)} of ${copy.claim} from ${copy.taken}, which may be the last copy of that data`,
+    ),
+    ...deleted.map((name) => `delete the volumes of ${name}, whose file is gone`),
+  ];
+  const changes = [...losses, ...plan.removed.map((name) => `delete ${name}`)];
+  // Like `castle backup`, it applies the retention rules without a question.
+  if (!options.dryRun && losses.length > 0) await confirm(changes.join(",\n  and "));
+  const snapshots = options.dryRun ? undefined : await apply();
+  return { ...planned, losses, snapshots };
 }
 
 /**
  * Plans the retention of a location from this machine, without the cluster.
  * @throws CastleError lifecycle/not-raised, volume/not-found, backup/…
  */
-export async function planPrune(context: CastleContext, options: PruneOptions) {
+async function planPrune(context: CastleContext, options: PruneOptions) {
   const { castle, report, now } = context;
   const store = openSecretStore(context, report);
   const withAccess = options.to === undefined ? await addStoredAccess(context, store) : context;

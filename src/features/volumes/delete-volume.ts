@@ -1,26 +1,56 @@
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { runStep } from "../../support/journal/step.ts";
 import { dropClaim } from "../../cluster/backup/volumes/claims/definitions.ts";
 import { listRecoveries, releaseHolds } from "../../cluster/backup/volumes/holds.ts";
-import type { VolumeFolder } from "../../cluster/volumes/inventory.ts";
-import { formatClaim } from "../../manifests/platform/storage/layout.ts";
-import { isSameClaim } from "../../cluster/volumes/names.ts";
 import {
   findVolume,
   listFolders,
   type Overview,
   type Volume,
 } from "../../cluster/backup/volumes/overview.ts";
-import { unbindVolume } from "../../cluster/volumes/persistent-volumes.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "../../cluster/backup/volumes/stop-workloads.ts";
+import type { ChangeFlags } from "../../cluster/change/change.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import type { VolumeFolder } from "../../cluster/volumes/inventory.ts";
+import { isSameClaim } from "../../cluster/volumes/names.ts";
+import { unbindVolume } from "../../cluster/volumes/persistent-volumes.ts";
 import { deleteData } from "../../cluster/volumes/swap.ts";
+import { formatClaim } from "../../manifests/platform/storage/layout.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { formatBytes } from "../../support/format.ts";
+import { runStep } from "../../support/journal/step.ts";
+import { changeVolumes } from "./change-volumes.ts";
 
-export interface Deletion {
+interface Deletion {
   readonly volume: Volume;
   readonly folders: readonly VolumeFolder[];
   readonly nodes: readonly string[];
   /** Another node keeps a copy, so the claim and its PersistentVolume stay. */
   readonly keepsCopy: boolean;
+}
+
+export interface DeleteOptions extends ChangeFlags {
+  /** Only the copy on this node is deleted. */
+  readonly node?: string;
+}
+
+/** Deletes a volume, or one copy of it, and returns the plan. @throws CastleError as `planDeletion` */
+export async function deleteVolume(context: CastleContext, name: string, options: DeleteOptions) {
+  const node = options.node && resolveNodeName(context.castle, options.node);
+  const { plan } = await changeVolumes(context, options, {
+    verb: "volumes delete",
+    plan: (_, overview) => {
+      const deletion = planDeletion(overview, name, node);
+      const { volume, folders, nodes, keepsCopy } = deletion;
+      const claim = formatClaim(volume.claim);
+      const bytes = folders.reduce((sum, folder) => sum + (folder.bytes ?? 0), 0);
+      const content = folders.length === 0 ? "no data" : `${formatBytes(bytes)} on ${nodes.join(", ")}`;
+      const what = `${keepsCopy ? "one copy of " : ""}the volume ${claim} (${content})`;
+      const effects = [{ kind: keepsCopy ? "lose-volume-copy" : "lose-volume", claim } as const];
+      return { ...deletion, claim, bytes, what, effects, question: `delete ${what}` };
+    },
+    apply: (access, deletion) => applyDeletion(access, deletion),
+  });
+  return plan;
 }
 
 /**
@@ -62,7 +92,7 @@ export function planDeletion(overview: Overview, name: string, only: string | un
 }
 
 /** Deletes the data, the PersistentVolume and the claim. A claim that is created again gets an empty volume. */
-export async function deleteVolume(
+async function applyDeletion(
   access: VolumeAccess,
   { volume: { claim, requested, hold }, nodes, keepsCopy }: Deletion,
 ): Promise<void> {

@@ -1,20 +1,16 @@
 import { randomBytes } from "node:crypto";
 import { posix } from "node:path";
 import { createFolderStorage } from "../../cluster/backup/files/storage/folder.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
-import { runStep } from "../../support/journal/step.ts";
-import { formatBytes } from "../../support/format.ts";
-import { openScratch } from "../../support/scratch-folder.ts";
-import { Secret } from "../../support/secret.ts";
-import type { VolumeFolder } from "../../cluster/volumes/inventory.ts";
-import { formatClaim, volumePath } from "../../manifests/platform/storage/layout.ts";
-import { diskFullError } from "../../cluster/volumes/mover.ts";
+import { checkPlacement } from "../../cluster/backup/recovery/placement.ts";
 import { findVolume, type Overview, type Volume } from "../../cluster/backup/volumes/overview.ts";
-import { bindVolume } from "../../cluster/volumes/persistent-volumes.ts";
 import { runRestic } from "../../cluster/backup/volumes/restic.ts";
 import { buildRestoreArguments } from "../../cluster/backup/volumes/restore-source.ts";
 import { type VolumeAccess, withWorkloadsStopped } from "../../cluster/backup/volumes/stop-workloads.ts";
+import type { ChangeFlags } from "../../cluster/change/change.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import type { VolumeFolder } from "../../cluster/volumes/inventory.ts";
+import { diskFullError } from "../../cluster/volumes/mover.ts";
+import { bindVolume } from "../../cluster/volumes/persistent-volumes.ts";
 import {
   discardIncoming,
   dropReplaced,
@@ -23,8 +19,17 @@ import {
   retireData,
   swapIncoming,
 } from "../../cluster/volumes/swap.ts";
+import { formatClaim, volumePath } from "../../manifests/platform/storage/layout.ts";
+import { resolveNodeName } from "../../spec/node-names.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { formatBytes } from "../../support/format.ts";
+import { runStep } from "../../support/journal/step.ts";
+import { openScratch } from "../../support/scratch-folder.ts";
+import { Secret } from "../../support/secret.ts";
+import { changeVolumes } from "./change-volumes.ts";
 
-export interface Move {
+interface Move {
   readonly volume: Volume;
   /** In `replaced`, if an earlier run was killed between its two renames. */
   readonly source: VolumeFolder;
@@ -33,6 +38,36 @@ export interface Move {
   readonly stopsPods: boolean;
   /** The nodes whose disks can be read. */
   readonly nodes: readonly string[];
+}
+
+export interface MoveOptions extends ChangeFlags {
+  readonly to: string;
+}
+
+/** Moves a volume to another node, and returns the plan. @throws CastleError as `planMove` */
+export async function moveVolume(context: CastleContext, name: string, options: MoveOptions) {
+  const to = resolveNodeName(context.castle, options.to);
+  const { plan } = await changeVolumes(context, options, {
+    verb: "volumes move",
+    plan: async (access, overview) => {
+      const planned = planMove(overview, name, to);
+      const { volume, source, stopsPods } = planned;
+      if (stopsPods) await checkPlacement(access, overview, { claim: volume.claim, node: to });
+      const claim = formatClaim(volume.claim);
+      const { node: from, bytes = 0 } = source;
+      const pods = stopsPods ? volume.pods : [];
+      const route =
+        from === to
+          ? `keep ${claim} on ${to}`
+          : `move ${claim} (${formatBytes(bytes)}) from ${from} to ${to}`;
+      const question =
+        pods.length === 0 ? undefined : `${route}, and stop ${pods.join(", ")} during the move`;
+      const effects = from === to ? [] : [{ kind: "write-volume", claim } as const];
+      return { planned, claim, bytes, from, pods, route, effects, question };
+    },
+    apply: (access, { planned }, { home }) => applyMove(access, planned, home.folder),
+  });
+  return { ...plan, to };
 }
 
 /** @throws CastleError volume/no-storage, volume/disk-full, and as `findVolume` */
@@ -77,7 +112,7 @@ export function planMove(overview: Overview, name: string, to: string): Move {
  * deleted last.
  * @param scratchParent a folder with room for the compressed data
  */
-export async function moveVolume(access: VolumeAccess, move: Move, scratchParent: string): Promise<void> {
+async function applyMove(access: VolumeAccess, move: Move, scratchParent: string): Promise<void> {
   const { api, report, signal } = access;
   const { source, to, stopsPods, nodes } = move;
   const { claim } = source;

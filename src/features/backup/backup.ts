@@ -1,0 +1,58 @@
+import { type BackupLocation, findBackup, findBackupFile } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { previewClaims } from "./preview-claims.ts";
+import { type BackupOptions, planBackup, takeBackup } from "./take-backup.ts";
+import { type Verification, verifyBackup } from "./verify/verify-backup.ts";
+
+export interface VerifyOptions {
+  readonly noLab: boolean;
+  readonly dryRun: boolean;
+  readonly installTools: boolean;
+  /** Milliseconds. */
+  readonly timeout?: number;
+}
+
+/** What `backUp` would write and delete. */
+export async function previewBackup(context: CastleContext, options: BackupOptions) {
+  const plan = await planBackup(context, options);
+  return { ...plan, claims: await previewClaims(context) };
+}
+
+/**
+ * Creates a backup, and verifies it if `verifies` is set. A backup that lacks a volume is not verified.
+ * @throws CastleError as `takeBackup`
+ */
+export async function backUp(
+  context: CastleContext,
+  options: BackupOptions & VerifyOptions & { readonly verifies: boolean },
+) {
+  const backup = await takeBackup(context, options);
+  const { storage, name, fileKey, volumes } = backup;
+  const isComplete = volumes === undefined || volumes.missing.length === 0;
+  const verification =
+    options.verifies && isComplete ? await verify(context, options, { storage, name, fileKey }) : undefined;
+  return { backup, isComplete, verification };
+}
+
+/**
+ * Finds a backup and verifies it. A dry run only finds it.
+ * @param backup a name, a file, s3://BUCKET/KEY, or newest
+ */
+export async function verifyStoredBackup(
+  context: CastleContext,
+  backup: string,
+  options: VerifyOptions & { readonly from: string | undefined },
+) {
+  const location =
+    (await findBackupFile(context, backup)) ?? (await findBackup(context, backup, options.from));
+  return { location, verification: options.dryRun ? undefined : await verify(context, options, location) };
+}
+
+function verify(
+  context: CastleContext,
+  options: VerifyOptions,
+  location: BackupLocation,
+): Promise<Verification> {
+  const withoutLab = options.noLab ? "You passed --no-lab" : undefined;
+  return verifyBackup(context, { ...options, withoutLab }, location);
+}

@@ -1,0 +1,91 @@
+import { posix } from "node:path";
+import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
+import { findFullerCopy } from "../../cluster/backup/files/copies.ts";
+import { locateBackup } from "../../cluster/backup/volumes/claims/copies.ts";
+import { assertSnapshotsExist } from "../../cluster/backup/volumes/repository.ts";
+import { parseHeldClaim } from "../../cluster/backup/volumes/restore-plan.ts";
+import { createCopyReader, listOwnCopies } from "../../cluster/change/backup-copies.ts";
+import { addStoredAccess, openBackupStorage } from "../../cluster/context/backups.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import type { Effect } from "../../cluster/infrastructure/effects.ts";
+import { resolveClaim } from "../../cluster/volumes/names.ts";
+import { type Claim, formatClaim } from "../../manifests/platform/storage/layout.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+
+/** @param present the cluster's claims: a short name must be unique among them too */
+export async function openSource(
+  context: CastleContext,
+  name: string,
+  from: string | undefined,
+  present: readonly Claim[],
+) {
+  const store = openSecretStore(context);
+  const {
+    backup: named,
+    foreignOrigin,
+    outdated,
+  } = from === undefined || from === "newest"
+    ? await findNewest(context, name, present)
+    : { backup: from, foreignOrigin: undefined, outdated: [] };
+  const { copies = [], definitions = [] } = (await createCopyReader(context, store)(named)) ?? {};
+  const held = copies.flatMap((copy) =>
+    copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
+  );
+  const source = selectHeld(held, name, present, posix.basename(named));
+  return { backup: locateBackup(source), copies, held, definitions, source, outdated };
+}
+
+/** Opens each snapshot that the plan writes, and warns of those that have lost most of their data. */
+export async function checkSources(
+  { report }: CastleContext,
+  { held, copies }: Awaited<ReturnType<typeof openSource>>,
+  effects: readonly Effect[],
+): Promise<void> {
+  for (const copy of held) {
+    if (!effects.some((one) => one.kind === "restore-volume" && one.snapshot === copy.snapshot)) continue;
+    await assertSnapshotsExist(copy.repository, [copy.snapshot]);
+    const fuller = findFullerCopy(copies, copy);
+    if (fuller !== undefined) report({ type: "warning", message: fuller.message, hint: fuller.hint });
+  }
+}
+
+async function findNewest(given: CastleContext, name: string, present: readonly Claim[]) {
+  const store = openSecretStore(given);
+  const storage = openBackupStorage(await addStoredAccess(given, store));
+  const { copies } = await listOwnCopies(given, store, storage);
+  const newest = selectHeld(copies, name, present, storage.description);
+  const other = copies.find(
+    ({ claim, taken, foreignOrigin }) =>
+      claim === newest.claim && foreignOrigin !== undefined && new Date(taken) > new Date(newest.taken),
+  );
+  if (other !== undefined) {
+    const message = `A newer backup of ${other.claim} is not used: it is from another origin, ${other.foreignOrigin}`;
+    given.report({ type: "warning", message, hint: `to use it, add --from ${other.backup}` });
+  }
+  const outdated = copies.flatMap(({ claim, taken, foreignOrigin }) =>
+    taken > newest.taken && foreignOrigin === newest.foreignOrigin ? claim : [],
+  );
+  return { ...newest, outdated, backup: `${storage.description}/${newest.backup}` };
+}
+
+function selectHeld<T extends HeldVolume>(
+  held: readonly T[],
+  name: string,
+  present: readonly Claim[],
+  place: string,
+): T {
+  const claims = held
+    .flatMap(({ claim, covers = [] }) => [claim, ...covers])
+    .map((claim) => parseHeldClaim({ claim }));
+  const fullName = claims.some((claim) => claim.name === name)
+    ? formatClaim(resolveClaim(name, [...claims, ...present]))
+    : name;
+  const found = held.find(({ claim, covers = [] }) => claim === fullName || covers.includes(fullName));
+  if (found !== undefined) return found;
+  const others = [...new Set(claims.map(formatClaim))].join(", ");
+  throw new CastleError("volume/not-found", {
+    message: `${place} contains no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
+    hint: "castle backup list shows the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY",
+  });
+}
