@@ -1,22 +1,14 @@
-import { withKubernetesApi } from "../../cluster/context/access.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import {
-  type CertificateState,
-  readCertificates,
-} from "../../cluster/platform/certificates/certificate-state.ts";
+import type { CertificateState } from "../../cluster/platform/certificates/certificate-state.ts";
+import { listCertificates } from "../../features/status/certificates.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 
-export const listCertificates = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
+export const showCertificates = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
-  const { castle, now, signal } = castleContext;
-  const { sites: certificates, own } = await withKubernetesApi(
-    castleContext,
-    openSecretStore(castleContext),
-    (api) => readCertificates(api, castle, { now: now(), signal }),
-  );
+  const { castle } = castleContext;
+  const { sites: certificates, own } = await listCertificates(castleContext);
   return {
     kind: "CastleCertificates",
     data: { castle: castle.name, certificates, own },

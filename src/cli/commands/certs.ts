@@ -8,5 +8,5 @@ export const certsCommand = buildCommand({
       "Lists the certificates of the sites and those that your workloads requested from cert-manager. A certificate is pending, valid or failed. A pending certificate shows what its order is waiting for, and a failed one shows the certificate authority's error. Exit code 3 if any has failed.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
-  loader: async () => (await import("./certs.run.ts")).listCertificates,
+  loader: async () => (await import("./certs.run.ts")).showCertificates,
 });

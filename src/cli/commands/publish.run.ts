@@ -1,26 +1,17 @@
-import { CastleError } from "../../support/errors/castle-error.ts";
-import {
-  createPublishHost,
-  findSite,
-  type FoundSite,
-  openTarget,
-  type TargetOptions,
-} from "../../features/publish/publish-target.ts";
-import { recordRun } from "../../cluster/change/record-run.ts";
 import type { Receipt } from "../../features/publish/delivery/receipt.ts";
-import { listReleases } from "../../features/publish/history.ts";
-import { pinSite } from "../../features/publish/lock/pin-site.ts";
 import type { PublishPlan } from "../../features/publish/publish-plan.ts";
 import {
-  planSite,
-  type PublishHost,
-  publishSite,
-  type PublishTarget,
-} from "../../features/publish/publish-site.ts";
-import { proveCurrentRelease } from "../../features/publish/resume.ts";
-import { rollback } from "../../features/publish/rollback.ts";
+  listSiteReleases,
+  lockSite,
+  previewRelease,
+  type Released,
+  releaseSite,
+  resumeRelease,
+  rollBackSite,
+  writeDockerFiles,
+} from "../../features/publish/site-commands.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes, formatElapsed } from "../../support/format.ts";
-import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -47,107 +38,55 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
       hint: "to run it, omit --dry-run and unset CASTLE_DRY_RUN",
     });
   }
-  const isDryRun = flags.dryRun || flags.plan;
-  const site = await findSite(context, flags.file, name);
-  const options = { timeout: flags.timeout };
-  const castle = "spec" in site.from ? site.from.spec.castle : undefined;
-  const host = createPublishHost(context, castle);
-  if (flags.lock) return withTarget(context, site, options, (target) => lockSite(host, target, site));
-  if (flags.dockerfile) {
-    return withTarget(context, site, options, (target) => writeDockerFiles(host, target, site));
-  }
-  if (flags.resume && !isDryRun) {
-    return withTarget(context, site, options, async (target) =>
-      formatReceipt(await proveCurrentRelease(target), context.now(), target.url),
-    );
-  }
-  const { allowFewerPages } = flags;
-  const open = (recorded: Context) => {
-    const target = openTarget(recorded, site, { ...options, fetchTip: true });
-    return { ...site, target, allowFewerPages };
-  };
-  if (isDryRun) return formatPublishPlan(await planSite(host, open(context)));
-  return withJournal(context, site, "publish", async (recorded) => {
-    const publication = open(recorded);
-    const receipt = await publishSite(createPublishHost(recorded, castle), publication, flags);
-    return formatReceipt(receipt, context.now(), (await publication.target).url);
-  });
+  const request = { ...flags, name };
+  if (flags.lock) return formatLock(await lockSite(context, request));
+  if (flags.dockerfile) return formatDockerFiles(await writeDockerFiles(context, request));
+  if (flags.dryRun || flags.plan) return formatPublishPlan(await previewRelease(context, request));
+  return formatReceipt(await (flags.resume ? resumeRelease : releaseSite)(context, request), context.now());
 });
 
-/** Goes back to an earlier release. A single argument that looks like a commit is one: with one site, no name is needed. */
-export const rollBack = createCommand(async (context, flags: TargetFlags, name?: string, digits?: string) => {
-  const isCommit = digits === undefined && /^[0-9a-f]{7,40}$/.test(name ?? "");
-  const site = await findSite(context, flags.file, isCommit ? undefined : name);
-  const options = { timeout: flags.timeout, fetchTip: true };
-  return withJournal(context, site, "rollback", (recorded) =>
-    withTarget(recorded, site, options, async (target) => {
-      const receipt = await rollback(target, isCommit ? name : digits, await target.tip);
-      return formatReceipt(receipt, context.now(), target.url);
-    }),
-  );
-});
+/** With one site, its name is optional. So a single argument such as 1a2b3c4 is a commit, and not a name. */
+export const rollBack = createCommand(
+  async (context, flags: TargetFlags, first?: string, second?: string) => {
+    const isCommit = second === undefined && /^[0-9a-f]{7,40}$/.test(first ?? "");
+    const [name, commit] = isCommit ? [undefined, first] : [first, second];
+    return formatReceipt(await rollBackSite(context, { ...flags, name }, commit), context.now());
+  },
+);
 
 export const showReleases = createCommand(async (context, flags: TargetFlags, name?: string) => {
-  const selected = await findSite(context, flags.file, name);
-  return withTarget(context, selected, flags, async (target) => {
-    const releases = await listReleases(target);
-    const { site } = target;
-    const rows = releases.map(({ tag, digest, at, live, registry }) => [
-      live ? "●" : "",
-      tag,
-      digest?.slice("sha256:".length, "sha256:".length + 12) ?? "",
-      at ?? "never committed",
-      registry,
-    ]);
-    return {
-      kind: "SiteReleases",
-      data: {
-        site: site.name,
-        image: site.image,
-        releases: releases.map(({ digest, at, ...release }) => ({
-          ...release,
-          ...(digest === undefined ? {} : { digest }),
-          ...(at === undefined ? {} : { at }),
-        })),
-      },
-      text:
-        rows.length === 0
-          ? `${site.name} has no release yet`
-          : formatTable([["", "TAG", "DIGEST", "WHEN", "REGISTRY"], ...rows]),
-    };
-  });
+  const { site, releases } = await listSiteReleases(context, { ...flags, name });
+  const rows = releases.map(({ tag, digest, at, live, registry }) => [
+    live ? "●" : "",
+    tag,
+    digest?.slice("sha256:".length, "sha256:".length + 12) ?? "",
+    at ?? "never committed",
+    registry,
+  ]);
+  return {
+    kind: "SiteReleases",
+    data: {
+      site: site.name,
+      image: site.image,
+      releases: releases.map(({ digest, at, ...release }) => ({
+        ...release,
+        ...(digest === undefined ? {} : { digest }),
+        ...(at === undefined ? {} : { at }),
+      })),
+    },
+    text:
+      rows.length === 0
+        ? `${site.name} has no release yet`
+        : formatTable([["", "TAG", "DIGEST", "WHEN", "REGISTRY"], ...rows]),
+  };
 });
 
-/** A site without a castle has no journal. */
-function withJournal<T>(
-  context: Context,
-  { from }: FoundSite,
-  verb: string,
-  work: (recorded: Context) => Promise<T>,
-): Promise<T> {
-  return "spec" in from ? recordRun(context, from.spec, verb, work) : work(context);
-}
-
-async function withTarget<T>(
-  context: Context,
-  site: FoundSite,
-  options: TargetOptions,
-  work: (target: PublishTarget) => Promise<T>,
-): Promise<T> {
-  const target = await openTarget(context, site, options);
-  try {
-    return await work(target);
-  } finally {
-    await target.close();
-  }
-}
-
-async function lockSite(
-  host: PublishHost,
-  { cluster }: PublishTarget,
-  { site, folder }: FoundSite,
-): Promise<ResultOf<"SiteLocked">> {
-  const { path, lock, same } = await pinSite(host, folder, cluster?.api);
+function formatLock({
+  site,
+  path,
+  lock,
+  same,
+}: Awaited<ReturnType<typeof lockSite>>): ResultOf<"SiteLocked"> {
   return {
     kind: "SiteLocked",
     data: { site: site.name, file: path, base: lock.base, changed: !same },
@@ -157,13 +96,10 @@ async function lockSite(
   };
 }
 
-async function writeDockerFiles(
-  host: PublishHost,
-  target: PublishTarget,
-  { site, folder }: FoundSite,
-): Promise<ResultOf<"DockerfileWritten">> {
-  const { writeDockerfile } = await import("../../features/publish/dockerfile.ts");
-  const files = await writeDockerfile(host, target, folder);
+function formatDockerFiles({
+  site,
+  files,
+}: Awaited<ReturnType<typeof writeDockerFiles>>): ResultOf<"DockerfileWritten"> {
   return {
     kind: "DockerfileWritten",
     data: { site: site.name, files },
@@ -171,8 +107,7 @@ async function writeDockerFiles(
   };
 }
 
-/** @param url what a browser on this machine opens; undefined: the site's own address */
-function formatReceipt(receipt: Receipt, now: Date, url: string | undefined): ResultOf<"Released"> {
+function formatReceipt({ receipt, url }: Released, now: Date): ResultOf<"Released"> {
   const { manifests, registry, public: publicProof, ...rest } = receipt;
   return {
     kind: "Released",

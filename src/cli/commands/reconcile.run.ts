@@ -1,16 +1,9 @@
-import { withKubernetesApi } from "../../cluster/context/access.ts";
-import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { closeManifests, openCastleManifests } from "../../cluster/context/manifests.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { reconcile, type Reconciled } from "../../cluster/platform/flux/reconcile.ts";
-import type { Castle } from "../../spec/castle.ts";
+import type { Reconciled } from "../../cluster/platform/flux/reconcile.ts";
+import { reconcilePushed } from "../../features/up/reconcile-pushed.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
-import { checkSecrets } from "../../cluster/context/current-secrets.ts";
 
 interface ReconcileFlags extends FileFlags, OutputFlags {
   /** Milliseconds. */
@@ -21,15 +14,9 @@ interface ReconcileFlags extends FileFlags, OutputFlags {
 export const reconcileCastle = createCommand(async (context, { file, timeout }: ReconcileFlags) => {
   const start = performance.now();
   const castleContext = await loadCastle(context, file);
-  const { name, gitops } = castleContext.castle;
-  if (gitops === undefined) {
-    throw new CastleError("platform/not-installed", {
-      message: `Cluster ${name} has no gitops section in castle.yaml, so nothing is applied from Git`,
-      hint: "add gitops to castle.yaml, then: castle up",
-    });
-  }
+  const { name } = castleContext.castle;
   const { report, warnings } = collectWarnings(context.report);
-  const reconciled = await applyPushed({ ...castleContext, report }, gitops, timeout);
+  const reconciled = await reconcilePushed({ ...castleContext, report }, timeout);
   const { revision, components, unaffected, applied, suspended, removed } = reconciled;
   const milliseconds = Math.round(performance.now() - start);
   return {
@@ -51,28 +38,6 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
     ].join("\n"),
   };
 });
-
-async function applyPushed(
-  context: CastleContext,
-  gitops: NonNullable<Castle["gitops"]>,
-  timeout: number,
-): Promise<Reconciled> {
-  const { castle, report, signal } = context;
-  await checkSecrets(context, { needsNoNodes: true });
-  const store = openSecretStore(context);
-  const platform = (await requireInfrastructure(context)).platform();
-  // Opened while the cluster is queried. `reconcile` works without the repository, so errors are ignored here.
-  const manifests = openCastleManifests(context, { castle, gitops, store, platform });
-  const repository = manifests.then((clone) => clone.repository);
-  repository.catch(() => {});
-  try {
-    return await withKubernetesApi(context, store, (api) =>
-      reconcile({ castle, report, timeout, signal }, api, repository),
-    );
-  } finally {
-    await closeManifests(manifests);
-  }
-}
 
 function formatReconciled(
   { name, revision, components, applied, suspended, removed }: Reconciled & { readonly name: string },

@@ -1,126 +1,18 @@
-import { writeFile } from "node:fs/promises";
-import { resolve } from "node:path";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { readBareSpec } from "../../cluster/context/spec-file.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { castleHome } from "../../cluster/infrastructure/home.ts";
-import { withLocalLock } from "../../cluster/change/lock/local-lock.ts";
-import { putWithCopy } from "../../clients/secrets/values.ts";
-import { explainHiddenCharacters } from "../../spec/mistakes/values.ts";
-import { isValueName } from "../../spec/values.ts";
-import { detectEncoding } from "../../support/decode-text.ts";
-import { Secret } from "../../support/secret.ts";
-import type { CastleProcess } from "../context.ts";
+import { getValue, setValue } from "../../features/secrets/values.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
 
-const MAX_VALUE_MIB = 8;
-
-export const setValue = createCommand(async (context, { file }: FileFlags & OutputFlags, name: string) => {
-  assertValueName(name);
-  const castleContext = { ...context, ...(await readBareSpec(context, file)) };
-  const { castle, folder } = castleContext;
-  const value = await readInput(context.process.stdin, name);
-  const { lock } = await castleHome(folder, castle.name);
-  await fetchSecrets(castleContext);
-  const store = openSecretStore(castleContext, context.report);
-  const former = await withLocalLock(lock, "secrets set", () =>
-    putWithCopy({ store, now: context.now }, `value-${name}`, value),
-  );
-  const hidden = explainHiddenCharacters(name, value);
-  if (hidden !== undefined) context.report({ type: "warning", ...hidden });
-  const copy = former === undefined ? "" : `. To read the former value: castle secrets get ${former} FILE`;
-  if (castle.files?.has(`\${${name}}`) === true && (context.env[name] ?? "") !== "") {
-    const message = `${name} is also set in the environment, so castle up would ask to replace the stored value`;
-    context.report({ type: "warning", message, hint: `unset ${name}` });
-  }
-  return {
-    kind: "SecretValue",
-    data: { castle: castle.name, store: store.description, name, former },
-    text: `Stored ${name} in ${store.description}${copy}`,
-  };
+export const runSet = createCommand(async (context, { file }: FileFlags & OutputFlags, name: string) => {
+  const data = await setValue(context, file, name, context.process.stdin);
+  const copy =
+    data.former === undefined ? "" : `. To read the former value: castle secrets get ${data.former} FILE`;
+  return { kind: "SecretValue", data, text: `Stored ${name} in ${data.store}${copy}` };
 });
 
-export const getValue = createCommand(
-  async (context, { file }: FileFlags & OutputFlags, name: string, destination: string) => {
-    assertValueName(name);
-    const castleContext = { ...context, ...(await readBareSpec(context, file)) };
-    const store = openSecretStore(castleContext);
-    const value = await store.get(`value-${name}`);
-    if (value === undefined) {
-      throw new CastleError("secrets/no-value", {
-        message: `${store.description} has no value ${name}`,
-        hint: "castle secrets list shows each stored value as value-NAME",
-      });
-    }
-    const path = resolve(context.cwd, destination);
-    await writeFile(path, value.reveal(), { flag: "wx", mode: 0o600 }).catch(
-      (cause: NodeJS.ErrnoException) => {
-        const problem = cause.code === "EEXIST" ? "already exists" : `cannot be created (${cause.code})`;
-        throw invalid(`${destination} ${problem}`, "specify a new file in a folder that you can write to");
-      },
-    );
-    return {
-      kind: "SecretValue",
-      data: { castle: castleContext.castle.name, store: store.description, name, file: path },
-      text: `Wrote ${name} to ${destination}. To store your changes: castle secrets set ${name} < ${destination}`,
-    };
-  },
+export const runGet = createCommand(
+  async (context, { file }: FileFlags & OutputFlags, name: string, destination: string) => ({
+    kind: "SecretValue",
+    data: await getValue(context, file, name, destination),
+    text: `Wrote ${name} to ${destination}. To store your changes: castle secrets set ${name} < ${destination}`,
+  }),
 );
-
-function invalid(message: string, hint: string): CastleError {
-  return new CastleError("secrets/invalid-value", { message, hint });
-}
-
-/** The argument is not quoted: it may be NAME=VALUE. */
-function assertValueName(name: string): void {
-  if (isValueName(name)) return;
-  throw invalid(
-    "The name of a value consists of letters, digits, _, - and ., does not begin with -, and is not a number",
-    "pass the value itself on standard input: castle secrets set NAME < FILE",
-  );
-}
-
-async function readInput(stdin: CastleProcess["stdin"], name: string): Promise<Secret> {
-  const hint = `castle secrets set ${name} < FILE`;
-  if (stdin.isTTY === true) throw invalid("The value must come from a file or a pipe", hint);
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of stdin) {
-    const bytes = Buffer.from(chunk);
-    size += bytes.length;
-    if (size > MAX_VALUE_MIB * 2 ** 20)
-      throw invalid(`The value is larger than ${MAX_VALUE_MIB} MiB`, "let Flux apply large manifests");
-    chunks.push(bytes);
-  }
-  const input = decodeValue(Buffer.concat(chunks));
-  if (input === undefined)
-    throw invalid(
-      "The value is not UTF-8 or UTF-16 text",
-      "save it as UTF-8, or encode binary data with base64",
-    );
-  const text = BINARY.test(input) ? input : input.replace(/^([^\r\n]*)(?:\r*\n|\r)$/, "$1");
-  if (text === "") throw invalid("The value is empty", hint);
-  return new Secret(text);
-}
-
-/** Control characters other than tabs and line ends. */
-const BINARY = /[^\P{Cc}\t\r\n]/u;
-
-/** Drops a byte order mark. Unlike `decodeText`, it repairs nothing, because a key must stay exact. */
-function decodeValue(bytes: Uint8Array): string | undefined {
-  const decode = (encoding: string) => {
-    try {
-      return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    } catch {
-      return undefined;
-    }
-  };
-  const encoding = detectEncoding(bytes);
-  const wide = encoding === "utf-8" ? undefined : decode(encoding);
-  // Most binary data is valid UTF-16. Without a mark, only the zero bytes of Latin text show that encoding.
-  const hasMark = bytes[0] !== 0 && bytes[1] !== 0;
-  const isText = wide !== undefined && !BINARY.test(wide) && (hasMark || !/[\u0100-\uFFFF]/.test(wide));
-  return isText ? wide : decode("utf-8");
-}

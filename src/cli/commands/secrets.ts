@@ -17,7 +17,7 @@ const listCommand = buildCommand({
       "Shows names and timestamps, never values. Exit code 3 if a secret is not in the store yet; run castle secrets sync to write it.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
-  loader: async () => (await import("./secrets.run.ts")).listSecrets,
+  loader: async () => (await import("./secrets.run.ts")).showSecrets,
 });
 
 const syncCommand = buildCommand({
@@ -27,7 +27,7 @@ const syncCommand = buildCommand({
       "Writes secrets that were saved on this machine while the store was unreachable, certificates that the cluster has renewed, and its external PersistentVolumes. If the store has lost all of the cluster's secrets, writes everything available on this machine. Never overwrites another cluster's secrets.",
   },
   parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
-  loader: async () => (await import("./secrets.run.ts")).syncSecrets,
+  loader: async () => (await import("./secrets.run.ts")).runSync,
 });
 
 const nameParameter = { brief: "The name in the placeholder", placeholder: "NAME", parse: String };
@@ -42,7 +42,7 @@ const setCommand = buildCommand({
     flags: { ...fileFlag, ...outputFlag },
     aliases,
   },
-  loader: async () => (await import("./secrets-values.run.ts")).setValue,
+  loader: async () => (await import("./secrets-values.run.ts")).runSet,
 });
 
 const getCommand = buildCommand({
@@ -58,7 +58,7 @@ const getCommand = buildCommand({
     flags: { ...fileFlag, ...outputFlag },
     aliases,
   },
-  loader: async () => (await import("./secrets-values.run.ts")).getValue,
+  loader: async () => (await import("./secrets-values.run.ts")).runGet,
 });
 
 const historyFlags = {
@@ -78,7 +78,7 @@ const historyCommand = buildCommand({
       "Reads the history on this computer and in the backup location. Shows which entries each version changed, never values.",
   },
   parameters: { flags: historyFlags, aliases },
-  loader: async () => (await import("./secrets-history.run.ts")).listHistory,
+  loader: async () => (await import("./secrets-history.run.ts")).showHistory,
 });
 
 function parseChoice(text: string): readonly [string, number] {
@@ -120,7 +120,7 @@ const recoverCommand = buildCommand({
     },
     aliases,
   },
-  loader: async () => (await import("./secrets-history.run.ts")).recoverStore,
+  loader: async () => (await import("./secrets-history.run.ts")).runRecover,
 });
 
 const rollbackCommand = buildCommand({
@@ -142,7 +142,7 @@ const rollbackCommand = buildCommand({
     flags: { ...historyFlags, ...yesFlag, ...dryRunFlag },
     aliases: aliasesWithYes,
   },
-  loader: async () => (await import("./secrets-history.run.ts")).rollBackStore,
+  loader: async () => (await import("./secrets-history.run.ts")).runRollback,
 });
 
 export const secretsRoutes = buildRouteMap<string, CommandLine>({

@@ -1,0 +1,92 @@
+import { type ClusterSecret, listCastleSecrets } from "../../clients/kubernetes/castle-secrets.ts";
+import { listOwnRecipients, OWN_KEYS } from "../../clients/secrets/own-keys.ts";
+import { SOPS_KEY, sopsRecipient } from "../../clients/secrets/sops.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
+import { saveExternalVolumes } from "../../cluster/backup/recovery/external-volumes.ts";
+import { withKubernetesApi } from "../../cluster/context/access.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { compareSecrets, fetchSecrets } from "../../cluster/context/current-secrets.ts";
+import { findInfrastructure, requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { queryRunningCluster } from "../../cluster/infrastructure/cluster-access.ts";
+import { saveNewCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
+import { siteIssuer } from "../../manifests/platform/issuers.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { withStoreLock } from "./store-lock.ts";
+
+/** Errors of a cluster that is down or not created yet. */
+const UNREACHABLE_CODES = new Set(["lifecycle/not-raised", "kubernetes/unreachable"]);
+
+/** Lists the entries of the store, and the Secrets that castle created in the cluster. */
+export async function listSecrets(context: CastleContext) {
+  const store = openSecretStore(context);
+  const secrets = await store.list();
+  // An unreachable store only lists the local copy, which may lack the key.
+  const recipient = secrets.some(({ name }) => name === SOPS_KEY) ? await sopsRecipient(store) : undefined;
+  const own = secrets.some(({ name }) => name === OWN_KEYS) ? await listOwnRecipients(store) : [];
+  return { store: store.description, secrets, recipient, own, ...(await readClusterSecrets(context, store)) };
+}
+
+async function readClusterSecrets(
+  context: CastleContext,
+  store: SecretStore,
+): Promise<{ readonly inCluster: readonly ClusterSecret[]; readonly unreachable?: string }> {
+  try {
+    return {
+      inCluster: await withKubernetesApi(context, store, (api) => listCastleSecrets(api, context.signal)),
+    };
+  } catch (error) {
+    // The list of the store is still useful if the kubeconfig cannot be read.
+    if (
+      error instanceof CastleError &&
+      (UNREACHABLE_CODES.has(error.code) || error.code.startsWith("secrets/"))
+    ) {
+      return { inCluster: [], unreachable: error.message };
+    }
+    throw error;
+  }
+}
+
+/** Writes to the store what only this computer or the cluster has. `written` has the names of those entries. */
+export async function syncSecrets(context: CastleContext) {
+  await fetchSecrets(context);
+  return withStoreLock(context, "secrets sync", async () => {
+    const store = openSecretStore(context);
+    await compareSecrets(context, { store });
+    const written = await store.sync();
+    const certificates = await saveClusterCertificates(context, store);
+    const names = [...written, ...certificates.map((host) => `certificate-${host}`)];
+    if (await saveClusterVolumes(context, store)) names.push("external-volumes");
+    return { store: store.description, written: names };
+  });
+}
+
+async function saveClusterVolumes(context: CastleContext, store: SecretStore): Promise<boolean> {
+  const infrastructure = await findInfrastructure(context);
+  if (infrastructure === undefined) return false;
+  const run = { infrastructure, store, signal: context.signal };
+  return (
+    (await queryRunningCluster(run, (api, signal) => saveExternalVolumes({ store, signal }, api))) === true
+  );
+}
+
+/** If the cluster does not respond, the next run saves its certificates. */
+async function saveClusterCertificates(
+  context: CastleContext,
+  store: SecretStore,
+): Promise<readonly string[]> {
+  const { castle, now, report, signal } = context;
+  const { sites = [] } = castle;
+  const issuer = siteIssuer(castle, undefined)?.name;
+  if (issuer === undefined) return [];
+  try {
+    return await withKubernetesApi(context, store, async (api) => {
+      const { roots } = await requireInfrastructure(context);
+      return saveNewCertificates({ api, store, sites, issuer, now: now(), roots, signal });
+    });
+  } catch (error) {
+    if (!(error instanceof CastleError) || !UNREACHABLE_CODES.has(error.code)) throw error;
+    report({ type: "warning", message: `Certificates were not saved: ${error.message}` });
+    return [];
+  }
+}

@@ -1,0 +1,12 @@
+import { withKubernetesApi } from "../../cluster/context/access.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { readCertificates } from "../../cluster/platform/certificates/certificate-state.ts";
+
+/** The certificates of the sites, and the others that the cluster requests. */
+export function listCertificates(context: CastleContext) {
+  const { castle, now, signal } = context;
+  return withKubernetesApi(context, openSecretStore(context), (api) =>
+    readCertificates(api, castle, { now: now(), signal }),
+  );
+}
