@@ -69,6 +69,7 @@ export const releaseParts: readonly ReleasePart[] = [
           "dashboard",
           "diff",
           "doctor",
+          "health",
           "maintenance",
           "publish",
           "rotate",
@@ -99,7 +100,9 @@ export const releaseParts: readonly ReleasePart[] = [
     cluster: "t-nodes",
     folders: [
       ...["change", "context", "infrastructure", "node"].map((name) => `cluster/${name}`),
-      ...["ghosts", "nodes", "status", "up", "upgrade"].map((name) => `features/${name}`),
+      ...["ghosts", "init", "lab", "nodes", "parts", "status", "up", "upgrade"].map(
+        (name) => `features/${name}`,
+      ),
     ],
     sets: [...BARE, "storage"],
     parts: MANIFESTS,

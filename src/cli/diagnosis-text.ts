@@ -1,14 +1,7 @@
-import { type Undiagnosed, diseases } from "../features/doctor/diagnose.ts";
+import type { Findings } from "../features/doctor/diagnose-sources.ts";
+import { diseases } from "../features/doctor/diagnose.ts";
 import type { Diagnosis } from "../manifests/read/finding.ts";
 import { formatCount } from "../support/format.ts";
-
-export interface Findings {
-  /** The number of objects read. */
-  readonly read: number;
-  readonly diagnoses: readonly Diagnosis[];
-  readonly unknown: readonly Undiagnosed[];
-  readonly blindSpots: readonly string[];
-}
 
 const MIN_GROUP_SIZE = 3;
 

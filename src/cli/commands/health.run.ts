@@ -1,24 +1,11 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { CastleContext } from "../../cluster/context/context.ts";
-import { examineCastle, openStatusSources } from "../../features/status/examination.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { findOldVerification } from "../../features/doctor/checks/backup-age.ts";
-import { findLowBackupMemory } from "../../features/doctor/checks/backup-schedule.ts";
-import { runningVersions } from "../../features/doctor/examination.ts";
+import { type CheckResult, type Health, MAINTENANCE_CHECK } from "../../features/doctor/health.ts";
+import { checkHealth, runChecks } from "../../features/health/check-health.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
-import {
-  type CheckResult,
-  type Health,
-  judgeHealth,
-  MAINTENANCE_CHECK,
-} from "../../features/doctor/health.ts";
-import { updateVolumeRecord } from "../../cluster/change/volume-record.ts";
-import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
-import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
 
 /** Milliseconds between two examinations of `--watch`. */
 const WATCH_INTERVAL_MS = 3_000;
@@ -27,16 +14,14 @@ interface HealthFlags extends FileFlags, OutputFlags {
   readonly watch: boolean;
 }
 
-export const checkHealth = createCommand(async (context, { file, output, watch }: HealthFlags) => {
+export const showHealth = createCommand(async (context, { file, output, watch }: HealthFlags) => {
   if (watch) {
     assertNoJsonWithFollow(output);
     return watchHealth(context, file);
   }
   const start = performance.now();
-  const castleContext = await loadCastle(context, file);
-  const { castle, health, claims, warnings } = await runChecks(castleContext);
+  const { castle, health, claims, warnings } = await checkHealth(await loadCastle(context, file));
   const milliseconds = Math.round(performance.now() - start);
-  if (!health.healthy) await warnIfOutdated(castleContext);
   return {
     kind: "CastleHealth",
     data: { castle, milliseconds, ...health, claims, warnings },
@@ -64,32 +49,6 @@ async function watchHealth(context: Context, file: string): Promise<PrintedResul
     await delay(WATCH_INTERVAL_MS, undefined, { signal }).catch(() => undefined);
   }
   return { kind: "Passed" };
-}
-
-interface CheckedCastle {
-  readonly castle: string;
-  readonly health: Health;
-  readonly claims: readonly ClaimState[] | undefined;
-  readonly warnings: readonly ReturnType<typeof describeEndedSupport>[];
-}
-
-async function runChecks(castleContext: CastleContext): Promise<CheckedCastle> {
-  const sources = openStatusSources(castleContext);
-  const [examination] = await Promise.all([
-    examineCastle(castleContext, { thorough: false, sources }),
-    sources.then(({ infrastructure }) => updateVolumeRecord(castleContext, infrastructure)),
-  ]);
-  const { volumes } = examination;
-  return {
-    castle: castleContext.castle.name,
-    health: judgeHealth(examination),
-    claims: volumes !== undefined && "claims" in volumes ? volumes.claims : undefined,
-    warnings: [
-      ...findEndedSupport(runningVersions(examination), examination.at).map(describeEndedSupport),
-      ...findOldVerification(examination),
-      ...findLowBackupMemory(examination),
-    ],
-  };
 }
 
 function describeHealth({ healthy, checks }: Health): string {

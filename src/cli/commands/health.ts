@@ -15,5 +15,5 @@ export const healthCommand = buildCommand({
     },
     aliases,
   },
-  loader: async () => (await import("./health.run.ts")).checkHealth,
+  loader: async () => (await import("./health.run.ts")).showHealth,
 });

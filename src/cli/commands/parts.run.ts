@@ -1,99 +1,39 @@
-import { stat } from "node:fs/promises";
-import { resolve } from "node:path";
-import { resolvePaths } from "../../cluster/context/context.ts";
+import type { PartsFlags } from "../../cluster/context/parts.ts";
 import {
-  goCacheOptions,
-  openParts,
-  type PartsFlags,
-  planRequiredParts,
-  readPartsSource,
-  type SelectedParts,
-  selectParts,
-} from "../../cluster/context/parts.ts";
-import { findTerraform } from "../../cluster/context/programs.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
-import { runStep } from "../../support/journal/step.ts";
-import { exportParts, importParts } from "../../parts/archive.ts";
-import { applyPlan } from "../../parts/builder.ts";
-import type { PartSet } from "../../parts/part.ts";
-import { findLeftovers, findObjectsInUse, removeLeftovers } from "../../parts/prune.ts";
-import { planParts } from "../../parts/plan.ts";
-import { buildTools } from "../../parts/tool-requirements.ts";
-import { withStoreLock } from "../../parts/store-lock.ts";
-import type { PartsStore, PartStatus } from "../../parts/store.ts";
+  type BuildOptions,
+  buildParts,
+  exportArchive,
+  importArchive,
+  listParts,
+  type PartsListing,
+  pruneParts,
+  pullParts,
+  verifyParts,
+} from "../../features/parts/parts.ts";
 import { formatBytes } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { offerTools } from "../../cluster/context/prerequisites.ts";
 import { formatTable } from "../table.ts";
 
 type ListFlags = PartsFlags & OutputFlags;
 
-export const listParts = createCommand(async (context, flags: ListFlags) => {
-  const selected = await selectParts(context, flags);
-  return formatParts(selected, await selected.store.status());
+export const runList = createCommand(async (context, flags: ListFlags) =>
+  formatParts(await listParts(context, flags)),
+);
+
+export const runVerify = createCommand(async (context, flags: ListFlags) => {
+  const result = formatParts(await verifyParts(context, flags));
+  return { ...result, exit: result.data.parts.some(isMissingOrBroken) ? 3 : 0 };
 });
 
-export const verifyParts = createCommand(async (context, flags: ListFlags) => {
-  const selected = await selectParts(context, flags);
-  const { store } = selected;
-  const step = { id: "verify", title: "Part checksums verified" };
-  const { parts } = await runStep(context.report, step, async () => {
-    const parts = await store.status({ full: true });
-    return {
-      parts,
-      detail: `${parts.filter(({ state }) => state === "whole").length} intact`,
-      incomplete: parts.some(({ state }) => state === "broken"),
-    };
-  });
-  const wanted = new Set(selected.names);
-  const faulty = parts.some(
-    ({ state, part }) => state === "broken" || (state === "missing" && wanted.has(part.name)),
-  );
-  return { ...formatParts(selected, parts), exit: faulty ? 3 : 0 };
-});
+export const runBuild = createCommand(
+  async (context, flags: BuildOptions & OutputFlags, ...named: readonly string[]) =>
+    formatParts(await buildParts(context, flags, named)),
+);
 
-interface BuildFlags extends PartsFlags, OutputFlags {
-  readonly installTools: boolean;
-  readonly keepCaches: boolean;
-}
-
-export const buildParts = createCommand(async (context, flags: BuildFlags, ...named: readonly string[]) => {
-  const { report, signal, env } = context;
-  const { keepCaches } = flags;
-  const selected = await selectParts(context, flags);
-  const { store } = selected;
-  const forceBuild = readPartsSource(context) === "build";
-  // `castle diff` and the doctor need Helm without a cluster, and never compile it.
-  const plan = await planParts(store, named.length === 0 ? [...selected.names, "helm"] : named, {
-    forceBuild,
-  });
-  await offerTools(context, await buildTools(plan.builds, store.modules), flags.installTools);
-  await applyPlan(store, plan, { report, signal, env, keepCaches, ...goCacheOptions(context) });
-  return formatParts(selected, await store.status());
-});
-
-/** What `npm start` needs. */
-const EXAMPLE_LAB_SETS: readonly PartSet[] = ["machines", "platform", "castle-metrics"];
-
-export const pullOfficial = createCommand(async (context, flags: ListFlags) => {
-  const { report, signal, env } = context;
-  const { store, names, runsTerraform } = await selectParts(context, flags, EXAMPLE_LAB_SETS);
-  const lacksTerraform = runsTerraform && (await findTerraform(context).catch(ignoreFailure)) === undefined;
-  const plan = await planRequiredParts(
-    context,
-    store,
-    lacksTerraform ? [...names, "tofu"] : names,
-    "download",
-  );
-  // The sites' base image is assembled from downloaded packages, without a compiler.
-  const builds = plan.builds.filter(({ source }) => source.kind === "nginx-base");
-  await offerTools(context, await buildTools(builds, store.modules), false);
-  await applyPlan(store, { ...plan, builds }, { report, signal, env });
-  const [error] = plan.unavailable.values();
-  if (error !== undefined) throw error;
-  const parts = [...plan.downloads, ...builds].map(({ name }) => name);
+export const runPull = createCommand(async (context, flags: ListFlags) => {
+  const parts = await pullParts(context, flags);
   const text =
     parts.length === 0
       ? "All downloadable parts are already present"
@@ -101,74 +41,38 @@ export const pullOfficial = createCommand(async (context, flags: ListFlags) => {
   return { kind: "PartsPulled", data: { parts }, text };
 });
 
-export const exportToFile = createCommand(async (context, flags: ListFlags, archive: string) => {
-  const { cwd, report, signal } = context;
-  const { store, names: needed, runsTerraform } = await selectParts(context, flags);
-  const names = runsTerraform && (await store.origin("tofu")) !== undefined ? [...needed, "tofu"] : needed;
-  const file = resolve(cwd, archive);
-  const step = { id: "export", title: `Parts packed into ${archive}` };
-  const { bytes } = await runStep(report, step, async () => {
-    await exportParts(store, file, { names, signal });
-    const { size } = await stat(file);
-    return { bytes: size, detail: formatBytes(size) };
-  });
+export const runExport = createCommand(async (context, flags: ListFlags, archive: string) => {
+  const data = await exportArchive(context, flags, archive);
   return {
     kind: "PartsExported",
-    data: { file, bytes, parts: names },
-    text: `Wrote ${archive}, ${formatBytes(bytes)}. On the other machine: castle parts import ${archive}`,
+    data,
+    text: `Wrote ${archive}, ${formatBytes(data.bytes)}. On the other machine: castle parts import ${archive}`,
   };
 });
 
-export const importFromFile = createCommand(async (context, _flags: OutputFlags, archive: string) => {
-  const { cwd, report, signal } = context;
-  const file = resolve(cwd, archive);
-  const step = { id: "import", title: `Parts imported from ${archive}` };
-  const { parts } = await runStep(report, step, async () => {
-    const parts = await importParts(openParts(context), file, { signal });
-    return { parts, detail: `${parts.length} parts` };
-  });
-  return { kind: "PartsImported", data: { file, parts }, text: `${parts.length} parts are in the store` };
+export const runImport = createCommand(async (context, _flags: OutputFlags, archive: string) => {
+  const data = await importArchive(context, archive);
+  return { kind: "PartsImported", data, text: `${data.parts.length} parts are in the store` };
 });
 
-/** Removes the parts of other versions of castle from the store. */
-export const pruneParts = createCommand(
+export const runPrune = createCommand(
   async (context, { yes, dryRun }: OutputFlags & YesFlags & { readonly dryRun: boolean }) => {
-    const store = openParts(context);
-    const { labs } = resolvePaths(context);
-    const find = async () => findLeftovers(store, await findObjectsInUse(labs));
-    const { objects, bytes } = await find();
-    if (objects.length === 0) return formatPruned(store, { objects: 0, bytes: 0 });
-    const count = `${objects.length} objects from other versions of castle (${formatBytes(bytes)})`;
-    const what = `remove ${count} from ${store.objects.root}`;
-    if (dryRun) {
-      const { kind, data } = formatPruned(store, { objects: objects.length, bytes });
-      return { kind, data: { ...data, dryRun }, text: `This would ${what}` };
-    }
-    await confirm(context, yes, what);
-    return withStoreLock(store.objects.root, async () => {
-      // Search again: another process may have used some of them before it released the lock.
-      const leftovers = await find();
-      await removeLeftovers(store, leftovers);
-      return formatPruned(store, { objects: leftovers.objects.length, bytes: leftovers.bytes });
-    });
+    const { what, ...data } = await pruneParts(context, dryRun, (change) => confirm(context, yes, change));
+    if (what !== undefined)
+      return { kind: "PartsPruned", data: { ...data, dryRun: true }, text: `This would ${what}` };
+    const text =
+      data.objects === 0
+        ? `${data.store} has no parts from other versions`
+        : `Removed ${data.objects} objects from ${data.store}, ${formatBytes(data.bytes)}`;
+    return { kind: "PartsPruned", data, text };
   },
 );
 
-function formatPruned(
-  { objects: { root } }: PartsStore,
-  removed: { readonly objects: number; readonly bytes: number },
-): ResultOf<"PartsPruned"> {
-  const text =
-    removed.objects === 0
-      ? `${root} has no parts from other versions`
-      : `Removed ${removed.objects} objects from ${root}, ${formatBytes(removed.bytes)}`;
-  return { kind: "PartsPruned", data: { store: root, ...removed }, text };
+function isMissingOrBroken({ state, wanted }: { readonly state: string; readonly wanted: boolean }): boolean {
+  return state === "broken" || (state === "missing" && wanted);
 }
 
-function formatParts(
-  { store, sets, names }: SelectedParts,
-  statuses: readonly PartStatus[],
-): ResultOf<"Parts"> {
+function formatParts({ store, sets, names, statuses }: PartsListing): ResultOf<"Parts"> {
   const needed = new Set(names);
   const parts = statuses.map(({ part: { name, version, set, purpose }, state, origin }) => ({
     name,
@@ -188,7 +92,7 @@ function formatParts(
     origin ?? "-",
     purpose,
   ]);
-  const missing = parts.filter(({ state, wanted }) => state === "broken" || (state === "missing" && wanted));
+  const missing = parts.filter(isMissingOrBroken);
   const counted = missing.length === 1 ? "1 part is" : `${missing.length} parts are`;
   const verdict =
     missing.length === 0

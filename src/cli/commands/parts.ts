@@ -27,7 +27,7 @@ const listCommand = buildCommand({
       "Only compares sizes and times of the stored files; castle parts verify reads every byte.",
   },
   parameters: { flags: partsFlags, aliases },
-  loader: async () => (await import("./parts.run.ts")).listParts,
+  loader: async () => (await import("./parts.run.ts")).runList,
 });
 
 const verifyCommand = buildCommand({
@@ -36,7 +36,7 @@ const verifyCommand = buildCommand({
     fullDescription: "Exit code 3 if a needed part is missing or any part is damaged.",
   },
   parameters: { flags: partsFlags, aliases },
-  loader: async () => (await import("./parts.run.ts")).verifyParts,
+  loader: async () => (await import("./parts.run.ts")).runVerify,
 });
 
 const buildPartsCommand = buildCommand({
@@ -57,7 +57,7 @@ const buildPartsCommand = buildCommand({
       parameter: { parse: String, brief: "Build only these parts", placeholder: "PART" },
     },
   },
-  loader: async () => (await import("./parts.run.ts")).buildParts,
+  loader: async () => (await import("./parts.run.ts")).runBuild,
 });
 
 const pullCommand = buildCommand({
@@ -67,7 +67,7 @@ const pullCommand = buildCommand({
       "Downloads and verifies the missing parts that are published upstream, as castle up does, and OpenTofu if this machine has no Terraform. Without a castle.yaml, it selects those of a lab with the platform and metrics-server. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are built by castle up or castle parts build.",
   },
   parameters: { flags: partsFlags, aliases },
-  loader: async () => (await import("./parts.run.ts")).pullOfficial,
+  loader: async () => (await import("./parts.run.ts")).runPull,
 });
 
 const exportCommand = buildCommand({
@@ -77,7 +77,7 @@ const exportCommand = buildCommand({
       "The file's extension sets the compression. The file works for the same castle version and processor architecture.",
   },
   parameters: { flags: partsFlags, aliases, positional: archiveParameter },
-  loader: async () => (await import("./parts.run.ts")).exportToFile,
+  loader: async () => (await import("./parts.run.ts")).runExport,
 });
 
 const importCommand = buildCommand({
@@ -86,7 +86,7 @@ const importCommand = buildCommand({
     fullDescription: "Checks the hash of every part first.",
   },
   parameters: { flags: outputFlag, aliases: { o: "output" }, positional: archiveParameter },
-  loader: async () => (await import("./parts.run.ts")).importFromFile,
+  loader: async () => (await import("./parts.run.ts")).runImport,
 });
 
 const pruneCommand = buildCommand({
@@ -96,7 +96,7 @@ const pruneCommand = buildCommand({
       "Removes stored parts that this version of castle does not list, which are mostly those of earlier versions. Parts in use by labs on this machine are kept. Another castle version that shares the store has to build its parts again.",
   },
   parameters: { flags: { ...outputFlag, ...yesFlag, ...dryRunFlag }, aliases: { o: "output", y: "yes" } },
-  loader: async () => (await import("./parts.run.ts")).pruneParts,
+  loader: async () => (await import("./parts.run.ts")).runPrune,
 });
 
 export const partsRoutes = buildRouteMap<string, CommandLine>({

@@ -1,18 +1,12 @@
 import { loadCastle, readSiteFile } from "../../cluster/context/spec-file.ts";
-import {
-  validateBackupLocation,
-  validateConfigsIfPossible,
-  assertVersionsUsable,
-} from "../../cluster/context/validate-configs.ts";
+import { validateCastle } from "../../features/init/validate.ts";
+import { apiAddress } from "../../spec/control-planes.ts";
 import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
-import { assertValuesSet } from "../../spec/locked-files.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { describeUntested, getVersions } from "../../spec/untested.ts";
 import { describeValues } from "../../spec/values.ts";
-import { warnings } from "../../spec/warnings.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-import { apiAddress } from "../../spec/control-planes.ts";
-import { describeUntested, getVersions } from "../../spec/untested.ts";
 
 export const validate = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const publication = await readSiteFile(context, file);
@@ -29,13 +23,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   }
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
-  assertVersionsUsable(castleContext);
-  assertValuesSet(castle);
-  const specWarnings = [
-    ...warnings(castle),
-    ...validateBackupLocation(castleContext),
-    ...(await validateConfigsIfPossible(castleContext)),
-  ];
+  const specWarnings = await validateCastle(castleContext);
   const nodes = castle.nodes.map(({ name, role, pool, address, host, vmid, mac, nics }) => ({
     name,
     role,
@@ -45,7 +33,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     vmid,
     macs: [mac, ...nics.map((card) => card.mac)],
   }));
-  // The text has had this warning since the file was read.
+  // Only for JSON: in text output, `loadCastle` has already printed this warning.
   const untested = describeUntested(getVersions(castle));
   const all =
     untested === undefined ? specWarnings : [{ id: "untested-version", ...untested }, ...specWarnings];

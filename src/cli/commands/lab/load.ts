@@ -26,5 +26,5 @@ export const labLoadCommand = buildCommand({
     },
     aliases,
   },
-  loader: async () => (await import("./load.run.ts")).loadArchive,
+  loader: async () => (await import("./load.run.ts")).runLoad,
 });

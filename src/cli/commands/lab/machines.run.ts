@@ -2,66 +2,31 @@ import { open, stat } from "node:fs/promises";
 import { constants } from "node:os";
 import { stripVTControlCharacters } from "node:util";
 import { execa } from "execa";
-import { assertRoot } from "../../../cluster/context/lab.ts";
-import { readSpecFile } from "../../../cluster/context/spec-file.ts";
+import { type PowerAction, prepareExec, readConsole, setPower } from "../../../features/lab/machines.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { runStep } from "../../../support/journal/step.ts";
-import { findLab } from "../../../lab/daemon/launch.ts";
-import { readSettings } from "../../../lab/daemon/settings.ts";
-import type { LabFolders } from "../../../lab/folders.ts";
-import { prepareExecCgroup } from "../../../lab/machine/cgroup.ts";
-import { consoleSinceBoot } from "../../../lab/machine/console.ts";
-import { machineNames, runcRoot } from "../../../lab/machine/names.ts";
-import { resolveNodeName } from "../../../spec/node-names.ts";
 import { poll } from "../../../support/poll.ts";
 import type { Context } from "../../context.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../../output.ts";
-import { findMachine, requireRunningLab, resolveLabFolders } from "./labs.run.ts";
 
 interface LogFlags extends FileFlags, OutputFlags {
   readonly follow: boolean;
 }
 
 interface ExecFlags extends FileFlags {
-  /** Run a program of this host in the machine's network. */
   readonly network: boolean;
 }
 
-/** Prints the console output since the last power-on, also of a machine that is off. */
 export const printConsole = createCommand(
   async (context, { file, output, follow }: LogFlags, node: string) => {
     if (follow) assertNoJsonWithFollow(output);
-    assertRoot(context);
-    const folders = await resolveLabFolders(context, file);
-    const vmid = await findVmId(context, folders, { file, node });
-    const { console } = machineNames({ lab: folders.lab, state: folders.state }, vmid);
-    // Firmware and boot loaders clear the screen.
-    const text = stripVTControlCharacters(await consoleSinceBoot(console)).replaceAll("\r", "");
-    if (!follow) {
-      return { kind: "LabLog", data: { lab: folders.lab, machine: node, text }, text };
-    }
+    const { lab, path, text } = await readConsole(context, file, node);
+    if (!follow) return { kind: "LabLog", data: { lab, machine: node, text }, text };
     context.process.stdout.write(text);
-    await followFile(context, console);
+    await followFile(context, path);
     return { kind: "Passed" };
   },
 );
-
-async function findVmId(
-  context: Context,
-  folders: LabFolders,
-  { file, node }: { readonly file: string; readonly node: string },
-): Promise<number> {
-  const running = await findLab(folders);
-  if (running !== undefined) return (await findMachine(folders.lab, running.control, node)).vmid;
-  const { castle } = await readSpecFile(context, file);
-  const wanted = resolveNodeName(castle, node);
-  const known = castle.nodes.find(({ name, vmid }) => name === wanted || String(vmid) === node);
-  if (known !== undefined) return known.vmid;
-  throw new CastleError("lab/unknown-machine", {
-    message: `${file} has no node ${node}; it has ${castle.nodes.map(({ name }) => name).join(", ")}`,
-  });
-}
 
 /** Prints new content of a file until castle is interrupted. A truncated file is read again from its start. */
 async function followFile({ signal, process }: Context, path: string): Promise<void> {
@@ -91,42 +56,10 @@ async function followFile({ signal, process }: Context, path: string): Promise<v
 
 /** Runs a program in a machine with this terminal, and exits with its exit code. */
 export const execInMachine = createCommand(async (context, flags: ExecFlags, ...words: readonly string[]) => {
-  const { file, network } = flags;
-  const [node = "", ...programWords] = words;
-  assertRoot(context);
-  if (programWords.length === 0) {
-    throw new CastleError("command/usage", {
-      message: "castle lab exec needs a command",
-      hint: `castle lab exec ${node} -- ls /`,
-    });
-  }
-  const folders = await resolveLabFolders(context, file);
-  const { control } = await requireRunningLab(folders);
-  const machine = await findMachine(folders.lab, control, node);
-  if (machine.accelerator !== undefined) {
-    throw new CastleError("lab/refused", {
-      message: `${machine.name} is a virtual machine, and Talos has no shell`,
-      hint: `castle talosctl -- -n ${machine.addresses[0]} debug IMAGE runs a container on it`,
-    });
-  }
-  if (machine.state !== "running") {
-    throw new CastleError("machine/not-running", {
-      message: `${machine.name} is off`,
-      hint: `castle lab power on ${machine.name}`,
-    });
-  }
-  const { container, namespace, cgroup } = machineNames(
-    { lab: folders.lab, state: folders.state },
-    machine.vmid,
-  );
-  const [program = "", ...args] = network
-    ? ["nsenter", `--net=/run/netns/${namespace}`, "--", ...programWords]
-    : [
-        ...(await buildRuncExec(context, folders)),
-        ...(await prepareExecCgroup(cgroup)),
-        container,
-        ...programWords,
-      ];
+  const [node = "", ...command] = words;
+  const { stdin, stdout } = context.process;
+  const hasTerminal = stdin.isTTY === true && stdout.isTTY === true;
+  const [program = "", ...args] = await prepareExec(context, { ...flags, node, command, hasTerminal });
   const { exitCode, signal, code } = await execa(program, args, {
     stdio: "inherit",
     reject: false,
@@ -137,32 +70,15 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
   return { kind: "Passed" };
 });
 
-async function buildRuncExec({ process }: Context, folders: LabFolders): Promise<readonly string[]> {
-  const settings = await readSettings(folders);
-  if (settings === undefined) throw new Error(`lab ${folders.lab} runs without settings`);
-  const terminal = process.stdin.isTTY === true && process.stdout.isTTY === true ? ["--tty"] : [];
-  return [settings.parts.runc, "--root", runcRoot(folders.lab), "exec", ...terminal];
-}
-
 const POWER_RESULTS = { on: "is on", off: "has shut down", cut: "lost power" } as const;
 
 export const powerOn = switchPower("on");
 export const powerOff = switchPower("off");
 export const cutPower = switchPower("cut");
 
-function switchPower(action: "on" | "off" | "cut") {
+function switchPower(action: PowerAction) {
   return createCommand(async (context, { file }: FileFlags & OutputFlags, node: string) => {
-    const folders = await resolveLabFolders(context, file);
-    const { control } = await requireRunningLab(folders);
-    const machine = await findMachine(folders.lab, control, node);
-    await runStep(context.report, { id: "power", title: `${machine.name}: power ${action}` }, async () => {
-      await control.call("power", { vmid: machine.vmid, action });
-      return undefined;
-    });
-    return {
-      kind: "LabPower",
-      data: { lab: folders.lab, machine: machine.name, action },
-      text: `${machine.name} ${POWER_RESULTS[action]}`,
-    };
+    const data = await setPower(context, file, node, action);
+    return { kind: "LabPower", data, text: `${data.machine} ${POWER_RESULTS[action]}` };
   });
 }

@@ -15,5 +15,5 @@ export const labManifestsCommand = buildCommand({
     flags: { ...fileFlag, ...outputFlag },
     aliases,
   },
-  loader: async () => (await import("./manifests.run.ts")).cloneManifests,
+  loader: async () => (await import("./manifests.run.ts")).runClone,
 });

@@ -24,5 +24,5 @@ export const labSourceCommand = buildCommand({
     },
     aliases,
   },
-  loader: async () => (await import("./source.run.ts")).createSource,
+  loader: async () => (await import("./source.run.ts")).runSource,
 });

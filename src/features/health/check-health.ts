@@ -1,0 +1,43 @@
+import { updateVolumeRecord } from "../../cluster/change/volume-record.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
+import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
+import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
+import { findOldVerification } from "../doctor/checks/backup-age.ts";
+import { findLowBackupMemory } from "../doctor/checks/backup-schedule.ts";
+import { runningVersions } from "../doctor/examination.ts";
+import { type Health, judgeHealth } from "../doctor/health.ts";
+import { examineCastle, openStatusSources } from "../status/examination.ts";
+
+interface CheckedCastle {
+  readonly castle: string;
+  readonly health: Health;
+  readonly claims: readonly ClaimState[] | undefined;
+  readonly warnings: readonly ReturnType<typeof describeEndedSupport>[];
+}
+
+/** Runs the health checks. If one fails, it also warns if the secret store is outdated. */
+export async function checkHealth(context: CastleContext): Promise<CheckedCastle> {
+  const checked = await runChecks(context);
+  if (!checked.health.healthy) await warnIfOutdated(context);
+  return checked;
+}
+
+export async function runChecks(context: CastleContext): Promise<CheckedCastle> {
+  const sources = openStatusSources(context);
+  const [examination] = await Promise.all([
+    examineCastle(context, { thorough: false, sources }),
+    sources.then(({ infrastructure }) => updateVolumeRecord(context, infrastructure)),
+  ]);
+  const { volumes } = examination;
+  return {
+    castle: context.castle.name,
+    health: judgeHealth(examination),
+    claims: volumes !== undefined && "claims" in volumes ? volumes.claims : undefined,
+    warnings: [
+      ...findEndedSupport(runningVersions(examination), examination.at).map(describeEndedSupport),
+      ...findOldVerification(examination),
+      ...findLowBackupMemory(examination),
+    ],
+  };
+}

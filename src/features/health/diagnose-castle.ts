@@ -1,0 +1,38 @@
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
+import { findOldVerification } from "../doctor/checks/backup-age.ts";
+import { diagnoseInput, type Findings } from "../doctor/diagnose-sources.ts";
+import { putNetworkFirst } from "../doctor/diseases/pod-network.ts";
+import { createDoctorInput } from "../doctor/doctor-input.ts";
+import { judgeHealth } from "../doctor/health.ts";
+import { findUnexplained } from "../doctor/unexplained.ts";
+import { diagnoseGhosts } from "../ghosts/ghosts.ts";
+import { scanForGhosts } from "../ghosts/scan.ts";
+import { examineCastle, openStatusSources } from "../status/examination.ts";
+
+/** Runs the doctor's rules on the cluster of castle.yaml, and adds its ghosts and its failed health checks. */
+export async function diagnoseCastle(context: CastleContext): Promise<Findings> {
+  const sources = openStatusSources(context);
+  const [examination, { ghosts }] = await Promise.all([
+    examineCastle(context, { thorough: true, sources }),
+    sources.then(scanForGhosts),
+  ]);
+  const { checks, healthy } = judgeHealth(examination);
+  if (!healthy) await warnIfOutdated(context);
+  const { objects } = examination;
+  const findings = diagnoseInput(createDoctorInput(objects, examination));
+  const diagnoses = [...diagnoseGhosts(ghosts), ...findings.diagnoses];
+  const unanswered = checks.flatMap(({ id, unknown }) =>
+    unknown === undefined ? [] : [{ disease: id, reason: unknown }],
+  );
+  return {
+    ...findings,
+    diagnoses: putNetworkFirst([...findUnexplained(checks, diagnoses), ...diagnoses]),
+    unknown: [...unanswered, ...findings.unknown],
+    blindSpots: [
+      ...findings.blindSpots,
+      ...checks.flatMap(({ note }) => note ?? []),
+      ...findOldVerification(examination).map(({ message, hint }) => `${message}: ${hint}`),
+    ],
+  };
+}

@@ -1,0 +1,47 @@
+import { ImageStore } from "../../clients/registry/image-store.ts";
+import type { HostContext } from "../../cluster/context/context.ts";
+import { hasOnlyKeptData, labExists, listMachinesOnDisk } from "../../cluster/context/lab.ts";
+import { findLab } from "../../lab/daemon/launch.ts";
+import { readSettings } from "../../lab/daemon/settings.ts";
+import type { LabFolders } from "../../lab/folders.ts";
+import { resolveLabFolders } from "./find-lab.ts";
+
+export interface StoppedLab {
+  readonly lab: string;
+  readonly up: false;
+  /** The folder with its state. */
+  readonly folder: string;
+  /** The number of machines whose disks are kept. */
+  readonly keptMachines: number;
+  /** What remains on this host: only kept data such as its data disks, other files or processes, or nothing. */
+  readonly remains: "data" | "files" | "nothing";
+}
+
+export async function readLabStatus(context: HostContext, file: string, name: string | undefined) {
+  const folders = await resolveLabFolders(context, file, name);
+  const running = await findLab(folders);
+  if (running === undefined) return readStoppedLab(context, folders);
+  const { machines, memory, forwards, pid } = await running.control.call("status", {});
+  const { api, network, hosts } = running.descriptor;
+  const settings = (await readSettings(folders))?.uplink;
+  const uplink = settings && { ...settings, cacheBytes: await new ImageStore(settings.cache).measure() };
+  return {
+    lab: folders.lab,
+    up: true as const,
+    pid,
+    endpoint: api.endpoint,
+    network,
+    hosts,
+    machines,
+    memory,
+    forwards,
+    uplink,
+  };
+}
+
+async function readStoppedLab(context: HostContext, folders: LabFolders): Promise<StoppedLab> {
+  const { lab, state } = folders;
+  const [machines, exists] = await Promise.all([listMachinesOnDisk(folders), labExists(context, lab)]);
+  const left = (await hasOnlyKeptData(context, lab)) ? "data" : "files";
+  return { lab, up: false, folder: state, keptMachines: machines.length, remains: exists ? left : "nothing" };
+}
