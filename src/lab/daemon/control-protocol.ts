@@ -17,8 +17,7 @@ export const machineShape = z.object({
   host: z.string(),
   state: z.enum(["running", "stopped"]),
   addresses: z.array(z.string()),
-  /** Only for a virtual machine: whether KVM runs it, or QEMU's emulator. */
-  accelerator: z.enum(["kvm", "tcg"]).optional(),
+  accelerator: z.enum(["kvm", "tcg"]).optional().describe("Only for a virtual machine; tcg is emulation"),
 });
 export type LabMachine = z.infer<typeof machineShape>;
 

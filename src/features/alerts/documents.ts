@@ -1,5 +1,4 @@
 import { z } from "zod";
-import { TEST_STATES } from "../../features/alerts/result.ts";
 
 const strings = z.record(z.string(), z.string());
 const rule = z.object({
@@ -20,7 +19,7 @@ export const alertDocuments = {
         z.object({
           name: z.string().describe("A receiver, heartbeat, ping, or a part of the monitoring"),
           state: z
-            .enum(TEST_STATES)
+            .enum(["accepted", "ready", "failed", "unknown", "planned"])
             .describe(
               "accepted: it took a message; ready: it passed a check that sends nothing; planned: in a dry run",
             ),
@@ -33,4 +32,4 @@ export const alertDocuments = {
   AlertRules: z
     .object({ castle: z.string(), groups: z.array(z.object({ name: z.string(), rules: z.array(rule) })) })
     .describe("castle alerts rules"),
-} as const;
+};

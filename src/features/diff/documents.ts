@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { claimState } from "./volumes.ts";
+import { claimState } from "../../cluster/volumes/documents.ts";
 
 const object = z.string().describe("KIND NAMESPACE/NAME, or KIND NAME");
 const subject = z.object({
@@ -90,5 +90,5 @@ export const diffDocuments = {
         ])
         .optional(),
     })
-    .meta({ description: "castle diff" }),
-} as const;
+    .describe("castle diff"),
+};

@@ -1,38 +1,34 @@
 import { z } from "zod";
+import { milliseconds, path } from "../../support/documents.ts";
 
-const milliseconds = z.int().min(0).meta({ description: "Milliseconds" });
-const path = z.string().meta({ description: "Absolute path of a file" });
-const digest = z.string().meta({ description: "sha256:…" });
+const digest = z.string().describe("sha256:…");
 const pushedBlobs = z.object({ blobs: z.int(), bytes: z.int() });
 
-/** JSON documents for a site's releases. */
 export const publishDocuments = {
   Released: z
     .object({
       site: z.string(),
       action: z.enum(["publish", "rollback", "resume"]),
-      outcome: z
-        .enum(["live", "committed"])
-        .meta({ description: "committed: there was no cluster to check" }),
-      at: z.string().meta({ description: "ISO 8601, UTC" }),
+      outcome: z.enum(["live", "committed"]).describe("committed: there was no cluster to check"),
+      at: z.string().describe("ISO 8601, UTC"),
       image: z.string(),
-      commit: z.string().meta({ description: "The commit in the site's repository" }),
+      commit: z.string().describe("The commit in the site's repository"),
       tag: z.string(),
       digest,
       registry: z
         .object({
-          written: z.boolean().meta({ description: "False if the registry already had the release" }),
+          written: z.boolean().describe("False if the registry already had the release"),
           uploaded: pushedBlobs,
           mounted: z.int(),
           present: z.int(),
         })
         .optional()
-        .meta({ description: "Absent if nothing was built" }),
+        .describe("Absent if nothing was built"),
       manifests: z.object({
         commit: z.string(),
         file: z.string(),
-        previous: z.string().optional().meta({ description: "The previous release: TAG@DIGEST" }),
-        pushed: z.boolean().meta({ description: "False if the manifests already referenced the release" }),
+        previous: z.string().optional().describe("The previous release: TAG@DIGEST"),
+        pushed: z.boolean().describe("False if the manifests already referenced the release"),
       }),
       pods: z.array(
         z.object({
@@ -40,14 +36,11 @@ export const publishDocuments = {
           pod: z.string(),
           node: z.string().optional(),
           imageId: z.string(),
-          files: z.int().meta({ description: "Files whose bytes were compared" }),
+          files: z.int().describe("Files whose bytes were compared"),
         }),
       ),
       public: z.object({ url: z.string(), files: z.int() }).optional(),
-      url: z
-        .string()
-        .optional()
-        .meta({ description: "The address for a browser on the machine that runs castle" }),
+      url: z.string().optional().describe("The address for a browser on the machine that runs castle"),
       warnings: z.array(z.string()),
       milliseconds,
       phases: z.array(
@@ -60,34 +53,34 @@ export const publishDocuments = {
         }),
       ),
     })
-    .meta({ description: "castle publish and castle rollback" }),
+    .describe("castle publish and castle rollback"),
   PublishPlan: z
     .object({
       site: z.string(),
       commit: z.string(),
       tag: z.string(),
       digest,
-      live: z.string().optional().meta({ description: "Tag of the live release" }),
+      live: z.string().optional().describe("Tag of the live release"),
       same: z.boolean(),
       added: z.array(z.string()),
       changed: z.array(z.string()),
       gone: z.array(z.string()),
-      unlisted: z.boolean().meta({ description: "The live image does not list its files" }),
+      unlisted: z.boolean().describe("The live image does not list its files"),
       pages: z.int(),
       bytes: z.int(),
       push: pushedBlobs,
       warnings: z.array(z.string()),
     })
-    .meta({ description: "castle publish --dry-run" }),
+    .describe("castle publish --dry-run"),
   SiteLocked: z
     .object({ site: z.string(), file: path, base: z.string(), changed: z.boolean() })
-    .meta({ description: "castle publish --lock" }),
+    .describe("castle publish --lock"),
   DockerfileWritten: z
     .object({
       site: z.string(),
       files: z.array(z.object({ path, changed: z.boolean() })),
     })
-    .meta({ description: "castle publish --dockerfile" }),
+    .describe("castle publish --dockerfile"),
   SiteReleases: z
     .object({
       site: z.string(),
@@ -100,11 +93,11 @@ export const publishDocuments = {
           at: z
             .string()
             .optional()
-            .meta({ description: "When the manifests first referenced it; absent if they never did" }),
+            .describe("When the manifests first referenced it; absent if they never did"),
           live: z.boolean(),
           registry: z.enum(["there", "gone", "changed"]),
         }),
       ),
     })
-    .meta({ description: "castle releases, newest first" }),
-} as const;
+    .describe("castle releases, newest first"),
+};

@@ -1,45 +1,46 @@
 import { z } from "zod";
 import { appShape } from "../../cluster/platform/apps/app.ts";
-import { finding } from "./doctor.ts";
-import { siteStatus } from "./platform.ts";
-import { claimState } from "./volumes.ts";
+import { siteStatus } from "../../cluster/platform/documents.ts";
+import { claimState } from "../../cluster/volumes/documents.ts";
+import { finding } from "../../manifests/read/documents.ts";
+import { pool, role, warnings } from "../../support/documents.ts";
 
 const schedule = z.object({ cron: z.string(), problem: z.string().optional() }).optional();
-const time = z.string().meta({ description: "ISO 8601" });
+const time = z.string().describe("ISO 8601");
 
 const step = z.object({
   id: z.string(),
   title: z.string(),
   state: z.enum(["running", "done", "failed", "skipped"]),
   started: time,
-  milliseconds: z.number().optional().meta({ description: "Milliseconds" }),
-  message: z.string().optional().meta({ description: "What the step is waiting for, or its result" }),
+  milliseconds: z.number().optional().describe("Milliseconds"),
+  message: z.string().optional().describe("What the step is waiting for, or its result"),
   done: z.number().optional(),
   total: z.number().optional(),
-  node: z.string().optional().meta({ description: "The node that it works on" }),
+  node: z.string().optional().describe("The node that it works on"),
 });
 
 const castle = z.object({
   castle: z.string(),
   verdict: z.object({
     state: z.enum(["healthy", "warning", "critical", "unknown", "working"]),
-    text: z.string().meta({ description: "One sentence with the cause" }),
+    text: z.string().describe("One sentence with the cause"),
     since: time.optional(),
     consequence: z.string().optional(),
-    fix: z.string().optional().meta({ description: "The next command, or the change to make" }),
+    fix: z.string().optional().describe("The next command, or the change to make"),
   }),
   nodes: z.array(
     z.object({
       name: z.string(),
-      role: z.enum(["controlplane", "worker"]),
-      pool: z.string(),
+      role,
+      pool,
       address: z.string(),
       host: z.string(),
       power: z.enum(["running", "stopped", "missing", "unknown"]),
-      maintenance: z.boolean().optional().meta({ description: "Its host is in maintenance" }),
+      maintenance: z.boolean().optional().describe("Its host is in maintenance"),
       offSince: time.optional(),
-      silentSince: time.optional().meta({ description: "When the node's status became unavailable" }),
-      stage: z.string().meta({ description: "The Talos stage, or why it is unknown" }),
+      silentSince: time.optional().describe("When the node's status became unavailable"),
+      stage: z.string().describe("The Talos stage, or why it is unknown"),
       etcd: z.enum(["leader", "voter", "learner"]).optional(),
       vip: z.boolean(),
       unknown: z
@@ -51,12 +52,12 @@ const castle = z.object({
       kubernetes: z.enum(["ready", "not-ready", "missing", "unknown"]),
       talos: z.string().optional(),
       kubelet: z.string().optional(),
-      dataDisk: z.object({ size: z.number(), free: z.number() }).optional().meta({ description: "Bytes" }),
+      dataDisk: z.object({ size: z.number(), free: z.number() }).optional().describe("Bytes"),
       load: z
         .object({
-          processors: z.number().meta({ description: "CPU utilization as a fraction" }),
-          memory: z.number().meta({ description: "Bytes" }),
-          totalMemory: z.number().meta({ description: "Bytes" }),
+          processors: z.number().describe("CPU utilization as a fraction"),
+          memory: z.number().describe("Bytes"),
+          totalMemory: z.number().describe("Bytes"),
         })
         .optional(),
     }),
@@ -64,16 +65,13 @@ const castle = z.object({
   sites: z.array(
     siteStatus.extend({
       daysLeft: z.int().optional(),
-      release: z.string().optional().meta({ description: "The image's tag" }),
+      release: z.string().optional().describe("The image's tag"),
       page: z
         .object({
           title: z.string().optional(),
           milliseconds: z.number().optional(),
-          failed: z.string().optional().meta({ description: "Why the page could not be loaded" }),
-          picture: z
-            .string()
-            .optional()
-            .meta({ description: "Path of the page's picture or icon on the same host" }),
+          failed: z.string().optional().describe("Why the page could not be loaded"),
+          picture: z.string().optional().describe("Path of the page's picture or icon on the same host"),
         })
         .optional(),
     }),
@@ -98,7 +96,7 @@ const castle = z.object({
       newest: time.optional(),
       proved: z.boolean(),
       late: z.boolean().optional(),
-      limits: z.array(z.string()).optional().meta({ description: "What the verification does not cover" }),
+      limits: z.array(z.string()).optional().describe("What the verification does not cover"),
       schedule,
     }),
     z.object({ silent: z.string(), schedule }),
@@ -108,7 +106,7 @@ const castle = z.object({
     z.object({
       product: z.enum(["Talos", "Kubernetes"]),
       version: z.string(),
-      ends: z.string().optional().meta({ description: "The last day of upstream support" }),
+      ends: z.string().optional().describe("The last day of upstream support"),
       daysLeft: z.int().optional(),
     }),
   ),
@@ -122,9 +120,9 @@ const castle = z.object({
       expected: z
         .number()
         .optional()
-        .meta({ description: "Expected duration in seconds, based on the last run of the same command" }),
-      resume: z.string().optional().meta({ description: "The command that resumes an interrupted run" }),
-      warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })).optional(),
+        .describe("Expected duration in seconds, based on the last run of the same command"),
+      resume: z.string().optional().describe("The command that resumes an interrupted run"),
+      warnings: warnings.optional(),
       steps: z.array(step),
     }),
   ),
@@ -132,43 +130,42 @@ const castle = z.object({
     .array(
       z.object({
         at: time,
-        until: time.optional().meta({ description: "Absent if the event was instantaneous or is ongoing" }),
+        until: time.optional().describe("Absent if the event was instantaneous or is ongoing"),
         ongoing: z.literal(true).optional(),
-        unwatched: z.literal(true).optional().meta({
-          description: "The event happened at an unknown time in this interval, while no dashboard was open",
-        }),
+        unwatched: z
+          .literal(true)
+          .optional()
+          .describe("The event happened at an unknown time in this interval, while no dashboard was open"),
         kind: z.enum(["run", "release", "machine", "leader", "vip", "finding"]),
-        object: z.string().meta({ description: "A command, node or site" }),
+        object: z.string().describe("A command, node or site"),
         text: z.string(),
         state: z.enum(["good", "warning", "bad", "working", "info"]),
       }),
     )
-    .meta({ description: "Events of the last 24 hours, newest first" }),
+    .describe("Events of the last 24 hours, newest first"),
   charts: z
     .array(
       z.object({
-        kind: z.enum(["cpu", "memory", "answer", "requests"]).meta({
-          description:
+        kind: z
+          .enum(["cpu", "memory", "answer", "requests"])
+          .describe(
             "Node utilization as a fraction, site response time in seconds, or ingress requests per second",
-        }),
+          ),
         source: z.enum(["castle", "prometheus"]),
         from: time,
-        step: z.number().meta({ description: "Seconds from one value to the next" }),
+        step: z.number().describe("Seconds from one value to the next"),
         lines: z.array(z.object({ object: z.string(), values: z.array(z.number().nullable()) })),
       }),
     )
-    .meta({ description: "Metrics of the last 24 hours" }),
+    .describe("Metrics of the last 24 hours"),
   silent: z
     .array(z.object({ source: z.string(), reason: z.string(), since: time, fix: z.string().optional() }))
-    .meta({ description: "Sources that are currently unavailable; their last known data is shown" }),
-  file: z
-    .string()
-    .optional()
-    .meta({ description: "Path of the configuration file; absent if it is the default" }),
+    .describe("Sources that are currently unavailable; their last known data is shown"),
+  file: z.string().optional().describe("Path of the configuration file; absent if it is the default"),
 });
 
 export const dashboardDocuments = {
   Dashboard: z
     .object({ castles: z.array(castle) })
-    .meta({ description: "castle dashboard -o json: the dashboard's data" }),
-} as const;
+    .describe("castle dashboard -o json: the dashboard's data"),
+};

@@ -1,5 +1,7 @@
 import { z } from "zod";
 import { appShape } from "../../cluster/platform/apps/app.ts";
+import { revision } from "../../cluster/platform/documents.ts";
+import { milliseconds, warnings } from "../../support/documents.ts";
 
 const change = z.object({
   castle: z.string(),
@@ -35,4 +37,32 @@ export const appDocuments = {
       ),
     })
     .describe("castle app remove"),
+  SiteOpened: z
+    .object({
+      site: z.string(),
+      host: z.string(),
+      url: z.url().describe("The address for a browser on this machine"),
+    })
+    .describe("castle open"),
+  Reconciled: z
+    .object({
+      castle: z.string(),
+      revision,
+      components: z
+        .array(z.string())
+        .describe(
+          "The Kustomizations of the components and applications that the push affects; they are at this revision",
+        ),
+      unconcerned: z
+        .array(z.string())
+        .describe("The components that it does not affect; they stay at an earlier revision"),
+      applied: z.array(z.string()).describe("The components that Flux applied now, reverting any drift"),
+      suspended: z
+        .array(z.string())
+        .describe("The components that were not applied because they are suspended"),
+      removed: z.array(z.string()).describe("The Kustomizations of the applications that were removed"),
+      warnings,
+      milliseconds,
+    })
+    .describe("castle reconcile"),
 };

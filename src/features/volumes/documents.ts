@@ -1,31 +1,8 @@
 import { z } from "zod";
+import { claim, claimState } from "../../cluster/volumes/documents.ts";
+import { warnings } from "../../support/documents.ts";
 
-const claim = z.string().describe("NAMESPACE/NAME");
 const change = z.object({ castle: z.string(), claim, dryRun: z.boolean(), bytes: z.int() });
-
-export const claimState = z.object({
-  claim,
-  protection: z
-    .enum(["backed-up", "selected", "excluded", "unprotected", "unknown"])
-    .describe("selected: the next backup copies it, but none has it yet"),
-  reason: z.string().optional(),
-  finding: z
-    .object({ message: z.string(), hint: z.string() })
-    .optional()
-    .describe("It has lost most of its data, or its newest snapshot is missing"),
-  backup: z
-    .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
-    .optional()
-    .describe("The newest backup that contains it"),
-  verified: z
-    .object({
-      backup: z.string(),
-      at: z.string().describe("ISO 8601, UTC"),
-      level: z.enum(["cluster", "data"]),
-    })
-    .optional()
-    .describe("The newest verified backup that contains it"),
-});
 
 export const volumeDocuments = {
   CastleVolumes: z
@@ -46,11 +23,34 @@ export const volumeDocuments = {
         }),
       ),
       disks: z.array(z.object({ node: z.string(), sizeBytes: z.int(), freeBytes: z.int() })),
-      warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
+      warnings,
     })
     .describe("castle volumes"),
   VolumeDeleted: change.extend({ nodes: z.array(z.string()) }).describe("castle volumes delete"),
   VolumeMoved: change
     .extend({ from: z.string(), to: z.string(), pods: z.array(z.string()).describe("Stopped for the move") })
     .describe("castle volumes move"),
+  VolumeRestored: z
+    .object({
+      castle: z.string(),
+      claim: z.string(),
+      node: z.string(),
+      bytes: z.int(),
+      backup: z.string().describe("The file's name in the backup storage"),
+      taken: z.string().describe("ISO 8601, UTC"),
+      dryRun: z.boolean().describe("Nothing was changed"),
+      replaced: z.boolean().describe("The claim may have had data"),
+      pods: z.array(z.string()).describe("Stopped for the restore"),
+      warnings,
+    })
+    .describe("castle volumes restore"),
+  VolumeRestoreCanceled: z
+    .object({
+      castle: z.string(),
+      claim: z.string(),
+      dryRun: z.boolean().describe("Nothing was changed"),
+      canceled: z.boolean().describe("The claim had an unfinished restore"),
+      mayBeReplaced: z.boolean().describe("The volume may already have the backup's data"),
+    })
+    .describe("castle volumes restore --cancel"),
 };

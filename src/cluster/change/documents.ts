@@ -1,0 +1,33 @@
+import { z } from "zod";
+import { variables } from "../../support/documents.ts";
+
+const optional = z.string().optional();
+
+export const changePlan = z
+  .object({
+    effects: z.array(
+      z.object({
+        kind: z.string().describe("Listed in docs/plans.md"),
+        node: optional,
+        partitions: z.array(z.string()).optional(),
+        temporary: z.literal(true).optional(),
+        disk: optional,
+        key: optional,
+        claim: optional,
+        volume: optional,
+        name: optional,
+        folder: optional,
+        snapshot: optional,
+        taken: optional,
+        backup: optional,
+        ifEmpty: z.literal(true).optional(),
+        deferred: z.literal(true).optional(),
+        origin: optional,
+      }),
+    ),
+    refusals: z.array(z.object({ code: z.string(), message: z.string(), hint: optional })),
+    notes: z.array(z.string()),
+    variables,
+  })
+  .optional()
+  .describe("What the command does, and why it is refused; the same with and without --dry-run");

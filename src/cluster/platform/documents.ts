@@ -1,0 +1,54 @@
+import { z } from "zod";
+import { appShape } from "./apps/app.ts";
+
+export const revision = z.string().describe("BRANCH@sha1:COMMIT, applied by Flux");
+
+export const siteStatus = z.object({
+  name: z.string(),
+  host: z.string(),
+  url: z.string(),
+  certificate: z.enum(["pending", "valid", "failed", "none"]),
+});
+
+export const platformRaised = z.object({
+  revision,
+  ingress: z.string().optional().describe("The address of the sites"),
+  sites: z.array(z.object({ name: z.string(), host: z.string(), url: z.string().optional() })),
+});
+
+/** What `up` would change in the GitOps repository. */
+export const platformPlan = z.object({
+  changes: z.array(z.object({ path: z.string(), change: z.enum(["written", "removed"]) })),
+  edits: z
+    .array(z.object({ path: z.string(), change: z.enum(["edited", "added", "removed"]) }))
+    .describe("Files in castle's folder that were changed manually; castle up stops because of them"),
+  diff: z.string(),
+  stoppedAlerts: z
+    .array(z.string())
+    .optional()
+    .describe("The alert settings that the repository has and castle.yaml lacks"),
+  previous: z
+    .object({ path: z.string(), moves: z.boolean(), ownerUnknown: z.literal(true).optional() })
+    .optional()
+    .describe(
+      "The gitops.path that the repository has for this cluster, and whether its folders move to the new one. With ownerUnknown, it may be another cluster's",
+    ),
+});
+
+export const platformStatus = z.object({
+  healthy: z.boolean(),
+  revision: z.string().optional().describe("The revision that Flux fetched last, BRANCH@sha1:COMMIT"),
+  source: z.string().describe("The message from Flux about the repository"),
+  components: z.array(
+    z.object({
+      name: z.string(),
+      ready: z.boolean(),
+      applying: z.boolean().describe("Flux is applying a new revision; the cluster stays healthy"),
+      revision: z.string().optional(),
+      message: z.string(),
+    }),
+  ),
+  ingress: z.object({ wanted: z.string().optional(), address: z.string().optional() }),
+  sites: z.array(siteStatus),
+  applications: z.array(appShape).optional().describe("Not included in `healthy`"),
+});

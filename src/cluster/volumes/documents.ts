@@ -1,0 +1,28 @@
+import { z } from "zod";
+
+export const claim = z.string().describe("NAMESPACE/NAME");
+
+/** Whether backups protect a claim's data. */
+export const claimState = z.object({
+  claim,
+  protection: z
+    .enum(["backed-up", "selected", "excluded", "unprotected", "unknown"])
+    .describe("selected: the next backup copies it, but none has it yet"),
+  reason: z.string().optional(),
+  finding: z
+    .object({ message: z.string(), hint: z.string() })
+    .optional()
+    .describe("It has lost most of its data, or its newest snapshot is missing"),
+  backup: z
+    .object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") })
+    .optional()
+    .describe("The newest backup that contains it"),
+  verified: z
+    .object({
+      backup: z.string(),
+      at: z.string().describe("ISO 8601, UTC"),
+      level: z.enum(["cluster", "data"]),
+    })
+    .optional()
+    .describe("The newest verified backup that contains it"),
+});

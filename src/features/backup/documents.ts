@@ -1,0 +1,110 @@
+import { z } from "zod";
+import { claimShape } from "../../cluster/backup/files/claims.ts";
+import { volumesShape } from "../../cluster/backup/files/contents.ts";
+import { originShape } from "../../cluster/backup/files/origin.ts";
+
+export const name = z.string().describe("The file's name in the backup storage");
+export const place = z.string().describe("A folder's path, or s3://BUCKET/PREFIX");
+export const taken = z.string().describe("ISO 8601, UTC");
+const keys = z.array(z.string());
+
+export const verificationLevel = z
+  .enum(["cluster", "data"])
+  .describe("cluster: restored into a temporary cluster; data: read and checked, but no object was restored");
+
+const losses = z
+  .array(z.object({ claim: z.string(), message: z.string(), hint: z.string() }))
+  .describe("The claims that had lost most of their data at the newest backup");
+
+const snapshots = z.array(
+  z.object({
+    claim: z.string(),
+    backup: z.string().describe("The backup that took it; its file may be deleted"),
+    taken,
+    snapshot: z.string(),
+    files: z.int(),
+    bytes: z.int(),
+    missing: z.boolean().describe("The repository lacks it"),
+  }),
+);
+const kept = snapshots.describe("Snapshots that are kept when their backups expire");
+
+export const backupDocuments = {
+  CastleBackup: z
+    .object({
+      castle: z.string(),
+      place,
+      name,
+      dryRun: z.boolean().describe("Nothing was changed"),
+      taken: taken.optional(),
+      bytes: z.int().optional(),
+      objects: z.int().optional().describe("Kubernetes objects in it"),
+      volumes: volumesShape.optional(),
+      claims: z.array(claimShape).optional().describe("All claims except volumes.missing; absent if unknown"),
+      removed: keys.describe("Older backups that the retention rules deleted"),
+      losses: losses.optional(),
+      proof: z
+        .object({
+          proved: z.boolean(),
+          level: verificationLevel,
+          reason: z.string().optional().describe("Why the level is only data"),
+          same: z.int().describe("Objects that were restored byte for byte"),
+          missing: keys,
+          changed: keys,
+          added: keys,
+          kinds: z.int().describe("Kinds that the restored API lists"),
+          refused: keys.describe("Kinds that the API does not list"),
+          unseen: keys.describe("Keys in its etcd that the API does not return"),
+          excluded: keys.describe("Claims whose data is not in the backup, on purpose or not"),
+          versions: z
+            .object({ talos: z.string(), kubernetes: z.string() })
+            .optional()
+            .describe("The lab's nearest versions, if it lacks those of the backup"),
+          volumes: z
+            .object({
+              same: keys.describe("Claims whose files match their hashes"),
+              failed: z.array(z.object({ claim: z.string(), reason: z.string() })),
+            })
+            .optional(),
+        })
+        .optional(),
+    })
+    .describe("castle backup and backup verify; exit code 3 if a volume is missing or an object differs"),
+  CastleBackups: z
+    .object({
+      castle: z.string(),
+      place,
+      backups: z
+        .array(
+          z.object({
+            name,
+            taken,
+            bytes: z.int(),
+            volumes: volumesShape.optional(),
+            origin: originShape.optional(),
+            proved: z.string().optional().describe("When it was verified; absent if it never was"),
+            level: verificationLevel.optional(),
+            pinned: z.boolean().optional(),
+            missingSnapshots: keys.optional().describe("Claims whose snapshots the repository lacks"),
+          }),
+        )
+        .describe("Newest first"),
+      kept,
+      losses,
+    })
+    .describe("castle backup list"),
+  BackupsPruned: z
+    .object({
+      castle: z.string(),
+      place,
+      dryRun: z.boolean().describe("Nothing was changed"),
+      removed: keys.describe("Backups that expired, or whose files were already gone"),
+      released: snapshots.describe("Snapshots that --release gave up"),
+      kept,
+      snapshots: z.int().optional().describe("Number of deleted snapshots; absent in a dry run"),
+    })
+    .describe("castle backup prune"),
+  BackupPinned: z
+    .object({ castle: z.string(), place, name, pinned: z.boolean() })
+    .describe("castle backup pin and backup unpin"),
+};

@@ -1,0 +1,48 @@
+import { z } from "zod";
+import { claimState } from "../../cluster/volumes/documents.ts";
+import { finding } from "../../manifests/read/documents.ts";
+import { milliseconds } from "../../support/documents.ts";
+
+export const doctorDocuments = {
+  CastleHealth: z
+    .object({
+      castle: z.string(),
+      healthy: z.boolean().describe("Nothing found and nothing unknown; otherwise exit code 3"),
+      milliseconds,
+      checks: z.array(
+        z.object({
+          id: z.string().describe("Stable"),
+          title: z.string().describe("The condition that is checked"),
+          verdict: z.enum(["healthy", "findings", "unknown"]),
+          findings: z.array(finding),
+          unknown: z.string().optional().describe("Why the result is unknown"),
+          skipped: z.string().optional().describe("Why the check does not apply"),
+          note: z.string().optional().describe("What the verdict does not cover"),
+        }),
+      ),
+      claims: z.array(claimState).optional().describe("The bound claims; absent if they are unknown"),
+      warnings: z
+        .array(z.object({ message: z.string(), hint: z.string() }))
+        .describe("Unsupported versions, and an old verification; does not cause exit code 3"),
+    })
+    .describe("castle health"),
+  Diagnoses: z
+    .object({
+      objects: z.int().describe("The number of objects and values that were read"),
+      diagnoses: z.array(
+        finding.extend({
+          disease: z.string().describe("Stable"),
+          evidence: z.array(z.string()).describe("What was read, and where"),
+          command: z.string().optional().describe("The command that fixes it, or that leads to the fix"),
+          symptoms: z.array(z.string()).optional().describe("Other objects that the problem affects"),
+        }),
+      ),
+      unknown: z
+        .array(z.object({ disease: z.string(), reason: z.string() }))
+        .describe("What could not be checked, and why; also causes exit code 3"),
+      blindSpots: z
+        .array(z.string())
+        .describe("What was not checked, or what backups lack; does not cause exit code 3"),
+    })
+    .describe("castle doctor; exit code 3 if something was found"),
+};

@@ -1,0 +1,87 @@
+import { z } from "zod";
+import { platformStatus } from "../../cluster/platform/documents.ts";
+import { pool, role } from "../../support/documents.ts";
+
+export const hostsInMaintenance = z
+  .array(z.object({ host: z.string(), nodes: z.array(z.string()) }))
+  .describe("The hosts that are in maintenance");
+
+const unknown = z
+  .array(z.string())
+  .optional()
+  .describe(
+    "Control planes that did not respond and are not known to be off, so the other fields may be incomplete",
+  );
+
+const nodeStatus = z.object({
+  name: z.string(),
+  role,
+  pool,
+  address: z.string(),
+  host: z.string(),
+  machine: z.enum(["running", "stopped", "missing", "unknown"]),
+  talos: z.string().describe("The Talos stage, or why it is unknown"),
+  talosVersion: z.string().optional(),
+  etcd: z.enum(["leader", "voter", "learner"]).optional(),
+  vip: z.boolean().describe("The node holds the VIP"),
+  kubernetes: z.enum(["ready", "not-ready", "missing", "unknown"]),
+  kubeletVersion: z.string().optional(),
+});
+
+const issuedCertificate = {
+  secret: z.string().describe("namespace/name"),
+  state: z.enum(["pending", "valid", "failed"]),
+  issuer: z.string().optional(),
+  notAfter: z.string().optional(),
+  daysLeft: z.int().optional(),
+  message: z.string().optional().describe("The reason for the wait"),
+  error: z.string().optional().describe("The error of the last order, including its challenge's error"),
+  nextTry: z.string().optional(),
+};
+
+export const statusDocuments = {
+  CastleStatus: z
+    .object({
+      castle: z.string(),
+      healthy: z.boolean(),
+      maintenance: hostsInMaintenance.optional(),
+      nodes: z.array(nodeStatus),
+      etcd: z.object({ voters: z.array(z.string()), leader: z.string().optional(), unknown }),
+      vip: z.object({
+        address: z.string(),
+        holder: z.string().optional(),
+        unknown,
+        off: z.literal(true).optional().describe("There is no VIP; the address is the control plane's"),
+      }),
+      kubernetes: z.string().optional().describe("The API server's version; absent if it did not respond"),
+      podNetwork: z
+        .object({ ready: z.int(), wanted: z.int() })
+        .optional()
+        .describe("The agents of a CNI other than flannel"),
+      platform: platformStatus.optional().describe("With gitops, if the API responds"),
+    })
+    .describe("castle status"),
+  CastleEvents: z
+    .object({
+      castle: z.string(),
+      silent: z.array(z.string()).describe("Nodes that did not respond"),
+      events: z.array(
+        z.object({
+          at: z.string().describe("ISO 8601, UTC; nodes report whole seconds"),
+          from: z.string().describe("A node's name, or castle for the journal"),
+          type: z.string(),
+          text: z.string(),
+        }),
+      ),
+    })
+    .describe("castle events"),
+  CastleCertificates: z
+    .object({
+      castle: z.string(),
+      certificates: z.array(z.object({ site: z.string(), host: z.string(), ...issuedCertificate })),
+      own: z
+        .array(z.object({ hosts: z.array(z.string()), ...issuedCertificate }))
+        .describe("Certificates that other workloads requested from cert-manager"),
+    })
+    .describe("castle certs; exit code 3 if one failed"),
+};
