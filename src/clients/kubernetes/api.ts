@@ -43,7 +43,17 @@ const HEDGE_DELAY_MS = 2_500;
 const OTHER_AUTHORITY =
   /self-signed certificate|unable to verify|unable to get.* issuer|certificate signature/i;
 
-/** A minimal Kubernetes client for objects of any kind. The caller must close it. */
+/** Opens a client, and closes it when the work has ended. @throws CastleError kubernetes/kubeconfig */
+export async function withApi<T>(kubeconfig: Secret, work: (api: KubernetesApi) => Promise<T>): Promise<T> {
+  const api = new KubernetesApi(kubeconfig);
+  try {
+    return await work(api);
+  } finally {
+    api.close();
+  }
+}
+
+/** A minimal Kubernetes client for objects of any kind. Use `withApi`, or close it. */
 export class KubernetesApi {
   readonly #renew: (() => Promise<Secret>) | undefined;
   #credentials: ApiCredentials;

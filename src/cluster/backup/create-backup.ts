@@ -7,7 +7,7 @@ import type { BackupStorage } from "./files/storage/storage.ts";
 import { readBackups } from "./files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { runStep } from "../../support/journal/step.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import { requireSecret } from "../../clients/secrets/require-secret.ts";
 import { PROGRESS_PREFIX, readAllSecrets, type SecretStore } from "../../clients/secrets/store.ts";
 import { listLocked } from "../../spec/locked-files.ts";
@@ -154,11 +154,9 @@ async function writeWithVolumes(
     !backsUpVolumes(castle) || key === undefined
       ? undefined
       : await openVolumeRepository(run, run.storage, key);
-  const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
-  return writeBackup(
-    { ...target, cluster: { api, nodes, repository, selection: castle.backup?.volumes } },
-    draft,
-  ).finally(() => api.close());
+  return withApi(await localKubeconfig(run, kubeconfig), (api) =>
+    writeBackup({ ...target, cluster: { api, nodes, repository, selection: castle.backup?.volumes } }, draft),
+  );
 }
 
 /** Names of the backups that the retention rules would delete if a backup were taken now. */

@@ -1,4 +1,4 @@
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../clients/kubernetes/api.ts";
 import { castleHome } from "../infrastructure/home.ts";
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { localKubeconfig, localTalosconfig } from "../infrastructure/client-config.ts";
@@ -57,10 +57,5 @@ export async function withKubernetesApi<T>(
   work: (api: KubernetesApi) => Promise<T>,
 ): Promise<T> {
   const { content } = await prepareAccessFile(context, "kubeconfig", { store });
-  const api = new KubernetesApi(content);
-  try {
-    return await work(api);
-  } finally {
-    api.close();
-  }
+  return withApi(content, work);
 }

@@ -1,4 +1,4 @@
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { KubernetesApi, withApi } from "../../clients/kubernetes/api.ts";
 import { MISSING_SECRETS_HINT, requireSecret } from "../../clients/secrets/require-secret.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -60,16 +60,13 @@ export async function queryRunningCluster<T>(
   const kubeconfig = await run.store.get("kubeconfig");
   if (kubeconfig === undefined) return undefined;
   const signal = abortAfter(run.signal, QUERY_TIMEOUT_MS);
-  const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
-  try {
-    return await query(api, signal);
-  } catch (error) {
-    if (!(error instanceof CastleError) || run.signal.aborted) throw error;
-    if (!error.code.startsWith("kubernetes/") && error.code !== "command/interrupted") throw error;
-    return undefined;
-  } finally {
-    api.close();
-  }
+  return withApi(await localKubeconfig(run, kubeconfig), (api) =>
+    query(api, signal).catch((error: unknown) => {
+      if (!(error instanceof CastleError) || run.signal.aborted) throw error;
+      if (!error.code.startsWith("kubernetes/") && error.code !== "command/interrupted") throw error;
+      return undefined;
+    }),
+  );
 }
 
 const RETRY_DELAY_MS = 500;

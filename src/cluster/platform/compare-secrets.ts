@@ -1,4 +1,4 @@
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../clients/kubernetes/api.ts";
 import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { siteIssuer } from "../../manifests/platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../manifests/platform/site-names.ts";
@@ -42,8 +42,7 @@ export async function compareSecrets(
   const pending = (await store.list()).flatMap((secret) => (secret.pending ? [secret.name] : []));
   const { description } = store;
   if (castle.gitops === undefined || kubeconfig === undefined) return { description, pairs: [], pending };
-  const api = new KubernetesApi(kubeconfig);
-  try {
+  return withApi(kubeconfig, async (api) => {
     const pairs = await Promise.all([
       sopsKey(run, api),
       gitLogin(run, api),
@@ -52,9 +51,7 @@ export async function compareSecrets(
       ),
     ]);
     return { description, pairs: pairs.flat(), pending };
-  } finally {
-    api.close();
-  }
+  });
 }
 
 async function sopsKey(

@@ -8,7 +8,7 @@ import {
   type KubernetesRole,
   nameGroup,
 } from "../../clients/kubernetes/access-roles.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import { withClientCertificate } from "../../clients/kubernetes/kubeconfig.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { assertNoCaRotation, readCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
@@ -102,11 +102,10 @@ const FORBIDDEN_TO_READERS = [
 /** @throws CastleError kubernetes/role-too-wide, kubernetes/… */
 async function grantRole(run: CastleRun, role: KubernetesRole, kubeconfig: Secret): Promise<void> {
   const { signal } = run;
-  const admin = new KubernetesApi(await localKubeconfig(run, await requireSecret(run, "kubeconfig")));
-  await bindRole(admin, role, signal).finally(() => admin.close());
-  const api = new KubernetesApi(kubeconfig);
-  const mayList = (resource: string) => isAllowed(api, { verb: "list", resource }, signal);
-  try {
+  const admin = await localKubeconfig(run, await requireSecret(run, "kubeconfig"));
+  await withApi(admin, (api) => bindRole(api, role, signal));
+  await withApi(kubeconfig, async (api) => {
+    const mayList = (resource: string) => isAllowed(api, { verb: "list", resource }, signal);
     await poll(async () => ((await mayList("pods")) && (await mayList("nodes"))) || undefined, {
       interval: 200,
       timeout: BINDING_TIMEOUT_MS,
@@ -124,7 +123,5 @@ async function grantRole(run: CastleRun, role: KubernetesRole, kubeconfig: Secre
         hint: "try another --user; otherwise look for a ClusterRole that extends view: castle kubectl -- get clusterroles -l rbac.authorization.k8s.io/aggregate-to-view",
       });
     }
-  } finally {
-    api.close();
-  }
+  });
 }

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { type ChartKind, DAY_MINUTES, isRecent, lineOf, minuteOf, type Samples } from "./samples.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../clients/kubernetes/api.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { namespace, port } from "../../manifests/platform/monitoring/names.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
@@ -54,13 +54,10 @@ export function createMetricsReader(): (context: CastleContext, signal: AbortSig
     const kubeconfig = await openSecretStore(context).get("kubeconfig");
     if (kubeconfig === undefined) return new Map();
     const infrastructure = await requireInfrastructure(context);
-    const api = new KubernetesApi(await localKubeconfig({ infrastructure }, kubeconfig));
-    try {
-      samples = await addNewSamples(api, samples, { now: context.now(), signal });
-      return samples;
-    } finally {
-      api.close();
-    }
+    samples = await withApi(await localKubeconfig({ infrastructure }, kubeconfig), (api) =>
+      addNewSamples(api, samples, { now: context.now(), signal }),
+    );
+    return samples;
   };
 }
 

@@ -19,7 +19,7 @@ import type { Trees } from "./trees.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { Kustomizations } from "../../clients/flux/model.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import { flattenKubeconfig } from "../../clients/kubernetes/flatten-kubeconfig.ts";
 import { currentEntries } from "../../clients/kubernetes/kubeconfig.ts";
 import { Secrets } from "../../clients/kubernetes/model/core.ts";
@@ -156,8 +156,7 @@ async function readCluster(
   needsSchedule: boolean,
   signal: AbortSignal,
 ) {
-  const api = new KubernetesApi(kubeconfig);
-  try {
+  return withApi(kubeconfig, async (api) => {
     const [secret, kustomizations = []] = await Promise.all([
       needsSchedule ? find(api, Secrets, { ...SCHEDULE_SECRET, signal }).catch(ignoreFailure) : undefined,
       list(api, Kustomizations, { signal }).catch(ignoreFailure),
@@ -169,9 +168,7 @@ async function readCluster(
       claims: await surveyClaims(api, schedule === undefined ? selection : schedule.selection, signal),
       paths: kustomizations.flatMap(({ spec }) => spec.path ?? []),
     };
-  } finally {
-    api.close();
-  }
+  });
 }
 
 /** Another cluster may have claims of the same names, which the backups of castle.yaml do not protect. */

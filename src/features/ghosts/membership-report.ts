@@ -7,7 +7,7 @@ import type {
   NodeReport,
   RegisteredNode,
 } from "./classify/membership-report.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import { createClusterReader } from "../../clients/kubernetes/cluster.ts";
 import { kubeletTrusts } from "../../clients/kubernetes/kubelet-trust.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -91,10 +91,7 @@ async function queryKubernetes(
   budget: TimeBudget,
 ): Promise<readonly RegisteredNode[] | undefined> {
   if (kubeconfig === undefined) return undefined;
-  const api = new KubernetesApi(kubeconfig);
-  const nodes = await createClusterReader(api)
-    .nodes(budget.signalFor())
-    .finally(() => api.close());
+  const nodes = await withApi(kubeconfig, (api) => createClusterReader(api).nodes(budget.signalFor()));
   return nodes.map(({ name, address, ready }) => ({ name, address, ready }));
 }
 

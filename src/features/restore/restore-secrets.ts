@@ -2,7 +2,7 @@ import type { BackupContents } from "../../cluster/backup/files/contents.ts";
 import { findRotated } from "../../cluster/backup/files/restorable.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { setClientAuthority } from "../../clients/kubernetes/api-clients.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
@@ -53,8 +53,9 @@ export async function dropFormerAuthorities(run: CastleRun): Promise<void> {
   const [rotation, kubeconfig] = await Promise.all([store.get("ca-rotation"), store.get("kubeconfig")]);
   if (rotation === undefined || kubeconfig === undefined) return;
   const { authority } = parseClientCertificate("kubeconfig", kubeconfig);
-  const api = new KubernetesApi(await localKubeconfig(run, kubeconfig));
-  await withApiRetry(run, () => setClientAuthority(api, authority, signal)).finally(() => api.close());
+  await withApi(await localKubeconfig(run, kubeconfig), (api) =>
+    withApiRetry(run, () => setClientAuthority(api, authority, signal)),
+  );
 }
 
 /** Connects with the credentials that the store has once its secrets are restored. Changes nothing. */

@@ -3,7 +3,7 @@ import { list } from "../../clients/kubernetes/model/read.ts";
 import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
 import { needsAgent } from "../doctor/pod-network.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../clients/kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../clients/kubernetes/network-agents.ts";
 import { type ClusterNode, createClusterReader } from "../../clients/kubernetes/cluster.ts";
 import type { Castle, CastleNode, Role } from "../../spec/castle.ts";
@@ -155,15 +155,10 @@ function listUnknown(
 
 export function readSourcesMaintenance(sources: Omit<StatusSources, "now">): Promise<Maintenance> {
   const { kubeconfig, signal } = sources;
-  return readMaintenance(sources, async () => {
-    const api = kubeconfig && new KubernetesApi(kubeconfig);
-    return (
-      api &&
-      list(api, Nodes, { signal })
-        .catch(ignoreFailure)
-        .finally(() => api.close())
-    );
-  });
+  return readMaintenance(
+    sources,
+    async () => kubeconfig && withApi(kubeconfig, (api) => list(api, Nodes, { signal }).catch(ignoreFailure)),
+  );
 }
 
 function isNetworkReady({ network }: Castle, agents: AgentCount | undefined): boolean {
@@ -242,12 +237,13 @@ async function etcdRole(
 
 async function readKubernetes({ castle, kubeconfig, now, signal }: StatusSources) {
   if (kubeconfig === undefined) return undefined;
-  const api = new KubernetesApi(kubeconfig);
-  return Promise.all([
-    readCluster(api, signal).catch(ignoreFailure),
-    castle.network.cni === "flannel" ? undefined : readNetworkAgents(api, signal).catch(ignoreFailure),
-    castle.gitops && readPlatformStatus(castle, api, { now, signal }).catch(ignoreFailure),
-  ]).finally(() => api.close());
+  return withApi(kubeconfig, (api) =>
+    Promise.all([
+      readCluster(api, signal).catch(ignoreFailure),
+      castle.network.cni === "flannel" ? undefined : readNetworkAgents(api, signal).catch(ignoreFailure),
+      castle.gitops && readPlatformStatus(castle, api, { now, signal }).catch(ignoreFailure),
+    ]),
+  );
 }
 
 async function readCluster(api: KubernetesApi, signal: AbortSignal) {

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { REGISTRY, type Keys } from "../../../cluster/backup/files/snapshot/history.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
-import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { listOf, objectShape } from "../../../clients/kubernetes/model/meta.ts";
 import { METADATA_ONLY } from "../../../clients/kubernetes/read-resource.ts";
 import { discoverKinds, type Kind, listObjects } from "../../../clients/kubernetes/kinds.ts";
@@ -37,8 +37,7 @@ export async function listServedObjects(
   keys: Keys,
   signal: AbortSignal,
 ): Promise<ServedObjects> {
-  const api = new KubernetesApi(access);
-  try {
+  return withApi(access, async (api) => {
     const kinds = await discoverKinds(api, signal).catch((cause: unknown) => {
       if (!isFailure(cause) || signal.aborted) throw cause;
       throw new CastleError("backup/unproven", {
@@ -59,9 +58,7 @@ export async function listServedObjects(
       unseen.push(...keysOfKind(kind, keys).filter((key) => !answer.names.has(key)));
     }
     return { kinds: kinds.length, objects, refused, unseen: unseen.toSorted() };
-  } finally {
-    api.close();
-  }
+  });
 }
 
 async function listKind(

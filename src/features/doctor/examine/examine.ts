@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readScheduleStatus } from "../../../cluster/backup/volumes/schedule/status.ts";
 import { listHolds } from "../../../cluster/backup/volumes/holds.ts";
 import { surveyClaims } from "../../../cluster/backup/volumes/selection.ts";
-import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { readCredentials } from "../../../clients/kubernetes/credentials.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import type { Secret } from "../../../support/secret.ts";
@@ -25,8 +25,10 @@ const QUESTION_TIMEOUT_MS = { health: 4_000, diagnosis: 15_000 } as const;
 
 /** Queries the nodes, the API, the network, Git and the secret store in parallel, and marks unresponsive sources. */
 export function examine(probes: Probes): Promise<Examination> {
-  const api = probes.kubeconfig && new KubernetesApi(probes.kubeconfig);
-  return querySources(probes, api).finally(() => api?.close());
+  const { kubeconfig } = probes;
+  return kubeconfig === undefined
+    ? querySources(probes, undefined)
+    : withApi(kubeconfig, (api) => querySources(probes, api));
 }
 
 async function querySources(probes: Probes, api: KubernetesApi | undefined): Promise<Examination> {
@@ -108,14 +110,15 @@ async function examineSchedule(
 export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">) {
   const { castle, kubeconfig, signal } = probes;
   if (kubeconfig === undefined) return { silent: "the secret store has no kubeconfig" };
-  const api = new KubernetesApi(kubeconfig);
-  return answerInTime({ signal, timeout: questionTimeout(probes) }, async (until) => {
-    const [claims, holds] = await Promise.all([
-      surveyClaims(api, castle.backup?.volumes, until),
-      listHolds(api, until),
-    ]);
-    return { claims, holds };
-  }).finally(() => api.close());
+  return withApi(kubeconfig, (api) =>
+    answerInTime({ signal, timeout: questionTimeout(probes) }, async (until) => {
+      const [claims, holds] = await Promise.all([
+        surveyClaims(api, castle.backup?.volumes, until),
+        listHolds(api, until),
+      ]);
+      return { claims, holds };
+    }),
+  );
 }
 
 /** Examines any cluster, using only its Kubernetes API. */
