@@ -1,0 +1,115 @@
+import { describe, expect, it } from "vitest";
+import { OWN_ORIGIN, openCheckout } from "../../../test/fixtures/checked-out-cluster.ts";
+import { readBackups, readFileless } from "../../cluster/backup/files/stored-backups.ts";
+import { recordHost } from "../../cluster/backup/volumes/restic-locks.ts";
+import { openBackupStorage } from "../../cluster/context/backups.ts";
+import { Secret } from "../../support/secret.ts";
+import { planPrune, type PruneOptions } from "./prune-backups.ts";
+
+const PHOTOS = "home/photos";
+
+async function open(spec = "backup: { keep: 1 }") {
+  const { context, addBackup } = await openCheckout(spec);
+  const storage = openBackupStorage(context);
+  const prune = (options: Partial<PruneOptions> = {}) => planPrune(context, { yes: true, ...options });
+  return { storage, addBackup, prune };
+}
+
+describe("a prune", () => {
+  it("deletes only the cluster's own expired backups, and only when it is applied", async () => {
+    const { storage, addBackup, prune } = await open();
+    const others = [
+      await addBackup(2, { origin: { ...OWN_ORIGIN, cluster: "other-id" } }),
+      await addBackup(1, { origin: { ...OWN_ORIGIN, hypervisor: "proxmox:pve" } }),
+    ];
+    const [expired, newest] = [await addBackup(3), await addBackup(4)];
+    const list = async () => (await readBackups(storage, "fort")).map(({ name }) => name);
+    const { apply } = await prune();
+    expect(await list()).toEqual([newest, expired, ...others]);
+    await apply();
+    expect(await list()).toEqual([newest, ...others]);
+  });
+
+  it("deletes the list of a backup whose file is gone, unless another cluster has written it", async () => {
+    const { storage, addBackup, prune } = await open("");
+    const foreign = await addBackup(1, { origin: { ...OWN_ORIGIN, cluster: "other-id" } });
+    for (const name of [foreign, await addBackup(2)]) await storage.remove(name);
+    await addBackup(3);
+    await (await prune()).apply();
+    expect(await readFileless(storage, "fort")).toMatchObject([{ name: foreign }]);
+  });
+
+  it("keeps the list that a running backup has written before its file", async () => {
+    const { storage, addBackup, prune } = await open();
+    const [old, , running] = [await addBackup(1), await addBackup(2), await addBackup(3)];
+    for (const name of [old, running]) await storage.remove(name);
+    expect((await prune()).deleted).toEqual([running, old]);
+    const repository = { storage, castle: "fort", key: new Secret("key") };
+    await recordHost({ repository, writer: OWN_ORIGIN }, "running");
+    expect((await prune()).deleted).toEqual([old]);
+  });
+
+  it("keeps the list of a backup that may only have been renamed", async () => {
+    const { storage, addBackup, prune } = await open();
+    await storage.remove(await addBackup(1, { claims: { [PHOTOS]: 20 } }));
+    await storage.write("before-the-move.castle-backup.age", Buffer.from("cannot be opened"));
+    await addBackup(2, { claims: { [PHOTOS]: 20 } });
+    expect((await prune()).deleted).toEqual([]);
+  });
+});
+
+describe("--release", () => {
+  it("gives up the last full snapshot of only the named claim", async () => {
+    const { addBackup, prune } = await open();
+    await addBackup(1, { claims: { [PHOTOS]: 20, "home/notes": 30 } });
+    await addBackup(2, { claims: { [PHOTOS]: 0, "home/notes": 0 } });
+    expect((await prune()).plan.expired).toEqual([]);
+    const { plan, released } = await prune({ release: "photos" });
+    expect(released).toMatchObject([{ claim: PHOTOS, files: 20 }]);
+    expect(plan.expired).toEqual([released[0]?.snapshot]);
+    expect(plan.kept).toMatchObject([{ claim: "home/notes", files: 30 }]);
+  });
+
+  it("also gives up the smaller snapshots that would take its place", async () => {
+    const { addBackup, prune } = await open();
+    for (const [index, files] of [40, 30, 25, 0].entries())
+      await addBackup(index + 1, { claims: { [PHOTOS]: files } });
+    const { plan } = await prune({ release: PHOTOS });
+    expect([plan.kept, plan.expired.length]).toEqual([[], 3]);
+  });
+
+  it.each([
+    ["photos", "command/usage", "Several claims are named photos"],
+    ["hotos", "volume/not-found", "only of"],
+  ])("%s is refused with %s", async (release, code, message) => {
+    const { addBackup, prune } = await open();
+    await addBackup(1, { claims: { [PHOTOS]: 20, "work/photos": 20 } });
+    await addBackup(2, { claims: { [PHOTOS]: 0, "work/photos": 0 } });
+    await expect(prune({ release })).rejects.toMatchObject({
+      code,
+      message: expect.stringContaining(message),
+    });
+  });
+
+  it.each([{ claim: PHOTOS }, {}])(
+    "never gives up the newest snapshot of a claim that the last backup could not read: %j",
+    async (gap) => {
+      const { addBackup, prune } = await open();
+      await addBackup(1, { claims: { [PHOTOS]: 20 } });
+      await addBackup(2, { missing: [{ ...gap, node: "w1", reason: "the node is off" }] });
+      expect((await prune()).plan.kept).toMatchObject([{ claim: PHOTOS }]);
+      await expect(prune({ release: PHOTOS })).rejects.toMatchObject({ code: "volume/not-found" });
+    },
+  );
+
+  it("reaches a snapshot from before the cluster's new ID, but deletes no backup of that time", async () => {
+    const { addBackup, prune } = await open();
+    const origin = { ...OWN_ORIGIN, cluster: "former-id" };
+    await addBackup(1, { origin, claims: { [PHOTOS]: 20 } });
+    await addBackup(2, { origin, claims: { [PHOTOS]: 20 } });
+    await addBackup(3, { claims: { [PHOTOS]: 0 } });
+    const { plan, released } = await prune({ release: PHOTOS });
+    expect(released).toMatchObject([{ origin, files: 20 }]);
+    expect([plan.removed, plan.expired]).toEqual([[], []]);
+  });
+});
