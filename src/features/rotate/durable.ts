@@ -1,5 +1,5 @@
 import { access, constants } from "node:fs/promises";
-import { dirname, relative } from "node:path";
+import { dirname, relative, sep } from "node:path";
 import { type CastleContext, resolvePaths } from "../../cluster/context/context.ts";
 import { nameOrigin, openBackupHistory, openLocalHistory } from "../../cluster/context/secret-history.ts";
 import { openStoreFile } from "../../cluster/context/secret-store.ts";
@@ -81,7 +81,7 @@ async function listDurable(context: CastleContext, version: Version): Promise<re
   if (history === undefined || files === undefined) return local;
   if (to.startsWith("s3://")) return [...local, history];
   // A job may have created the folder on its own disk, with the one version that it has checked out.
-  const isOutside = relative(folder, locateUsualFolder(context).path).startsWith("..");
+  const isOutside = relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";
   const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
   return isLasting ? [...local, history] : local;
 }
