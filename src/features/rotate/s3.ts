@@ -31,14 +31,18 @@ async function readKeys({ castle, env }: CastleContext, store: SecretStore) {
   if (stored === undefined) return undefined;
   const progress = await readProgress(store, NAME, progressShape);
   const { AWS_ACCESS_KEY_ID: accessKey = "", AWS_SECRET_ACCESS_KEY: secretKey = "" } = env;
-  const given = { ...stored, accessKey, secretKey };
+  return { ...chooseKeys(stored, { ...stored, accessKey, secretKey }, progress), progress };
+}
+
+/**
+ * The key to retire, and its replacement if there is one. The key that the last rotation retired does not count as new,
+ * because a shell may still have it.
+ * @param given from the environment; its access key is empty if there is none
+ */
+export function chooseKeys(stored: S3Access, given: S3Access, progress?: z.infer<typeof progressShape>) {
   const isNew =
-    accessKey !== "" && ![stored, progress?.old ?? stored].some((known) => isSameKey(given, known));
-  return {
-    old: progress?.next === undefined ? stored : progress.old,
-    next: isNew ? given : progress?.next,
-    progress,
-  };
+    given.accessKey !== "" && ![stored, progress?.old ?? stored].some((known) => isSameKey(given, known));
+  return { old: progress?.next === undefined ? stored : progress.old, next: isNew ? given : progress?.next };
 }
 
 async function checkOldKey(context: CastleContext, old: S3Access): Promise<string> {
