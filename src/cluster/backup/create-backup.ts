@@ -36,7 +36,7 @@ export interface BackupRun
   extends Pick<CastleRun, "castle" | "infrastructure" | "store" | "report" | "now" | "signal"> {
   /** castle.yaml, as its author wrote it. */
   readonly spec: string;
-  /** For earlier backups. */
+  /** The age identity that opens earlier backups. */
   readonly identity: Secret;
   /** One or more, separated by spaces. */
   readonly recipient: string;

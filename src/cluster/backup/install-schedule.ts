@@ -103,7 +103,7 @@ async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
   return (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.metadata.annotations;
 }
 
-/** What castle.yaml and this key ask for. */
+/** The settings that the schedule would get from castle.yaml and this S3 key. */
 export async function planProtection(
   { castle, infrastructure }: Pick<CastleRun, "castle" | "infrastructure">,
   { endpoint, region, accessKey, secretKey }: S3Access,

@@ -99,7 +99,7 @@ export async function removeMonitors(
   }
 }
 
-/** The metadata with which this Prometheus selects an object, if there is any. */
+/** Returns a name, namespace and labels that this Prometheus selects; undefined if castle finds none. */
 function place(
   { metadata: { namespace: own }, spec }: Prometheus,
   kind: keyof typeof KINDS,

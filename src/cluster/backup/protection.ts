@@ -30,7 +30,10 @@ const protectionShape = settingsShape.pick({
 /** The settings of a schedule that decide who can read its backups, where they go, how long they are kept, and who is alerted. */
 export type Protection = z.infer<typeof protectionShape>;
 
-/** Those in the cluster, because this machine's store may be out of date. The store's survive a rebuild. */
+/**
+ * Reads the settings from the cluster, because this computer's store may be outdated. If the cluster has none, as after
+ * a rebuild, returns the store's.
+ */
 export async function readProtection(
   store: Pick<SecretStore, "get">,
   api: Pick<KubernetesApi, "call">,

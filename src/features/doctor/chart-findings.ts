@@ -3,10 +3,13 @@ import type { DoctorInput } from "./disease.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
 import { openCommand } from "../../manifests/read/remedy.ts";
 
-/** What installs a chart. It has the same place as the chart's objects. */
+/** Matches the objects that install a chart. Their findings cite the same FILE:LINE as those of the rendered objects. */
 const RELEASE = /^(?:HelmRelease|Application(?:Set)?|Helm (?:chart|values))\b/;
 
-/** Points the findings in rendered objects at the release's values, and hides values that come from Secrets. */
+/**
+ * Adjusts the findings about objects that a Helm chart renders: the fix says to change the release's values, and values
+ * from Secrets are hidden. Other findings are returned unchanged.
+ */
 export function traceToValues(
   { unseen = [] }: DoctorInput,
   found: readonly Diagnosis[],
@@ -16,7 +19,8 @@ export function traceToValues(
     const cited = charts.filter(({ origin }) => cites(one, origin));
     if (cited.length === 0 || RELEASE.test(one.object)) return [one];
     const chart = cited.find(({ origin }) => one.command === openCommand(origin));
-    // These rules also read the values themselves.
+    // Some rules also check the values. `tag: latest` is then reported for the release, and not again for its
+    // Deployment.
     const isRepeated =
       chart !== undefined &&
       one.disease !== "refused-object" &&

@@ -54,7 +54,10 @@ export function createUpgradeTools(context: CastleContext, backups: UpgradeTools
   };
 }
 
-/** A provisioner may have created a volume on the spare worker. @param command removes the worker after a question */
+/**
+ * Refuses to remove the spare worker if it has got data during the upgrade, such as a new local volume.
+ * @param command for the hint: it removes the worker anyway, after a confirmation
+ */
 async function assertSpareEmpty(run: CastleRun, node: CastleNode, command: string): Promise<void> {
   await assertNoExtraDisks(run, node, command, { isSpare: true });
   const volumes = await withClusterAccess(run, ({ api }) =>
@@ -69,9 +72,9 @@ async function assertSpareEmpty(run: CastleRun, node: CastleNode, command: strin
 }
 
 /**
- * For operations that end with `castle up`. A machine that never installed the platform lacks its parts, but the nodes
- * still get their pods.
- * @param overwrite the command that overwrites castle's folder in Git, which an upgrade never does
+ * Adds the platform's inputs to the run, because a replacement and a scale end with `castle up`. If this computer lacks
+ * the platform's parts, `up` skips the platform, which keeps running in the cluster.
+ * @param overwrite for the hint: the command that overwrites manual edits in Git, which an upgrade never does
  * @throws CastleError platform/hand-edited, lifecycle/needs-yes
  */
 async function withPlatform(context: CastleContext, run: CastleRun, overwrite: string): Promise<CastleRun> {
@@ -82,7 +85,7 @@ async function withPlatform(context: CastleContext, run: CastleRun, overwrite: s
 }
 
 /**
- * The lab's parts of these versions. Missing ones are built first, as by `castle up`.
+ * Returns the lab's node system and images for these versions. Missing parts are built first, as by `castle up`.
  * @throws CastleError lab/version, parts/…
  */
 async function buildSystem(context: CastleContext, versions: Versions): ReturnType<BuildSystem> {

@@ -10,7 +10,7 @@ import {
   visit,
 } from "yaml";
 
-/** One file of the repository, read for positions: offsets count in `text`, never in a text made anew. */
+/** A parsed file of the repository. Offsets refer to `text`, so that an edit leaves the rest of the file unchanged. */
 export interface YamlText {
   readonly path: string;
   readonly text: string;
@@ -18,15 +18,15 @@ export interface YamlText {
   readonly lines: LineCounter;
 }
 
-/** Why a document's images may be seen and not written. */
+/** Why castle does not edit the images in a document. For example, an edit would make a SOPS file fail its checksum. */
 export type DocumentRule = "duplicate-key" | "not-yaml" | "sops" | "template";
 
-/** Undefined where the bytes are no UTF-8: nothing in there can be spliced. */
+/** Returns undefined if the file is not valid UTF-8. */
 export function parseYamlText(path: string, bytes: Uint8Array): YamlText | undefined {
   const text = decode(bytes);
   if (text === undefined) return undefined;
   const lines = new LineCounter();
-  // Duplicate keys are reported as a rule of their own, with the documents around them still read.
+  // `documentRule` reports duplicate keys, so they must not be a parse error.
   const parsed = parseAllDocuments(text, {
     lineCounter: lines,
     logLevel: "silent",
@@ -42,7 +42,7 @@ export function documentRule({ text }: YamlText, document: Document.Parsed): Doc
   return hasDuplicateKey(document) ? "duplicate-key" : undefined;
 }
 
-/** The names of the anchors that an alias of this document asks for. */
+/** The names of the anchors that the document's aliases refer to: "base" for `*base`. */
 export function aliasedAnchors(document: Document.Parsed): ReadonlySet<string> {
   const names = new Set<string>();
   visit(document, { Alias: (_key, { source }) => void names.add(source) });
@@ -54,7 +54,7 @@ function hasDuplicateKey(document: Document.Parsed): boolean {
   visit(document, {
     Map(_key, { items }) {
       const keys = items.flatMap(({ key }) => (isScalar(key) ? [String(key.value)] : []));
-      // A merge key may stand more than once.
+      // A map may have several merge keys.
       const own = keys.filter((key) => key !== "<<");
       found ||= new Set(own).size < own.length;
     },
@@ -62,18 +62,18 @@ function hasDuplicateKey(document: Document.Parsed): boolean {
   return found;
 }
 
-/** An anchor's name; only these kinds of nodes have one. */
+/** The name of the node's anchor, if it has one: "base" for `&base`. */
 export function anchorOf(node: unknown): string | undefined {
   return isScalar(node) || isCollection(node) ? node.anchor : undefined;
 }
 
-/** What stands at a key, behind an alias too. */
+/** Returns the node itself, or the node that an alias refers to. */
 export function valueOf(document: Document.Parsed, node: unknown): Node | undefined {
   if (isAlias(node)) return node.resolve(document);
   return isScalar(node) || isCollection(node) ? node : undefined;
 }
 
-/** A byte order mark stays a character of the text: taking it away would move every offset. */
+/** Keeps a byte order mark, because removing it would shift every offset. */
 function decode(bytes: Uint8Array): string | undefined {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);

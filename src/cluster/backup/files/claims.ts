@@ -33,7 +33,7 @@ export function describeOmitted({
   return { claim, state: "unprotected", detail: reason ?? `storage class ${storageClass || "none"}` };
 }
 
-/** Ends the reason for a volume that its claim has left behind. `backup.volumes` cannot select or exclude it. */
+/** The end of the reason for a volume whose claim was deleted. `backup.volumes` cannot select or exclude it. */
 export const NO_CLAIM = "has no claim";
 
 const MAX_NAMED_CLAIMS = 5;
@@ -50,7 +50,7 @@ export function describeUnprotected(volumes: BackupVolumes | undefined): string 
   return `backup.volumes neither includes nor excludes ${names.slice(0, MAX_NAMED_CLAIMS).join(", ")}${more}`;
 }
 
-/** The end of every sentence that calls a backup verified. Empty if it lacks nothing. */
+/** Returns ", but the backup lacks the data of …", to follow "verified". Empty if it lacks nothing. */
 export function describeLack(claims: readonly BackupClaim[]): string {
   const groups = (["unprotected", "excluded"] as const).flatMap((state) => {
     const names = claims.filter((one) => one.state === state).map(({ claim }) => claim);

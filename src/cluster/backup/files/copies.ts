@@ -86,7 +86,7 @@ export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy) 
   return findFullerCopy(copies.filter(isOwn), newest);
 }
 
-/** The same as a finding about the running claim. */
+/** `findLostCopy` as a finding, with a hint for the running claim. */
 export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): DataLoss | undefined {
   const { claim } = newest;
   const found = findLostCopy(copies, newest);

@@ -5,7 +5,7 @@ import type { StoredCopy } from "./kept-copies.ts";
 
 type Size = Pick<StoredCopy, "files" | "bytes" | "own" | "lostAt">;
 
-/** Fewer files say nothing: SQLite has three while it runs, and one after it has stopped. */
+/** Below this, the number of files is ignored: SQLite has three while it runs, and one after it has stopped. */
 const MIN_FILES = 10;
 export const MIN_BYTES = 1024 ** 2;
 /** How long a copy is kept for a claim that has shrunk by less than half, in case it goes on shrinking. */
@@ -46,14 +46,17 @@ const hasLostMost = (now: Size, before: Size): boolean => isBelow(0.5, now, befo
 export const hasShrunk = (now: Size, before: Size): boolean => isBelow(0.9, now, before);
 const isTiny = ({ files, bytes }: Size) => files < MIN_FILES && bytes < MIN_BYTES;
 
-/** The same for copies of the same data. A database's base backups are named after the instance that was the primary. */
+/**
+ * Returns a key that all copies of the same data share. It is the claim, except that the base backups of shop/pg-1 and
+ * shop/pg-2 both get "database shop/pg", because either instance may have been the primary.
+ */
 export function nameData({ claim, source }: HeldVolume): string {
   return source?.method === "base-backup" ? `database ${claim.replace(/-\d+$/, "")}` : claim;
 }
 
 /**
- * The copies with data that the newest one lacks: the largest, and each last one before a sudden loss. They have `lostAt`
- * from when the claim has lost more than half until it has 90% again.
+ * Returns the copies with data that the newest one lacks: the largest, and the last one before each sudden loss.
+ * `lostAt` is set once the claim has lost more than half of that data, until it has 90% again.
  * @param history the copies of one claim, newest first
  */
 export function selectFuller(history: readonly StoredCopy[]): readonly StoredCopy[] {

@@ -31,8 +31,9 @@ export interface NewestBackups {
 }
 
 /**
- * Reads from the newest backup until it has found enough of the reader's own. Without those, it reads every origin.
- * @param place for claims, with a storage from `cacheReads`
+ * Reads backups, newest first, until it has `count` of the reader's own, and at least one. If there are fewer, it reads
+ * the origin of every backup.
+ * @param place with `forClaims`, its storage should come from `cacheReads`
  */
 export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<NewestBackups> {
   const { reader, now, count, forClaims = false, select } = search;
@@ -64,7 +65,7 @@ export function mayBeUnread(
   return unreadBefore !== undefined && new Date(request?.metadata.creationTimestamp ?? 0) < unreadBefore;
 }
 
-/** `listCopies` has such a snapshot only if a backup of its origin is among those that were read. */
+/** Whether a kept snapshot is from another origin. `listCopies` finds it only if a backup of that origin was read. */
 async function keepsOtherOrigins({ storage, castle }: BackupPlace, reader: Reader): Promise<boolean> {
   const kept = await Promise.all([readRecords(storage, castle), readFileless(storage, castle)]);
   return kept.flat().some(({ origin }) => origin !== undefined && measureDistance(origin, reader) > 0);

@@ -6,7 +6,10 @@ export const originShape = z.object({
   hypervisor: z.string().meta({ description: "lab:NAME, proxmox:HOST, or none" }),
 });
 
-/** Who wrote a backup. Clusters with the same name can share a location, and a restored lab even has the same ID. */
+/**
+ * The cluster that wrote a backup. Its name is not enough, because clusters with the same name can share a location.
+ * Nor is its ID, because a lab that restores the backup gets the same one.
+ */
 export type Origin = Readonly<z.infer<typeof originShape>>;
 
 export function nameHypervisor({ hypervisor }: Pick<Castle, "hypervisor">): string {
@@ -30,22 +33,25 @@ export function isSameOrigin(one: Origin | undefined, other: Origin): boolean {
 export type Reader = Pick<Origin, "hypervisor"> & { readonly cluster?: string | undefined };
 
 /**
- * Whether a command may select the backup without being given its name. A cluster that has moved to other hosts gets its
- * backups, and so does a lab that tries them out. No other cluster gets a lab's.
+ * Whether a command may choose this backup by itself, as `castle restore newest` does. A backup from another hypervisor
+ * must have the reader's cluster ID, as after a move to new hosts. One from a lab is chosen only in a lab.
  */
 export function isSelectable(origin: Origin | undefined, reader: Reader): boolean {
   if (origin === undefined || origin.hypervisor === reader.hypervisor) return true;
   return (!isLab(origin) || isLab(reader)) && origin.cluster === (reader.cluster ?? origin.cluster);
 }
 
-/** 0: the reader itself. 1: its ID on other hosts. 2: another ID on its hosts, as before new secrets. 3: neither. */
+/**
+ * Returns 0 for the reader's own backups, 1 if only the hypervisor differs, as after a move, 2 if only the cluster ID
+ * differs, as after `rebuild --new-cluster-secrets`, and 3 if both do.
+ */
 export function measureDistance({ cluster, hypervisor }: Origin, reader: Reader): number {
   return (cluster === (reader.cluster ?? cluster) ? 0 : 2) + (hypervisor === reader.hypervisor ? 0 : 1);
 }
 
 /**
- * Puts the backups of the nearest origin first, with those whose origin is not recorded. The others follow, because
- * they may have a claim's only copy.
+ * Sorts backups by `measureDistance`. One without a recorded origin ranks with the nearest. None is left out, because a
+ * backup from another origin may have a claim's only copy.
  */
 export function sortByOrigin<T extends { readonly origin?: Origin | undefined }>(
   backups: readonly T[],

@@ -13,7 +13,7 @@ const RETRY_DELAYS_MS = [1_000, 5_000];
 
 export const NO_CHECK = "the monitor has no such check";
 
-/** No reason contains any part of the URL or of the response, which may repeat it. */
+/** A `reason` never quotes the URL, which is a secret, or the response, which may repeat the URL. */
 export const pingResultShape = z.discriminatedUnion("state", [
   z.object({ state: z.enum(["accepted", "reachable"]) }),
   z.object({ state: z.literal("failed"), reason: z.string() }),

@@ -19,9 +19,9 @@ export function keepsAll({ count, days }: Retention): boolean {
 }
 
 /**
- * The backups that no rule keeps. The newest backup and the newest verified one never expire, so a cluster always has a
- * backup that is known to be restorable. Nor do pinned ones, or the newest one that a cluster was started from.
- * @param backups of one castle
+ * Returns the backups that neither `count` nor `days` keeps. These never expire: the newest backup, the newest verified
+ * one, the newest one that was verified in a temporary cluster, and pinned ones.
+ * @param backups of one cluster
  */
 export function findExpired(
   backups: readonly StoredBackup[],
@@ -42,12 +42,7 @@ export function findExpired(
   });
 }
 
-/**
- * Whether this may be the last copy of its data: no newer backup has read the claim from the same disk, or has found
- * it gone from it. Another disk counts only if this copy was restored to it, because the claim may have started empty.
- * A backup that may lack the claim does not count, because the claim may have moved to a node that failed. Nor does
- * one that excludes it, which an outdated checkout may have taken.
- */
+/** Whether this snapshot may be the last copy of its data, because no newer backup supersedes it. */
 export function isLastCopy(copy: StoredCopy, backups: readonly StoredBackup[]): boolean {
   const newer = backups.flatMap(({ taken, volumes }) =>
     taken.toISOString() > copy.taken ? (volumes ?? []) : [],
@@ -55,7 +50,10 @@ export function isLastCopy(copy: StoredCopy, backups: readonly StoredBackup[]): 
   return !isSuperseded(copy, newer);
 }
 
-/** The newest earlier copy of each claim that this backup lacks, and has not found deleted from its disk. */
+/**
+ * For each claim that `backup` lacks, for example because its node was off, returns the newest earlier snapshot. Leaves
+ * out a snapshot that the owner has released, or that `backup` supersedes.
+ */
 export function findLeftBehind(
   copies: readonly StoredCopy[],
   backup: StoredBackup | undefined,
@@ -72,13 +70,19 @@ export function findLeftBehind(
   );
 }
 
+/**
+ * A newer backup supersedes a snapshot if it has read the same disk, even if the claim was deleted from it. Another
+ * disk counts only if the snapshot was restored to it: a claim that started empty on a new disk supersedes nothing. Nor
+ * does a backup that could not read the claim, or that excludes it, as one from an outdated checkout may.
+ */
 function isSuperseded(volume: HeldVolume, newer: readonly BackupVolumes[]): boolean {
   const { claim, disk, snapshot } = volume;
   return newer.some(({ disks, foreign, held, missing, restored = [] }) => {
     const copy = held.find((one) => one.claim === claim);
     const gaps = [...missing, ...foreign.filter(({ excluded }) => excluded === true)];
     if (copy === undefined && gaps.some((gap) => (gap.claim ?? claim) === claim)) return false;
-    // For other classes, earlier releases took `restored` from an annotation, which outlives the data.
+    // For other storage classes, `restored` is not trusted: earlier releases read it from an annotation on the claim,
+    // which stays when the data is lost.
     const isRestored =
       copy?.source === undefined
         ? restored.includes(snapshot)
@@ -90,7 +94,7 @@ function isSuperseded(volume: HeldVolume, newer: readonly BackupVolumes[]): bool
 /** Clocks differ by this much without anything being wrong. */
 const CLOCK_TOLERANCE_MS = 15 * 60 * 1000;
 
-/** Such a backup would stay the newest one, and hide all that are taken until its date. */
+/** Whether a wrong clock has dated the backup. One dated next year would count as the newest until then. */
 export function isFromFuture({ taken }: Pick<StoredBackup, "taken">, now: Date): boolean {
   return taken.getTime() - now.getTime() > CLOCK_TOLERANCE_MS;
 }
@@ -100,19 +104,20 @@ export interface RetentionPlan {
   readonly removed: readonly string[];
   /** The snapshots that stay when their backups expire. */
   readonly kept: readonly StoredCopy[];
-  /** The names of expired backups that stay, because an earlier release would delete a kept snapshot without them. */
+  /** The names of expired backups that are not deleted, because an earlier release would then delete a kept snapshot. */
   readonly keptWhole: readonly string[];
-  /** What NAME.kept has to list. */
+  /** The snapshots that need a record in NAME.kept. */
   readonly records: readonly StoredCopy[];
-  /** The writer's other copies. */
+  /** The writer's other snapshots. Their records are deleted. */
   readonly dropped: readonly StoredCopy[];
-  /** The IDs of those that have no backup afterward. */
+  /** The IDs of the dropped snapshots whose backups do not stay. They can be deleted from the repository. */
   readonly expired: readonly string[];
   readonly unjudged: readonly StoredBackup[];
 }
 
 /**
- * Applies the rules only to backups that this writer is known to have written, and whose volumes are known.
+ * Decides which backups and snapshots to delete. Backups from another origin, with unknown origin or volumes, or dated
+ * in the future are never deleted, and are returned as `unjudged`.
  * @param copies from `listCopies`
  */
 export function planRetention(
@@ -133,7 +138,7 @@ export function planRetention(
   const keptWhole = due.filter((name) => kept.some((copy) => copy.backup === name && !copy.separable));
   const removed = due.filter((name) => !keptWhole.includes(name));
   const staying = new Set(judged.map(({ name }) => name).filter((name) => !removed.includes(name)));
-  // A fuller copy is recorded at once, because an earlier release may delete its backup.
+  // A snapshot from before a data loss gets its record now, because an earlier release may delete its backup.
   const records = own.flatMap((copy) => {
     const isNeeded =
       staying.has(copy.backup) || copy.isRenamed === true
@@ -147,10 +152,14 @@ export function planRetention(
   return { removed, kept, keptWhole, records, dropped, expired, unjudged };
 }
 
-/** The last copies from each disk with those that a restore awaits, and those with data that the claim has lost since, by snapshot. */
+/**
+ * Selects the snapshots that outlive their backups.
+ * @returns `last`: those that no newer backup supersedes, or that an unfinished restore needs. `fuller`, by ID: those
+ *   with data that the claim has lost since, such as 2,000 photos if it now has 3
+ */
 function selectKept(copies: readonly StoredCopy[], backups: readonly StoredBackup[]) {
   const gone = new Set(copies.flatMap(({ isMissing, snapshot }) => (isMissing === true ? snapshot : [])));
-  // A snapshot that is gone replaces nothing.
+  // A snapshot that is missing from the repository must not supersede an older one.
   const lists = backups.flatMap(({ taken, volumes }) => {
     if (volumes === undefined) return [];
     const held = volumes.held.filter(({ snapshot }) => !gone.has(snapshot));

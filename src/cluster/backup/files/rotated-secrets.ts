@@ -104,7 +104,7 @@ export async function openStoredBackup(
   const secrets = new Map(contents.secrets);
   for (const record of later)
     for (const [entry, value] of Object.entries(record.secrets)) secrets.set(entry, new Secret(value));
-  // It belongs to the location, whoever has rotated it.
+  // The volumes' password belongs to the location, so the newest one applies even if another cluster has rotated it.
   const [key, saved] = [findVolumesKey(records), contents.secrets.get("volumes-key")];
   if (key !== undefined && saved !== undefined && key.reveal() !== saved.reveal()) {
     secrets.set("volumes-key", key);

@@ -32,7 +32,7 @@ export async function createFolder(
   });
 }
 
-/** The mount point that the folder had at the backup. A restore that the user has asked for goes to any disk. */
+/** Returns the mount point that the folder had at the backup. Undefined, for any disk, if the user has named the source. */
 export function findDisk({ claim, recovery }: RecoveryHold, copy: Copy | undefined): string | undefined {
   return recovery.source === undefined && copy?.claim === formatClaim(claim)
     ? copy.source?.mountPoint

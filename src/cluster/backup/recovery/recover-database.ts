@@ -66,7 +66,7 @@ export async function recoverDatabase(
   const lost = instances.filter((instance) => !survivors.includes(instance));
   await dropInstances(session, lost);
   const [primary] = [...writers, ...survivors];
-  // Otherwise the operator knows better.
+  // If an instance was not read, or several were primaries, the choice is left to the operator.
   if (primary !== undefined && others.length + errors.length === 0 && writers.length <= 1)
     await setPrimary(session, cluster, primary.name, members);
   return fillMembers(session, primary?.data === undefined ? [] : [primary.data]);

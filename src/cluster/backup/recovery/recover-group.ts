@@ -41,9 +41,9 @@ export interface RecoverySession extends VolumeAccess, Pick<CastleRun, "castle" 
   readonly isGivenUp: (recovery: Recovery) => boolean;
   /** The claims whose pods only stop, because their folders overlap with a restored one. They are not mounted. */
   readonly bystanders?: readonly string[];
-  /** The timeout for a mount begins then. */
+  /** The timeout for a mount begins when this settles. */
   readonly startAfter?: Promise<unknown>;
-  /** A claim of these classes has timed out, so the others are not given as long. */
+  /** The storage classes in which a mount has timed out. Their other claims get a shorter timeout. */
   readonly stuckClasses: Set<string>;
   /** Called once the pods can no longer start with the data that they had.  */
   readonly onSwap?: () => void;
@@ -137,7 +137,7 @@ async function createBarePods(
 ): Promise<void> {
   for (const pod of holds.flatMap(({ recovery }) => recovery.pods ?? [])) {
     await createObject(api, Pods, pod, signal).catch((error: unknown) => {
-      // The hold of its last claim creates it.
+      // If the hold of another claim still refuses the pod, it is created when that hold is released.
       if (!isFailure(error) || error.code !== "kubernetes/rejected") throw error;
       if (!error.message.includes("castle-recovery-")) report({ type: "warning", message: error.message });
     });

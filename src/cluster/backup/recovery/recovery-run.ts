@@ -18,7 +18,7 @@ export interface ClaimRecovery {
   readonly openCopies: OpenCopies;
   /** The names of those claims of a new etcd that need a hold. */
   readonly selectWaiting: (claims: readonly SavedClaim[]) => Promise<readonly string[]>;
-  /** Adds the restores that the plan has not foreseen to it. @throws CastleError lifecycle/needs-yes */
+  /** Extends the plan with the restores that it lacks for these holds. @throws CastleError lifecycle/needs-yes */
   readonly planHolds: (api: KubernetesApi, holds: readonly RecoveryHold[]) => Promise<void>;
   /** The snapshot that the plan restores to this claim. @throws CastleError backup/… if the backups cannot be read */
   readonly findCopy: (claim: string) => Promise<Copy | undefined>;

@@ -113,7 +113,7 @@ export async function planClaimRestore(
       overwrites: existing.length > 0,
       isLost: true,
     };
-    // The class castle finds a volume by the claim's name, so it has no other one to offer.
+    // The storage class "castle" finds a volume by the claim's name, so the claim cannot get another one there.
     if (storageClass === undefined || (storageClass === STORAGE_CLASS && saved.place === "data-disk"))
       return { ...common, saved };
     return {
@@ -205,8 +205,9 @@ async function describeKeptFolders(
 }
 
 /**
- * The files of a claim inside an overwritten one are part of its data, so the same backup supplies both. Any other claim
- * keeps its files, and only its pods stop. So does one with a newer backup, and a database, which is restored only by its own name.
+ * Plans a claim whose folder overlaps with an overwritten one. If /media is overwritten, /media/films is restored from
+ * the same backup, unless it has a newer backup or is a database. Otherwise the claim keeps its files, and only its
+ * pods stop.
  */
 function planOverlapping(
   { backup, held, outdated }: ClaimRequest,

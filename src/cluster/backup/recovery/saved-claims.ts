@@ -39,7 +39,7 @@ type StoreRun = Pick<CastleRun, "castle" | "effects" | "store" | "signal">;
 /** On castle's namespace, for checkouts whose store does not know yet that this cluster has its claims. */
 const RECREATED = "castle.dev/claims-recreated";
 
-/** Its data may outlive the cluster, but a claim that an operator or a provisioner creates would not find it. */
+/** Whether the data may outlive the cluster although a new claim from an operator or a provisioner would not find it. */
 function maySurvive({ claim, place }: SavedClaim): boolean {
   return place === "user-volume" || (place !== undefined && findDatabase(claim.metadata) !== undefined);
 }
@@ -48,7 +48,7 @@ function maySurvive({ claim, place }: SavedClaim): boolean {
 export async function saveClaims(run: StoreRun, api: KubernetesApi, wiped?: Date): Promise<void> {
   const { castle, signal } = run;
   const [saved, definitions] = await Promise.all([readSaved(run), readDefinitions(api, signal)]);
-  // That there were no claims matters too, if the next cluster cannot read the backups.
+  // An empty list is saved too: it tells a new cluster that cannot read the backups that no claim needs data.
   const isNeeded =
     saved.cluster !== undefined ||
     (wiped !== undefined && (await run.store.get("volumes-key")) !== undefined);
@@ -89,13 +89,16 @@ function mayHaveCopy({ claim: { metadata, spec }, place }: SavedClaim): boolean 
   );
 }
 
-/** Before the wipe of a cluster that does not respond, so that a later run does not take the next one's claims for all. */
+/**
+ * Call this before wiping a cluster that does not respond. Otherwise a later run could take the new cluster's claims
+ * for the complete list.
+ */
 export async function markClaimsUnknown(run: StoreRun): Promise<void> {
   if (run.castle.backup?.volumes !== undefined && (await run.store.get("volumes-key")) !== undefined)
     await writeSaved(run, { cluster: "unknown", ...(await readSaved(run)) });
 }
 
-/** The first list wins. */
+/** Returns each claim once. For one that is in both lists, `first` wins. */
 export function mergeClaims(first: readonly SavedClaim[], second: readonly SavedClaim[]): SavedClaim[] {
   return [...new Map([...second, ...first].map((one) => [nameSaved(one), one])).values()];
 }

@@ -53,7 +53,7 @@ export function readSpec(value: Buffer): Message | undefined {
   return readStoredObject(value)?.message(2);
 }
 
-/** No claim has capital letters in its name, so the kubelet does not start the pod. */
+/** Writes the names of these claims in upper case. No such claim exists, so the kubelet does not start the pod. */
 function hideClaims(pod: Buffer, namespace: string | undefined, claims: readonly string[]): void {
   const volumes = claims.length === 0 ? [] : (readSpec(pod)?.messages(1) ?? []);
   for (const name of volumes.flatMap((volume) => volume.message(2).message(10).list(1))) {

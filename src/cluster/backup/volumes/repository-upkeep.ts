@@ -102,7 +102,7 @@ interface SnapshotSearch extends Writer {
 /** The snapshots of backups that were deleted or never finished. Snapshots that castle did not take are left out. */
 export async function findUnusedSnapshots(search: SnapshotSearch): Promise<readonly string[]> {
   const { repository, writer, expired, holdsBackupLock, now } = search;
-  // In this order, each of these snapshots is of a running backup, or in a list, or unused.
+  // The order of these reads matters: a backup that ends in between is either seen as running, or has written its list.
   const ids = await listIds(repository, "snapshots");
   const { isRunning, isOtherRunning } = await readWriters(search);
   const needed = await listNeededSnapshots(repository, search.identity);

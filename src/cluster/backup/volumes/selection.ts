@@ -116,11 +116,11 @@ export function matches(entry: string, { claim, storageClass }: Selectable): boo
 
 const SHARE_DRIVER = /nfs|smb|cifs|s3|juicefs|seaweedfs|rclone|gluster|^cephfs\./;
 
-/** Its declared size says nothing, and its server may have a backup of its own. */
+/** Whether the volume is a share such as NFS. Its declared size is not enforced, and its server may have its own backup. */
 export function isFileShare(spec: VolumeObject["spec"]): boolean {
   if (spec.csi === undefined) return ["nfs", "cephfs", "glusterfs", "azureFile"].some((key) => key in spec);
   const { protocol = "", node_attach_driver: attachment } = spec.csi.volumeAttributes ?? {};
-  // The name of democratic-csi is the owner's choice, and says nothing.
+  // The owner chooses the driver name of democratic-csi, so its `node_attach_driver` is checked instead.
   return [attachment ?? spec.csi.driver, protocol].some((name) => SHARE_DRIVER.test(name));
 }
 

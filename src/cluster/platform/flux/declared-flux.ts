@@ -6,19 +6,19 @@ import { getAt, getList, isMapping } from "../../../spec/config-tree.ts";
 import { readYamlDocuments } from "../../../spec/yaml-documents.ts";
 import type { Files } from "./kept-controllers.ts";
 
-/** An installation of Flux in the user's trees or in `bootstrap`. */
+/** A Flux that the user installs, from a folder in `gitops.apps` or from `bootstrap` in castle.yaml. */
 export interface DeclaredFlux {
-  /** A file of the repository, or the key of castle.yaml. */
+  /** The path of the file that installs it, or "bootstrap". */
   readonly place: string;
-  /** The entry of `gitops.apps` that has it. */
+  /** The folder in `gitops.apps` that contains that file. */
   readonly tree?: string | undefined;
-  /** Whether it is plain manifests, which a Kustomization can leave out, unlike what an operator or Helm creates. */
+  /** True for plain manifests such as gotk-components.yaml, which castle's Kustomization can leave out. */
   readonly isPlain: boolean;
-  /** Of kustomize-controller. */
+  /** The image of kustomize-controller. */
   readonly image?: string | undefined;
-  /** Those besides the source and kustomize controllers. */
+  /** Further controllers that it installs, such as helm-controller. */
   readonly controllers: readonly string[];
-  /** The folder that it makes Flux apply. */
+  /** The folder that its root Kustomization applies, such as clusters/home. */
   readonly root?: string | undefined;
 }
 
@@ -37,7 +37,10 @@ function findImage(text: string, controller: string): string | undefined {
   )?.[1];
 }
 
-/** @param files the YAML files of the trees in `gitops.apps` */
+/**
+ * Returns the user's own installation of Flux, if there is one.
+ * @param files the YAML files of the folders in `gitops.apps`
+ */
 export function findDeclaredFlux(castle: Castle, files: Files): DeclaredFlux | undefined {
   return findInBootstrap(castle) ?? findInTrees(castle, files);
 }
@@ -95,7 +98,7 @@ function listControllers(instance: unknown): readonly string[] {
   return listed.length === 0 ? DEFAULT_CONTROLLERS : listed.map(String);
 }
 
-/** @param objects the FluxInstance first */
+/** Returns the sync path of the FluxInstance, which comes first, or else the path of the root Kustomization. */
 function findRoot([instance, ...objects]: readonly unknown[]): string | undefined {
   const root = objects.find(
     (one) => getAt(one, "kind") === "Kustomization" && getAt(one, "metadata.name") === SYNC_NAME,
@@ -104,7 +107,7 @@ function findRoot([instance, ...objects]: readonly unknown[]): string | undefine
   return typeof path === "string" ? normalizeFolder(path) : undefined;
 }
 
-/** A Kustomization's path in the form of `gitops.apps`; "." is the whole repository. */
+/** Writes a path as in `gitops.apps`: "./clusters/home/" becomes "clusters/home", and "./" becomes ".". */
 export function normalizeFolder(path: string): string {
   return posix.join(".", path, ".").replace(/\/$/, "");
 }

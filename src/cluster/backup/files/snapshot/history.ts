@@ -29,7 +29,7 @@ export class EtcdHistory {
     this.revision = this.#writes.at(-1)?.revision ?? 0n;
   }
 
-  /** How many of the Kubernetes objects stand in the newest state. */
+  /** The number of Kubernetes objects at the latest revision. */
   get objects(): number {
     return [...this.keysAt().keys()].filter((key) => key.startsWith(REGISTRY)).length;
   }

@@ -16,7 +16,10 @@ const CHECKED = "castle.dev/checked";
 /** The annotation of 0.5.0 for a restored claim. */
 const RESTORED = "castle.dev/restored";
 
-/** Changes if the claim may have started empty, so that retention keeps its last backup from before. */
+/**
+ * Returns an ID of the storage behind a volume. It changes if the claim may have started empty, as on a replaced node,
+ * so that retention keeps the last snapshot from before.
+ */
 export async function identifyData(
   api: Api,
   { volume, mountPoint, node }: Mounted,

@@ -23,7 +23,7 @@ export function findSource({ spec }: Definition) {
   return { name: quoteMessage(`${source.kind} ${source.name}`), isPopulator };
 }
 
-/** The claim for an empty volume. */
+/** Returns the claim without its data source, so that it gets an empty volume. */
 export function dropSource(claim: Definition): Definition {
   const { metadata, spec } = claim;
   const source = findSource(claim);
@@ -35,7 +35,7 @@ export function dropSource(claim: Definition): Definition {
   };
 }
 
-/** The claim for a new volume, which only a populator may fill. */
+/** Like `dropSource`, but keeps a source that is a populator. */
 export function keepPopulator(claim: Definition): Definition {
   return findSource(claim)?.isPopulator === true ? claim : dropSource(claim);
 }
@@ -51,7 +51,7 @@ export function describeSource({ claim, place }: SavedClaim, overwrites: boolean
   ];
 }
 
-/** For a claim whose manifest may still have the source that castle has dropped. */
+/** Warns if castle has dropped the claim's source, which its manifest may still have. */
 export function warnOfDroppedSource(report: Report, { metadata }: Definition): void {
   const { namespace, name, labels, annotations } = metadata;
   const source = annotations[DROPPED];
@@ -78,7 +78,7 @@ export function assertPopulated(claim: Definition, cause: CastleError): void {
     });
 }
 
-/** For a claim that has a backup, but keeps the files of this volume. */
+/** Warns if a populator has filled the claim's new volume, so that castle's backup was not restored. */
 export function warnOfPopulated(report: Report, claim: Definition, volume: string): void {
   const [source, name] = [findSource(claim), formatClaim(claim.metadata)];
   if (source?.isPopulator !== true || volume === claim.spec.volumeName) return;

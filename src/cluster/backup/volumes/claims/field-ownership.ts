@@ -21,8 +21,8 @@ const ownedShape = z.object({
 type Owned = z.infer<typeof ownedShape>;
 
 /**
- * What castle goes on owning. It cannot be nothing: if an object has no manager at all, the API server gives its fields
- * to "before-first-apply", which conflicts with Helm in the same way.
+ * The fields that castle still manages afterward. There must be some: the API server gives the fields of an object
+ * without a manager to "before-first-apply", which conflicts with Helm too.
  */
 const OWN_FIELDS = {
   "f:metadata": {

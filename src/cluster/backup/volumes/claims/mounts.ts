@@ -99,7 +99,7 @@ async function attach(pods: TemporaryPods, request: MountRequest, users: readonl
     if (running === undefined || !isFailure(error)) throw error;
     // A quota or a policy may refuse another pod.
     if (error.code === "kubernetes/rejected" || isRefused(error.message)) return running;
-    // Other drivers have other words for it. A restore needs to know why a volume does not mount.
+    // Other CSI drivers refuse a second mount with other messages. A restore gets the error instead of the running pod.
     if (error.code === "volume/not-mounted" && !request.isWritable && bound?.spec.csi !== undefined)
       return running;
     throw error;

@@ -70,7 +70,7 @@ export class S3Client {
     const request = { method, url, headers, body };
     if (deadline === undefined) return this.#retry(request, MAX_WAIT_MS, signal);
     const limited = abortAfter(signal, deadline);
-    // The other half is for the attempts, so that a busy server is reported with its status.
+    // Pauses get only half of the deadline, so that a busy server is reported with its status and not as a timeout.
     return interruptible(limited, this.#retry(request, deadline / 2, limited)).catch((error: unknown) => {
       throw limited.aborted && !signal.aborted ? lateError(deadline) : error;
     });

@@ -70,7 +70,7 @@ export function createS3Storage(connection: S3Connection & S3Location): BackupSt
         if (status === 404) throw missingBucketError();
         const xml = bytes.toString("utf8");
         const token = elementText(xml, "NextContinuationToken");
-        // Such as the page of a proxy or a console, which must not count as a bucket without backups.
+        // Another response, such as a proxy's login page, must not count as a bucket without backups.
         if (
           !xml.includes("<ListBucket") ||
           (token === undefined && elementText(xml, "IsTruncated") === "true")
