@@ -77,7 +77,7 @@ export async function confirmScheduleEarly(run: ScheduleRun, access: S3Access | 
   await confirmWeakening(run, before, access);
 }
 
-/** A store from before the schedule was set up knows nothing of it, and leaves it running. */
+/** Whether castle.yaml or the store has a schedule. A checkout from before the schedule has none, and leaves it running. */
 async function knowsSchedule({ castle, store }: ScheduleRun): Promise<boolean> {
   return castle.backup?.schedule !== undefined || (await store.get("backup-credentials")) !== undefined;
 }
@@ -144,7 +144,8 @@ async function describeBackups(context: CastleContext, access: S3Access, identit
 }
 
 /**
- * Asks for the changes that the stored key would not avoid.
+ * Asks before the schedule is stopped or weakened. It does not ask if the only change is the S3 key in the environment,
+ * because the stored key can be used instead.
  * @param access undefined if castle.yaml has no schedule
  * @throws CastleError lifecycle/needs-yes
  */

@@ -13,7 +13,7 @@ const CHECK_TIMEOUT_MS = 600_000;
 /** The snapshots that a command has checked, because it plans again after its question. */
 const checked = new WeakMap<CastleContext, ReadonlySet<string>>();
 
-/** Before data is destroyed, takes back the decisions whose snapshots lack a folder or a pack. */
+/** Before data is destroyed, checks the chosen snapshots. A decision whose snapshot is damaged gets an error instead. */
 export async function checkCopies(
   context: CastleContext,
   decisions: readonly Decision[],

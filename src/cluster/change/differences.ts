@@ -84,7 +84,7 @@ export function findMachineDifferences(
 
 type Finding = readonly [node: string, text: string];
 
-/** castle.yaml is all that a node with castle's defaults is expected to have, so it needs no remark. */
+/** Reports a comparison that failed, but only for adopted nodes: castle.yaml describes the others completely. */
 function explain(pairs: readonly Pair[], error: unknown): readonly Finding[] {
   if (!isFailure(error)) throw error;
   return pairs

@@ -229,7 +229,10 @@ function selectLost(
   };
 }
 
-/** A cluster that this checkout cannot ask must not look dead to someone who is about to delete it. */
+/**
+ * Returns the cluster's volumes, or why they are unknown. A missing or wrong kubeconfig is reported as such, so that
+ * nobody deletes a running cluster in the belief that it is down.
+ */
 async function queryVolumes(run: CastleRun | undefined) {
   let problem = "The Kubernetes API does not respond";
   if (run === undefined) return { problem };

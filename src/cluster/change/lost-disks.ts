@@ -74,7 +74,7 @@ export async function addBackedUpVolumes(context: CastleContext, run: CastleRun)
 }
 
 /**
- * `up` does not start applications on a new data disk unless it knows the backups. By then, the nodes would be wiped.
+ * Checks the backup location before nodes are wiped. `up` needs it before it starts applications on a new data disk.
  * @throws CastleError lifecycle/needs-yes
  */
 export async function assertBackupsListable(

@@ -155,7 +155,7 @@ export function describeDecisions(
   };
 }
 
-/** A sentence about CLAIMS. */
+/** Returns a sentence on what happens to the claim's data, with the placeholder CLAIMS for the names. */
 function describeFate(
   { claim, error, isListed, isExcluded, recovery, leftVolume }: Decision,
   effects: readonly Effect[],
@@ -179,7 +179,7 @@ function describeFate(
     : `It is unknown whether a backup has the data of CLAIMS: ${error.message}.`;
 }
 
-/** Someone who sees a claim in `castle backup list` does not expect to lose it. */
+/** Refuses to destroy the data of a running claim whose backup is listed but cannot be opened. */
 function refuseUnopened(decisions: readonly Decision[]): readonly CastleError[] {
   const unopened = decisions.filter(({ isListed, isReachable }) => isListed === true && isReachable === true);
   const error = unopened[0]?.error;

@@ -8,7 +8,7 @@ import { adoptGeneration, publishGeneration } from "../infrastructure/generation
 import { isCi } from "../../support/ci.ts";
 import { recordRecipient } from "../context/recipients.ts";
 
-/** The errors with which a command meets nodes that were off when the store was checked. */
+/** The errors that an outdated store can cause later, if the nodes were off when it was checked. */
 const SYMPTOMS = new Set([
   "lifecycle/foreign-node",
   "lifecycle/timed-out",

@@ -97,7 +97,7 @@ export function listBackupVolumes(taken: string, { held, foreign, missing }: Bac
   };
 }
 
-/** Each claim as the newer list describes it. If that has only its class, the older one may know what kind of volume it is. */
+/** Merges two lists, and prefers the newer one. An entry with only a storage class is completed from the older list. */
 export function mergeVolumeLists(lists: readonly VolumeList[]): readonly LocatedVolume[] {
   const [newer = [], older = []] = lists.map(({ volumes }) => volumes);
   const complete = (volume: LocatedVolume): LocatedVolume => {

@@ -42,7 +42,7 @@ export async function compareSecrets(context: CastleContext, options: GuardOptio
   });
 }
 
-/** For a command whose result holds anyway, such as an unhealthy cluster: an outdated store looks the same. */
+/** Warns of an outdated store instead of failing. With such a store, a healthy cluster can look unhealthy. */
 export async function warnIfOutdated(context: CastleContext): Promise<void> {
   try {
     await compareSecrets(context);

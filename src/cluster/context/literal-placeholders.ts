@@ -95,7 +95,7 @@ function compareWithNodes({ castle }: CastleContext, templates: readonly Templat
   return { literal: running.filter(({ text }) => !unescaped.has(text.reveal())), unknown };
 }
 
-/** A later release would have saved the value of a variable before any node got it. */
+/** Whether the backup is from before placeholders: its files have ${NAME}, but it has no stored value. */
 function predatesValues({ castle }: CastleContext, backup: Backup, templates: readonly Template[]): boolean {
   if ([...backup.secrets.keys()].some((name) => name.startsWith("value-"))) return false;
   const files = [...(castle.files?.keys() ?? [])].map((name) => backup.read(name) ?? new Uint8Array());

@@ -35,7 +35,10 @@ const [LIST_TIMEOUT_MS, FILE_TIMEOUT_MS] = [4_000, 30_000];
 const unreachable = new WeakMap<Castle, CastleError>();
 const warned = new WeakMap<Castle, Set<string>>();
 
-/** Infisical's versions have no lineage, so a file does not merge with them by itself. */
+/**
+ * Returns the origin in the names of saved versions, such as "lab:fort". Versions from Infisical get another one,
+ * because they do not record their ancestors and so must not be merged into a file automatically.
+ */
 export function nameOrigin(castle: Castle, hypervisor = nameHypervisor(castle)): string {
   return `${hypervisor}${castle.secrets?.kind === "infisical" ? " infisical" : ""}`;
 }
@@ -106,7 +109,7 @@ export function createSearch(
 ): Search {
   const bundles = known.flatMap(listBundles);
   const hypervisors = [nameHypervisor(castle), restored?.hypervisor ?? []].flat();
-  // A cluster that moves to other hosts takes its history along. A lab only tries a backup out.
+  // After a move to other hosts, the history from the old hosts counts too. A restore in a lab is not a move.
   const isMove = hypervisors.every((hypervisor) => !isLab({ hypervisor }));
   const origins = hypervisors.slice(0, isMove ? 2 : 1).map((hypervisor) => nameOrigin(castle, hypervisor));
   const bundle = bundles.length === 0 ? restored?.secrets.get("talos-secrets")?.reveal() : undefined;
@@ -154,7 +157,7 @@ export async function saveVersions(
   }
 }
 
-/** Once for each history. @throws an unexpected error */
+/** Reports a failure as a warning, once for each history. @throws an unexpected error */
 export function warnOfHistory(
   { castle, report }: CastleContext,
   { description }: History,

@@ -7,8 +7,8 @@ import type { CastleRun } from "./castle-run.ts";
 import { askProviders, getShare, type MachineSources } from "./providers.ts";
 
 /**
- * The run in which each adopted node is known to have its old machine or a new one. The machines decide this, so that an
- * interrupted replacement and an old checkout come to the same result.
+ * Returns the run with the adopted nodes marked whose machines were replaced. The hypervisor is asked, so that an
+ * interrupted replacement and an outdated checkout get the same result.
  */
 export async function resolveReplaced<Run extends MachineSources>(run: Run): Promise<Run> {
   if (listWithEntries(run.castle).length === 0) return run;

@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleRun } from "./castle-run.ts";
 
 /**
- * Shows a change that castle does not make unasked, and asks for it.
+ * Asks the user to confirm a change.
  * @param what completes "This will …"
  * @param otherwise the harmless alternative
  * @throws CastleError lifecycle/needs-yes

@@ -59,7 +59,7 @@ function membershipStep(
   return [{ what: `${node.name} (member ${member.id}) leaves etcd`, step: { kind, member: member.id } }];
 }
 
-/** The end of etcd, if it still responds. */
+/** Returns the step in which all etcd members are wiped; none if etcd does not respond. */
 export async function planVotesLost(
   run: CastleRun,
   { clients }: ClusterAccess,

@@ -52,7 +52,7 @@ export async function savePullLogin(
 }
 
 interface SavedLogins {
-  /** Names. */
+  /** The names of the sites. */
   readonly sites: readonly string[];
   readonly store: SecretStore;
   readonly signal: AbortSignal;

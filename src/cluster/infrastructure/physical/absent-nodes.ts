@@ -35,13 +35,13 @@ export async function markIfAbsent(
   return true;
 }
 
-/** For waits only: manifests and records must not depend on which machines are on. */
+/** Returns the run without the absent nodes. Use it only for waits: manifests must not depend on which machines are on. */
 export function omitAbsent<Original extends Run>(run: Original): Original {
   const nodes = run.castle.nodes.filter(({ name }) => run.absentNodes?.has(name) !== true);
   return { ...run, castle: { ...run.castle, nodes } };
 }
 
-/** A machine that is off is still a node. @throws CastleError talos/unreachable if one has never joined */
+/** An absent worker is accepted if it has a Node. @throws CastleError talos/unreachable if one has never joined */
 export async function assertAbsentHaveJoined(run: PhysicalRun): Promise<void> {
   const absent = run.castle.nodes.filter(({ name }) => run.absentNodes?.has(name) === true);
   const names = [...(run.absentNodes ?? [])];

@@ -93,7 +93,7 @@ export async function assertDrainable(
   );
 }
 
-/** `castle up` is no way out, because it refuses while a removal is unfinished. */
+/** Adds a hint to run `castle start`. It does not suggest `castle up`, which refuses while a removal is unfinished. */
 function adviseStart(cause: unknown): never {
   if (!(cause instanceof CastleError) || cause.code !== "kubernetes/unreachable") throw cause;
   const hint = `castle status shows which machines are off, and castle start switches them on; ${LOST_ETCD_HINT}`;

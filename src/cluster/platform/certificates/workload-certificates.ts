@@ -93,7 +93,7 @@ export async function restoreWorkloadCertificates(context: CertificateContext): 
   return restored.flat();
 }
 
-/** A rebuild would create the namespaces again for their saved certificates. A store can only overwrite. */
+/** Clears the saved certificates of these namespaces, which a rebuild would otherwise create again. */
 export async function forgetWorkloadCertificates(
   { store }: Pick<CertificateContext, "store">,
   namespaces: readonly string[],
