@@ -153,7 +153,7 @@ const SECTION = compile(
   String.raw`^[ \t]*\[(?:.*\.)?(?<name>[\w-]+)\]\s+(?<value>[^\s[].*(?:\r?\n\s*[^\s[].*)*)`,
 );
 
-/** The credentials that a name or a position gives away. */
+/** Finds credentials by their name or position, as in `password=…` or `--token …`. */
 export function findNamed(text: string): readonly Span[] {
   return [
     ...findArguments(text),
@@ -208,7 +208,7 @@ export function findRandom(text: string): readonly Span[] {
   );
 }
 
-/** Words that could be passwords, and that no name explains. */
+/** Finds words that look like passwords, unless the name before them shows that they are ordinary settings. */
 export function findDoubtful(text: string): readonly Span[] {
   return findMatches(maskPublic(text), [/[^\s"'`=,;()[\]{}<>|]{6,}/g], (word, _, start) => {
     if (!looksLikePassword(word) || /^ ?(?:=[^=\n]|\()/.test(text.slice(start + word.length))) return false;

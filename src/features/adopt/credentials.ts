@@ -46,7 +46,7 @@ export function extractCredentials(patch: MachinePatch, values: Map<string, Secr
   return isMapping(extracted) ? extracted : {};
 }
 
-/** A credential may appear again where nothing gives it away. A plain word would also match names. */
+/** Adds every other occurrence of the found credentials. Skips short values and plain words, which also match names. */
 function addRepetitions(text: string, spans: readonly Span[]): readonly Span[] {
   const all = [...spans];
   for (const value of new Set(spans.map((span) => text.slice(...span)))) {

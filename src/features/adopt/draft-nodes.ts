@@ -111,7 +111,7 @@ export function draftShapes(machines: MachineSurvey["machines"] = new Map()) {
   };
 }
 
-/** The largest set becomes `workers`, together with each virtual machine that has no equal. */
+/** Groups workers with equal settings into pools. `workers` gets the largest group, and each VM that is in no group. */
 function groupWorkers(workers: readonly Member[]): readonly (readonly [string, readonly Member[]])[] {
   const sets = new Map<string, Member[]>();
   for (const member of workers) {

@@ -127,7 +127,7 @@ function compareWithContracts(
         contracts.map(async (contract) => {
           const generated = await readFile(locateRole(folder, node.role, contract), "utf8");
           const base = keepInstaller(new Secret(generated), active).reveal();
-          // A default that the node lacks is the better sign of another contract than a setting that it has.
+          // A missing default counts more against a contract than an added setting does.
           const cost = listEdits(base, retagged).reduce(
             (sum, edit) =>
               sum + (OF_SECRETS.test(locateEdit(edit)) ? 100 : 1) * (isDeletion(edit.value) ? 1.5 : 1),

@@ -20,7 +20,7 @@ const ALTERED_IN_FILE = /[\r\0\uFEFF\uFFFD]|ENC\[AES256_GCM,/;
 
 /** Adds the file `FOLDER/NAME.yaml`, and the manifests and credentials that it refers to. */
 export function writePatchFile(target: PatchFolder, name: string, edits: readonly ConfigEdit[]): void {
-  // castle hides every value of a patch that has a credential, so the other settings get their own.
+  // castle hides every value of a patch that has a credential, so the other settings go into a separate patch.
   const documents = [false, true]
     .flatMap((isSecret) => toPatches(edits.filter((edit) => hasCredential(edit) === isSecret)))
     .map((patch) => formatPatch(moveManifests(target, extractCredentials(patch, target.values))));

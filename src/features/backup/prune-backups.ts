@@ -124,7 +124,7 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
           [...releasable.values()].filter(({ snapshot }) => !current.has(snapshot)),
           release,
         );
-  // Also the other copies before the current one, which would take their place.
+  // Releases the claim's other earlier snapshots too, because retention would otherwise keep one of them instead.
   const mark = (copy: StoredCopy): StoredCopy =>
     released.some((one) => nameData(one) === nameData(copy)) && !current.has(copy.snapshot)
       ? { ...copy, decision: "released" }
@@ -145,7 +145,7 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
   return { storage, retention, plan, released, deleted: deleted.map(({ name }) => name), apply };
 }
 
-/** The full copies that the reports of a loss name. */
+/** For each claim that has lost most of its data, returns the last full snapshot. */
 function listLost(copies: readonly StoredCopy[], writer: Origin): readonly StoredCopy[] {
   const own = copies.filter(({ origin, isMissing }) => isSameOrigin(origin, writer) && isMissing !== true);
   return own.flatMap(

@@ -69,7 +69,7 @@ export async function takeBackup(
   return { ...created, storage };
 }
 
-/** With a schedule only its Job pings, so that a backup by hand does not hide that it has stopped. */
+/** Pings only without a schedule. Otherwise a manual backup would hide that the scheduled ones have stopped. */
 async function ping(
   { castle, report, signal }: Pick<CastleRun, "castle" | "report" | "signal">,
   backup: CreatedBackup,
@@ -114,7 +114,7 @@ export function openTarget(context: CastleContext, options: BackupOptions) {
   };
 }
 
-/** Needs no S3 key. */
+/** Returns the location of castle.yaml without opening it, so that no S3 key is needed. */
 function describeUsualPlace(context: CastleContext): string {
   const to = context.castle.backup?.to;
   return to?.startsWith("s3://") === true ? to.replace(/\/+$/, "") : locateUsualFolder(context).path;

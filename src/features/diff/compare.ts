@@ -156,7 +156,7 @@ async function checkOwner(
   return ignored.flat();
 }
 
-/** A chart can put a value from a Secret into a name or an image. A word that plain manifests have too is no secret. */
+/** Returns the values from Secrets that a chart may have put into a name or an image, except those in plain manifests. */
 function listSecrets(clusters: readonly RenderedCluster[]): readonly string[] {
   const owners = clusters.flatMap(({ before, after }) => [...before, ...after]);
   const secrets = new Set(owners.flatMap(({ releases }) => releases.flatMap((release) => release.secrets)));

@@ -14,7 +14,7 @@ import {
 import type { Unrendered } from "./report.ts";
 import { findHiddenChanges } from "./variables.ts";
 
-/** Decides which omissions can hide a change, and keeps what they hide from looking deleted. */
+/** Finds the unrendered parts that may hide a change. Their objects are kept, so that they are not reported as deleted. */
 export function settleGaps(
   rendered: RenderedCluster,
   files: SourceFiles,
@@ -143,7 +143,7 @@ function listDoubtfulClaims(
     );
 }
 
-/** An owner with a gap keeps the objects that it seems to lose, and the owners among them. */
+/** Returns the new owners. One that could not be rendered completely gets its former objects and child owners back. */
 function keepHidden(
   before: readonly RenderedOwner[],
   after: readonly RenderedOwner[],

@@ -36,7 +36,7 @@ export async function replaceNode(run: CastleRun, node: CastleNode): Promise<UpR
     (await isReplacementPending(run, access, node)) ? undefined : removeAndRecord(run, access, node),
   );
   if (baseline === undefined) return up(run);
-  // An error would invite running the command again, which would replace the new machine.
+  // A workload that does not recover is only a warning: repeating the command would replace the new machine.
   return withClusterAccess(run, ({ api }) => bringBack({ run, api }, baseline, "warning", () => up(run)));
 }
 
@@ -50,7 +50,7 @@ export async function removeForReplacement(
   access: ClusterAccess,
   node: CastleNode,
 ): Promise<void> {
-  // A cure skips the guard for unknown voters, because it removes them first.
+  // `castle ghosts --cure` skips the guard for unknown voters, because it removes them first.
   await assertUpWillSucceed(run, access, { leaving: [node], raised: run.castle.nodes });
   await removeAndRecord(run, access, node);
 }

@@ -117,7 +117,7 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
 /** The errors that end a scale between two nodes, when none is partially removed. */
 const HELD_UP: ReadonlySet<string> = new Set(["lifecycle/drain-blocked", "lifecycle/storage-at-risk"]);
 
-/** Waits between the nodes for what was ready before. @returns what was ready before the last one */
+/** Removes one node after the other, and waits for the workloads in between. @returns the last removal's baseline */
 async function removeInTurn(
   run: CastleRun,
   access: ClusterAccess,

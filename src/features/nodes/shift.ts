@@ -48,7 +48,7 @@ export function assertMovable(castle: Castle): void {
   });
 }
 
-/** A changed pool alone is no reason to wipe anything. */
+/** Whether the VIP or a node's address changes. A new range for load balancers alone needs no wipe. */
 export function changesNodeAddresses(
   { castle }: Pick<CastleRun, "castle">,
   { castle: edited }: SpecEdit,

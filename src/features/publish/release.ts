@@ -1,9 +1,6 @@
 import type { Descriptor } from "../../clients/registry/descriptor.ts";
 
-/**
- * The data between the two halves of a publication: source, build and pack produce it, registry, GitOps repository and
- * rollout use it.
- */
+/** The types in this file describe a release. The build produces them, and the delivery uses them. */
 export interface SourceFacts {
   /** The site's folder. */
   readonly folder: string;
@@ -115,7 +112,7 @@ export const LAYOUT = 2;
 
 /** `castle.lock` in the site's repository: everything besides the commit that the digest depends on. */
 export interface SiteLock {
-  /** The `LAYOUT` of the castle that pinned it. */
+  /** The `LAYOUT` of the castle release that wrote the lock. */
   readonly layout: number;
   /** `REGISTRY/REPOSITORY@sha256:…` of one platform's manifest, never of an index. */
   readonly base: string;

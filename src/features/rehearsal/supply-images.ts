@@ -15,7 +15,7 @@ import { sha256 } from "../../support/sha256.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 
-/** Every image that runs in a cluster, as its manifests name it. An upgrade cannot lose one that was never pulled. */
+/** Returns the images that the cluster's pods have pulled, as their manifests name them. */
 export async function listImages(api: KubernetesApi, signal: AbortSignal): Promise<readonly string[]> {
   const used = (await list(api, Pods, { signal })).flatMap((pod) => {
     const pulled = listContainerStatuses(pod).filter(({ imageID }) => imageID !== "");

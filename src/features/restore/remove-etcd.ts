@@ -26,8 +26,8 @@ import type { Wipes } from "./wipe-partition.ts";
 const MOUNT_TIMEOUT_MS = 60_000;
 
 /**
- * Leaves every control plane waiting for a bootstrap, and no node with a memory of the former etcd. Whatever can be
- * checked is checked before the restore is recorded as begun.
+ * Removes etcd's data from the control planes, and restarts the nodes, so that none has cached state from it. All
+ * possible checks run before the restore is recorded as begun.
  * @returns the nodes as they were found, the claims that start empty, and the values to replace in the snapshot
  */
 export async function removeEtcd(

@@ -28,7 +28,7 @@ export async function restoreSecrets(
   secrets: BackupContents["secrets"],
 ): Promise<readonly string[]> {
   const rotated = await findRotated(store, secrets);
-  // Before the bundle, which is what tells the next run that these are outdated.
+  // Before the Talos secrets: after an interruption, the old ones show the next run that these are outdated.
   if (rotated === "backup")
     await store.put(Object.fromEntries(ROTATED_NAMES.map((name) => [name, secrets.get(name)])));
   const backup = { get: (name: string) => Promise.resolve(secrets.get(name)) };

@@ -28,7 +28,7 @@ export async function hasEtcdPartition(
   return volumes.some(({ id, spec }) => id === "ETCD" && spec.type === "partition");
 }
 
-/** What goes with etcd's data. A container has no partitions, so Talos refuses to select any. */
+/** Returns the partitions that are wiped with etcd's data. A container has none to select, so it loses everything. */
 export function listEtcdPartitions(
   castle: Castle,
   node: CastleNode,

@@ -41,7 +41,7 @@ export async function openBackupPlace(context: CastleContext, store: SecretStore
 }
 
 /**
- * Checks that a rotation can reach the backups, and changes nothing else about their schedule. Only reads.
+ * Checks that a rotation can reach the backups, and would not weaken their schedule. Only reads.
  * @returns the settings of the schedule, if there is one
  * @throws CastleError lifecycle/unfinished, secrets/identity, backup/place, backup/schedule
  */

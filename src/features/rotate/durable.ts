@@ -80,7 +80,8 @@ async function listDurable(context: CastleContext, version: Version): Promise<re
   const files = history && (await listVersionFiles(history).catch(ignoreFailure));
   if (history === undefined || files === undefined) return local;
   if (to.startsWith("s3://")) return [...local, history];
-  // A job may have created the folder on its own disk, with the one version that it has checked out.
+  // A CI job may have created the folder on its own disk, so it counts only if it is outside the checkout and has
+  // backups.
   const isOutside = relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";
   const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
   return isLasting ? [...local, history] : local;

@@ -44,7 +44,7 @@ export function requireRun({ castle }: CastleContext, run: CastleRun | undefined
   });
 }
 
-/** Another checkout would go on with the old secrets. */
+/** Returns a reminder to commit the store's file, because other checkouts would keep using the old secrets. */
 export function remindToCommit({
   castle: { name, secrets },
 }: Pick<CastleContext, "castle">): readonly string[] {

@@ -35,7 +35,11 @@ function listNotes(context: CastleContext, place: BackupPlace): readonly string[
   ];
 }
 
-/** Clusters with the same name share the repository. @throws CastleError backup/foreign */
+/**
+ * Clusters with the same name share the repository. Returns a note if another one may use it, and refuses in a lab if
+ * that is a real cluster.
+ * @throws CastleError backup/foreign
+ */
 async function checkOtherWriters({ castle }: CastleContext, place: BackupPlace): Promise<readonly string[]> {
   const hypervisor = nameHypervisor(castle);
   const origins = (await readBackups(place.storage, castle.name, 0)).flatMap(({ origin }) => origin ?? []);

@@ -82,7 +82,10 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
   return { changed: entries.length > 0, entries, copies: [] };
 }
 
-/** Having found nothing newer does not show that the store is current. @throws CastleError as the guard does */
+/**
+ * Checks the store against the cluster, because it may be outdated although no newer version was found.
+ * @throws CastleError as the guard does
+ */
 export async function assertRecovered(context: CastleContext, from: string | undefined): Promise<void> {
   await compareSecrets(context).catch(async (error: unknown) => {
     if (!isFailure(error) || openStoreFile(context) === undefined) throw error;
@@ -203,7 +206,7 @@ function assertSameCluster(current: Version, other: Version): void {
   });
 }
 
-/** They record what has happened, which a rollback does not undo. */
+/** A rollback leaves these entries alone: replaced keys, the number of rotation steps, and the recipients. */
 const NOT_ROLLED_BACK = new RegExp(`^(former-|generation$|${RECIPIENTS}$)`);
 
 /**

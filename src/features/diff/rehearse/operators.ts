@@ -15,7 +15,7 @@ const shape = objectShape.extend({
   status: z.object({ conditions, observedGeneration: z.number().optional() }).optional().catch(undefined),
 });
 
-/** Ready pods show nothing until their operator has acted. @returns the custom resources for which it has not */
+/** Returns a check for each custom resource that its operator has not handled yet. Its ready pods may be outdated. */
 export async function checkOperated(
   api: KubernetesApi,
   objects: readonly Manifest[],

@@ -187,7 +187,7 @@ export class Stage {
       .filter((name) => !changed.has(name) || objects.some((object) => formatObject(object) === name));
   }
 
-  /** If the twin cannot run a part of the change, the failures beside it show nothing about the cluster. */
+  /** Marks failures as `blocked` if their namespace has a workload that the twin cannot run, because they may need it. */
   #excuseNeighbors(all: Checks, workloads: Checks): Checks {
     const blocked = [...workloads.keys()].filter(
       (name) => all.get(name)?.state === "blocked" && !this.#excluded.has(name),

@@ -30,7 +30,10 @@ function listNotes({ checks }: StageResult, ...states: Check["state"][]): readon
     .map(([object, { message, log }]) => ({ object, message, log }));
 }
 
-/** The cluster has data for these workloads, but on the twin they started empty. A database's new replica did not. */
+/**
+ * Lists the workloads that started empty on the twin because their claim is newer than the backup. A database with only
+ * a new replica does not count.
+ */
 function listEmptyWorkloads({ claims }: StageResult): readonly RehearsalNote[] {
   const restored = new Set([...claims.values()].flatMap(({ isNew, users }) => (isNew ? [] : users)));
   return [...claims].flatMap(([claim, { isNew, users }]) =>

@@ -61,7 +61,7 @@ function pairEntries(before: readonly Entry[], after: readonly Entry[]): readonl
   ];
 }
 
-/** What a cluster has only once. */
+/** Returns the names that are unique in a cluster: those of its owners, and of its objects of an `EXCLUSIVE_KIND`. */
 function listMarks(owners: readonly RenderedOwner[]): readonly string[] {
   return owners.flatMap((owner) => [
     ...(isAssumed(owner) ? [] : [owner.name]),
@@ -69,7 +69,7 @@ function listMarks(owners: readonly RenderedOwner[]): readonly string[] {
   ]);
 }
 
-/** Roots that were applied by hand can be in any folders. Flux starts from one. */
+/** Whether two roots can belong to one cluster. Those that were applied by hand can, but Flux has only one root. */
 function canShare(one: readonly RenderedOwner[], other: readonly RenderedOwner[]): boolean {
   if ([one[0], other[0]].some((root) => root?.manifest.kind === "Kustomization" && !isAssumed(root)))
     return false;
@@ -81,7 +81,10 @@ function isAssumed({ manifest }: RenderedOwner): boolean {
   return manifest.name === ASSUMED_ROOT;
 }
 
-/** The assumed root outlives its last file. If the other tree has the real root, it is that one. */
+/**
+ * Merges the assumed roots into one, which exists even after its last file is deleted. If the other tree has the real
+ * root Kustomization, the merged one gets its name.
+ */
 function joinAssumedRoots(
   owners: readonly RenderedOwner[],
   others: readonly RenderedOwner[],

@@ -20,7 +20,10 @@ function freeze(...paths: readonly string[]): Rule {
   return (before, after) => paths.filter((path) => compareField(before, after, path).length > 0);
 }
 
-/** For fields that the cluster fills in: a new value most likely spells out what the object already has. */
+/**
+ * Like `freeze`, but allows adding a field that the cluster fills in, because the object probably has that value
+ * already.
+ */
 function freezeOnceSet(...paths: readonly string[]): Rule {
   return (before, after) =>
     freeze(...paths.filter((path) => readPath(before.body, path) !== undefined))(before, after);

@@ -17,7 +17,7 @@ export const volumeHolds: Check = {
 export function describeHold({ claim, command, recovery }: Hold): Finding & { readonly fix: string } {
   return {
     severity: "critical",
-    // Not named as the claim, because the doctor would omit it for a diagnosis of the pending claim.
+    // With the claim's own name, the doctor would hide this behind its finding that the claim is pending.
     object: `Volume ${formatClaim(claim)}`,
     message: recovery
       ? "its pods cannot start until its data is restored"

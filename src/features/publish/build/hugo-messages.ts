@@ -104,9 +104,8 @@ export function isMissingHomeLayout(warning: string): boolean {
 }
 
 /**
- * Hugo's warnings, with file and line relative to the site. A message may have several lines.
- * The one that tells of a missing theme comes first, so that no shortened list loses it: Hugo renders pages side by
- * side, and warns in any order.
+ * Hugo's warnings, with file and line relative to the site. A message may have several lines. Hugo prints them in any
+ * order, so the warning about a missing theme is put first, where shortening the list cannot drop it.
  * @param output of both streams
  */
 export function parseHugoWarnings(output: string, tree: string): readonly string[] {

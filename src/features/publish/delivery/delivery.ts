@@ -42,7 +42,7 @@ export interface Delivery {
   readonly site: DeliverySite;
   readonly image: ImageName;
   readonly registry: RegistryClient;
-  /** Undefined for the castle's own registry, which is public. */
+  /** Undefined for the cluster's own registry, which is public. */
   readonly pull: PullAccess | undefined;
   readonly manifests: DeliveryManifests;
   /** Undefined without a kubeconfig: the publication ends with the commit. */

@@ -89,7 +89,7 @@ export function findFluxSync(
   checkSource(source, remote);
   const errors = kustomizations.map((one) => applyError(findFailedDependency(one, all) ?? one, tip));
   const refusal = [fetchError(source), ...errors].find((one) => one !== undefined);
-  // A castle's other components keep serving the site with what they applied last.
+  // The platform's other components keep serving the site with what they applied last.
   const failedComponents = all.filter(
     (one) =>
       configured !== undefined &&

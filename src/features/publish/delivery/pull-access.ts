@@ -22,7 +22,7 @@ export interface PullAccess {
   readonly login: () => Promise<FoundCredentials>;
   /** The same registry without a login. */
   readonly anonymous: RegistryClient;
-  /** Saves the login for a cluster that is raised again; undefined without a castle. */
+  /** Saves the login for a rebuild; undefined if castle does not manage the cluster. */
   readonly save: ((login: PullLogin) => Promise<void>) | undefined;
 }
 

@@ -38,7 +38,7 @@ interface LockPlan {
 
 /**
  * Pins the base image and the version of Hugo in the castle.lock of a site's folder.
- * @param api without a castle, the cluster that runs the site
+ * @param api the cluster that runs the site, if castle does not manage it
  * @throws CastleError image/…, parts/missing
  */
 export async function pinSite(host: PublishHost, folder: string, api?: KubernetesApi): Promise<LockPlan> {

@@ -27,8 +27,8 @@ export function renderServerConfiguration({
     "etc/nginx/castle/headers.conf": headers(release),
     "etc/nginx/conf.d/default.conf": server(release, renderSniffedTypes(files)),
     "etc/nginx/nginx.conf": main,
-    // Deployments for the base image also reach the site on its original port. A castle replaces this file with its
-    // own, because that port may need privileges.
+    // Deployments for the base image also reach the site on its original port. castle's own platform replaces this
+    // file, because that port may need privileges.
     ...(basePort === SITE_PORT ? {} : { "etc/nginx/peers/peers.conf": `listen ${basePort};\n` }),
   };
 }

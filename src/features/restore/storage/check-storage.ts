@@ -121,7 +121,7 @@ async function findDiskRisks(survey: DiskSurvey, { backup, live }: StorageSource
   return (await Promise.all(risks)).flat();
 }
 
-/** For what no folder shows. Only the current objects can tell whether it has changed. */
+/** Returns the risks that the disks do not show, by comparing the backup's objects with the cluster's. */
 function findObjectRisks({ backup, live }: StorageSource): readonly Risk[] {
   return [
     ...(backup.longhorn === undefined

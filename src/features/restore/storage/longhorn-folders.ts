@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import type { ReplicaFolder } from "./longhorn-disks.ts";
 import { isHealthy, type LonghornObjects, type LonghornVolume, type Replica } from "./longhorn-objects.ts";
 
-/** As in Longhorn's salvage. */
+/** Folders whose last writes are this close count as equally new, as in Longhorn's salvage. */
 const SAME_WRITE_SECONDS = 5;
 
 export interface SortedFolders {
@@ -60,8 +60,8 @@ export function sortFolders(
 }
 
 /**
- * A folder that Longhorn has only created is empty, and yet the newest. So those with a snapshot, which every rebuild
- * leaves, go first, and then those that had the data at the backup.
+ * Returns the folders with the last write. One that Longhorn has just created is the newest but empty, so folders with
+ * a snapshot, which every rebuild leaves, are preferred, and then those that had the data at the backup.
  */
 function selectCurrent(
   replicas: readonly Replica[],

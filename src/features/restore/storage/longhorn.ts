@@ -92,7 +92,10 @@ function describeUnused({ claim, leftOver, recreated }: Repair): readonly string
   );
 }
 
-/** What the folders do not show. @param live the volumes in the cluster's etcd, if that can be read */
+/**
+ * Returns the risks for v2 volumes, and for volumes that Longhorn was filling at the time of the backup.
+ * @param live the volumes in the cluster's etcd, if that can be read
+ */
 export function findVolumeRisks(
   volumes: readonly LonghornVolume[],
   live: readonly LonghornVolume[],

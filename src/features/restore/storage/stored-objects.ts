@@ -26,9 +26,9 @@ export function readStored<T extends object>(
 }
 
 /**
- * The edited values by their keys. Each keeps its length, so that no record of the database moves: an object that grows
- * gives up its `managedFields`. Those do not come back, so after an earlier restore it gives up its conditions, which do.
- * @returns undefined if that is not enough
+ * Returns the edited values by their keys. Each keeps its length, so that no record of the database moves. An object
+ * that grows loses its `managedFields`, and if that is not enough, its conditions, which its controller writes again.
+ * @returns undefined if an object still does not fit
  */
 export function encodeEdits(
   keys: Keys,

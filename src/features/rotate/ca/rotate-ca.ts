@@ -69,7 +69,7 @@ export async function checkCaRotation(run: CastleRun, name: AuthorityName): Prom
 
 /**
  * While a node is unreachable, a rotation can only bring the others into its current phase.
- * @returns a note that says so, if one is
+ * @returns a warning for each unreachable node
  * @throws CastleError talos/unreachable if they are in it already
  */
 export async function checkResumable(run: CastleRun, rotation: CaRotation): Promise<readonly string[]> {

@@ -36,7 +36,10 @@ const progressShape = z.object({ changes: z.tuple([changeShape], changeShape) })
 
 type Changes = readonly [KeyChange, ...KeyChange[]];
 
-/** The cluster's key gets a new one. With CASTLE_SOPS_AGE_KEY, its first key replaces the user's keys that it lacks. */
+/**
+ * Returns the keys to replace, the cluster's first. If CASTLE_SOPS_AGE_KEY is set, each of the user's stored keys that
+ * is not in it is replaced by its first key.
+ */
 async function planChanges(context: CastleContext, store: SecretStore, current: Secret): Promise<Changes> {
   const begun = await readProgress(store, NAME, progressShape);
   if (begun !== undefined) return begun.changes;
