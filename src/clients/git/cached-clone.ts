@@ -7,11 +7,11 @@ import type { RemoteName } from "./failure.ts";
 /** A folder for the copy of a remote's branch, with what the last run left in it. */
 export interface CachedClone {
   readonly folder: string;
-  /** Leaves the copy to the next run. A run that was killed keeps no claim on it. */
+  /** Keeps the copy for the next run. A killed run does not block the next one. */
   release(): Promise<void>;
 }
 
-/** Files in one of Git's 256 folders of objects, from which on Git itself would pack a repository (gc.auto: 6700). */
+/** Git itself packs a repository once one of its 256 object folders has this many files (gc.auto: 6700). */
 const REPACK_FROM_FILES = 27;
 
 /**
@@ -31,14 +31,14 @@ export async function acquireClone(root: string, { url, branch }: RemoteName): P
   return {
     folder,
     release: async () => {
-      // Another run may have been faster, and then this one goes.
+      // If another run has put its copy back first, this one is deleted.
       if (!(await needsRepack(folder))) await rename(folder, kept).catch(() => undefined);
       await scratch.remove();
     },
   };
 }
 
-/** Objects come in with each run and none goes: such a copy is fetched anew, which packs it. */
+/** Whether the copy has too many loose objects. It is then deleted, and the next fetch gets one pack. */
 async function needsRepack(folder: string): Promise<boolean> {
   return (await readdir(join(folder, "objects", "17")).catch(() => [])).length > REPACK_FROM_FILES;
 }

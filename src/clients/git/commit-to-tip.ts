@@ -3,11 +3,11 @@ import type { Change, Repository, Tip } from "./repository.ts";
 
 export type Outcome =
   | { readonly kind: "pushed"; readonly commit: string; readonly parent: string | undefined }
-  /** The branch is as wanted already; `commit` undefined: it is empty, and nothing was wanted. */
+  /** The branch needs no change. `commit` is undefined if it is empty. */
   | { readonly kind: "unchanged"; readonly commit: string | undefined }
   | { readonly kind: "refused"; readonly reason: CastleError };
 
-/** What is to be done on a tip; `stop` ends the attempt with an answer of the planner's own. */
+/** The change to make on a tip. `stop` ends the attempt, and returns the planner's value. */
 export type Plan<Stop> =
   | { readonly kind: "change"; readonly change: Change }
   | { readonly kind: "unchanged" }
@@ -61,7 +61,7 @@ export async function commitToTip<Stop = never>(
   };
 }
 
-/** A connection that breaks after the server moved the branch looks like a failure; the branch knows better. */
+/** A push may succeed although its connection breaks, so the branch is read again after a failure. */
 async function pushAndVerify(repository: Repository, tip: Tip, commit: string) {
   try {
     return await repository.push(tip, commit);

@@ -20,7 +20,7 @@ export type GitCredentials =
       readonly kind: "deploy-key";
       /** OpenSSH or PEM, not encrypted. */
       readonly privateKey: Secret;
-      /** Lines as in a known_hosts file; a server that is not among them is not talked to. */
+      /** Lines as in a known_hosts file. Any other server is refused. */
       readonly knownHosts: string;
     };
 
@@ -64,7 +64,7 @@ async function prepare(credentials: GitCredentials, work: string): Promise<GitAc
           CASTLE_GIT_USERNAME: credentials.username,
           CASTLE_GIT_PASSWORD: credentials.password.reveal(),
         },
-        // The user's helpers would answer first, or keep castle's token.
+        // The user's credential helpers would take precedence, or store castle's token.
         settings: ["credential.helper=", ...(await trust(credentials.authority, work))],
       };
     }
@@ -73,7 +73,7 @@ async function prepare(credentials: GitCredentials, work: string): Promise<GitAc
     case "deploy-key": {
       const [key, known] = [join(work, "key"), join(work, "known_hosts")];
       const text = credentials.privateKey.reveal();
-      // ssh calls a key without its last line feed invalid.
+      // ssh rejects a key without a final line feed.
       await writeFile(key, text.endsWith("\n") ? text : `${text}\n`, { mode: 0o600 });
       await writeFile(known, `${credentials.knownHosts.trimEnd()}\n`, { mode: 0o600 });
       return {

@@ -1,4 +1,4 @@
-/** One commit of the branch, as far as one file goes. */
+/** One commit of the branch, with its changes to one file. */
 export interface FileCommit {
   readonly commit: string;
   /** ISO 8601, the committer's. */

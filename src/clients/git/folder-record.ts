@@ -2,7 +2,7 @@ import { z } from "zod";
 import { blobId } from "./blob-id.ts";
 import type { Repository, Tip } from "./repository.ts";
 
-/** Lies in the generated folder and says what castle wrote there last: paths in the folder to Git's ids of the contents. */
+/** A file in the generated folder. It maps the path of each file that castle last wrote there to its Git object ID. */
 export const RECORD_FILE = ".castle.json";
 
 const recordShape = z.object({ files: z.record(z.string(), z.string()) });
@@ -18,7 +18,7 @@ export function renderRecord(files: ReadonlyMap<string, Uint8Array>): Buffer {
   return Buffer.from(`${JSON.stringify(content, undefined, 2)}\n`);
 }
 
-/** A damaged record says nothing: then no file in the folder counts as castle's own. */
+/** Returns an empty map for a damaged record, so that no file in the folder counts as castle's own. */
 export function parseRecord(text: string | undefined): FolderRecord {
   if (text === undefined) return new Map();
   try {
@@ -36,8 +36,8 @@ export interface RecordedEdit {
 }
 
 /**
- * The change to the record of a generated folder that goes with an edit of castle's own to a file in it, so that the
- * edit does not count as one by hand; empty if no record knows the file as it was.
+ * Returns the updated record for a file that castle edits in a generated folder, so that the edit does not count as
+ * manual. Empty if no record has the file's former content.
  */
 export async function recordEdit(
   repository: Repository,
@@ -55,7 +55,7 @@ export async function recordEdit(
     const inside = path.slice(record.path.length - RECORD_FILE.length);
     const old = blobId(before);
     if (text === undefined || parseRecord(text).get(inside) !== old) continue;
-    // Paths are keys once and ids are values: the one line is found by both.
+    // Matches both path and ID, because several files may have the same content.
     const [from, to] = [old, blobId(after)].map((id) => `${JSON.stringify(inside)}: "${id}"`);
     changes.set(record.path, Buffer.from(text.replace(from ?? "", to ?? "")));
   }

@@ -7,24 +7,22 @@ import { isFile, type TreeEntry } from "./tree-entry.ts";
 export interface GeneratedFolder {
   /** From the root of the repository, no slash at either end: clusters/fortress/castle. castle's own, all of it. */
   readonly path: string;
-  /** Paths in the folder to contents: all that shall lie there. */
+  /** The complete content of the folder, by relative path. */
   readonly files: ReadonlyMap<string, Uint8Array>;
-  /** Pieces of these files that others own and that stay as a tip has them. */
+  /** Parts of these files that keep their current content in the repository, such as a site's released image. */
   readonly preserved?: PreservedParts;
-  /** Paths from the root of the repository to first contents; the user's own as soon as they exist. */
+  /** Files to create if they are missing, by their path in the repository. castle never changes them afterward. */
   readonly scaffolds: ReadonlyMap<string, Uint8Array>;
-  /**
-   * This folder and others that the castle knew by another name until now; used only where castle has not written here.
-   */
+  /** Folders to move after gitops.path has changed. Ignored once castle has written to the new folder. */
   readonly renamed?: RenamedFolders;
   /** Throws if the folder must not be written into a repository with these files. */
   readonly check?: (paths: readonly string[]) => Promise<void>;
 }
 
 export interface PreservedParts {
-  /** Whether a file of the folder has such pieces. */
+  /** Whether a file of the folder has such parts. */
   readonly isIn: (path: string) => boolean;
-  /** The wanted content with the pieces put in that stand there now. */
+  /** Returns the wanted content with the current parts inserted. */
   readonly put: (wanted: Uint8Array, there: Uint8Array) => Uint8Array;
 }
 
@@ -38,7 +36,7 @@ export interface HandEdit {
 export interface HandEditsFound {
   readonly kind: "handEdited";
   readonly edits: readonly HandEdit[];
-  /** From what castle wrote to what lies there now, for people. */
+  /** A diff from what castle wrote to the current content. */
   readonly diff: string;
 }
 
@@ -144,8 +142,8 @@ async function withPreservedParts(
 }
 
 /**
- * What in the folder is neither as castle left it nor as castle wants it now.
- * @param inside paths in the folder, the record among them
+ * Returns the manual edits: files that differ both from what castle last wrote and from what it would write now.
+ * @param inside paths in the folder, including the record
  */
 export function findHandEdits(
   wanted: ReadonlyMap<string, Uint8Array>,
@@ -164,7 +162,7 @@ export function findHandEdits(
     if (!isOurs) edits.push({ path, change: left === undefined ? "added" : "edited" });
   }
   for (const path of record.keys()) {
-    // What castle would remove itself may be gone already.
+    // A missing file is no edit if castle would remove it anyway.
     if (!there.has(path) && wanted.has(path)) edits.push({ path, change: "removed" });
   }
   return edits.toSorted((a, b) => (a.path < b.path ? -1 : 1));
@@ -197,7 +195,7 @@ async function diffHandEdits(
   const left = [...record].flatMap(([path, id]) =>
     edited.has(path) ? [{ path: prefix + path, mode: "100644", id }] : [],
   );
-  // A record that came without its history names contents that this copy never saw.
+  // After a squashed history, the record may name objects that the repository lacks.
   const known = await repository.contents(left.map(({ id }) => id));
   const before = left.filter(({ id }) => known.has(id));
   const after = inside
@@ -210,10 +208,10 @@ async function diffHandEdits(
   };
 }
 
-/** Folders from the root of the repository, no slash at either end: the name that each had to the name that it has now. */
+/** Maps the old path of each folder to its new one, from the repository's root and without slashes at the ends. */
 export type RenamedFolders = ReadonlyMap<string, string>;
 
-/** New path to the entry as it still lies under the old one. What lies at a new path already stays, and so does the old. */
+/** Returns the files to move, by their new paths. If a new path exists already, both files stay where they are. */
 function findRenamedFiles(
   entries: readonly TreeEntry[],
   folders: RenamedFolders,

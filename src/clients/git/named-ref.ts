@@ -5,7 +5,7 @@ import { parsePushResult } from "./push-result.ts";
 
 export interface NamedRefOptions extends GitOptions {
   readonly url: string;
-  /** refs/castle/NAME/… : beside the branches, so that neither Flux nor a pipeline is woken by it. */
+  /** refs/castle/NAME/…, which is not a branch, so that it triggers neither Flux nor a pipeline. */
   readonly ref: string;
 }
 

@@ -15,9 +15,8 @@ export interface CloneOptions {
 }
 
 /**
- * A clone for a person to work in, whose own Git knows the login. One that is there is left as it is, and only learns where
- * the server is now.
- * @returns whether it was made
+ * Creates a clone for the user, with the server's login. An existing clone only gets the server's current address.
+ * @returns whether it was created
  * @throws CastleError command/usage for a folder that holds something else; gitops/…
  */
 export async function ensureClone({ folder, remote, environment, signal }: CloneOptions): Promise<boolean> {

@@ -3,7 +3,7 @@ import type { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Git } from "./git.ts";
 
-/** A server of castle's own, as a person's work tree follows it. */
+/** A Git server that castle runs, as the remote of a user's clone. */
 export interface UserRemote {
   readonly url: string;
   readonly username: string;
@@ -11,7 +11,7 @@ export interface UserRemote {
   readonly branch: string;
 }
 
-/** In the repository's own folder, where no commit reaches it. */
+/** In the .git folder, so that it cannot be committed. */
 const LOGIN_FILE = "castle-login";
 
 /**

@@ -21,7 +21,7 @@ export const WRITE_REFUSED = new RegExp(
   "i",
 );
 
-/** Where the host of a repository lets a key or a token write, for the user of castle's own repository and of any other. */
+/** Returns a hint on where to give a key or a token write access at the repository's host. */
 export function writeAccessHint(url: string): string {
   const isKey = isSshAddress(url);
   const hint = hostHint(url, isKey);

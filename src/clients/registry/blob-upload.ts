@@ -10,7 +10,7 @@ export interface BlobUpload extends RetryOptions {
   readonly blob: Descriptor;
   /** All of the blob's bytes, read anew for each try. */
   readonly content: () => Readable;
-  /** A repository of the same registry that may have the blob: then no byte travels. */
+  /** A repository of the same registry that may have the blob, which then needs no upload. */
   readonly mountFrom?: string | undefined;
 }
 
@@ -31,7 +31,7 @@ async function uploadOnce(http: RegistryHttp, upload: BlobUpload): Promise<Uploa
   if (opened === "mounted") return opened;
   const response = await http.send({
     method: "PUT",
-    // What stands there is the registry's, to the letter.
+    // The registry's own query must stay unchanged.
     path: `${opened}${opened.includes("?") ? "&" : "?"}digest=${encodeURIComponent(blob.digest)}`,
     scope: pushScope(repository),
     headers: { "content-type": "application/octet-stream", "content-length": String(blob.size) },
@@ -65,7 +65,7 @@ async function post(
   await assertStatus(response, [201, 202], { host: http.host, what: nameOf(upload) });
   await response.body.dump();
   const location = headerText(response.headers["location"]);
-  // Created is the blob where it was mounted, and with some registries an upload.
+  // 201 means that the blob was mounted, but some registries also return it for a new upload.
   return response.statusCode === 201 && !location.includes("uploads/")
     ? "mounted"
     : http.locate(location, path);

@@ -67,7 +67,7 @@ function canonical(text: string): string | undefined {
   }
 }
 
-/** Under what name a login for this image alone stands in a file that a kubelet reads; it knows Docker Hub as one whole. */
+/** The key for this image's login in a kubelet's credentials file. Docker Hub has one key for all images. */
 export function pullScope({ registry, repository }: ImageName): string {
   return registry === HUB ? "https://index.docker.io/v1/" : `${registry}/${repository}`;
 }

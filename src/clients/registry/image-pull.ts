@@ -11,7 +11,7 @@ export interface PullOptions {
   /** A tag or a digest. */
   readonly reference: string;
   readonly architecture: "amd64" | "arm64";
-  /** The OCI layout's folder. Blobs that lie there whole are not fetched again. */
+  /** The OCI layout's folder. Blobs that are complete there are not fetched again. */
   readonly folder: string;
   /** A folder that keeps finished and partial blobs for other pulls, also concurrent ones. */
   readonly cache?: string | undefined;

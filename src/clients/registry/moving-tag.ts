@@ -11,9 +11,9 @@ const THREE_PART_RELEASES =
 const FIRST_PARTS = /^\d+(?:\.\d+)?(?:-[a-z][a-z-]*)?$/i;
 
 /**
- * Whether a tag may name another image tomorrow: it then does not say what runs, and offers no way back. A number alone
- * may be a build (42), and two parts may be a whole release (PostgreSQL 18.1): that depends on the image.
- * @param repository without tag and digest; undefined: not known, or one's own
+ * Whether a tag such as `latest` or `v1` can move to another image. Numbers depend on the image: 42 may be a build, and
+ * 18.1 is a complete version of PostgreSQL.
+ * @param repository without tag and digest; undefined if it is unknown or the user's own
  */
 export function isMovingTag(tag: string, repository?: string): boolean {
   const release = tag.replace(VARIANT, "").replace(/^[-_]|[-_]$/g, "");

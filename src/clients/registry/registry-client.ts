@@ -43,7 +43,7 @@ export class RegistryClient {
     this.#options = access;
   }
 
-  /** For people: the registry's host. */
+  /** The registry's host, for messages. */
   get host(): string {
     return this.#http.host;
   }
@@ -107,7 +107,8 @@ export class RegistryClient {
   }
 
   /**
-   * Has a blob's content read, from its start again where the connection breaks; unverified: the reader has to hash it.
+   * Passes a blob's content to a reader, from the start again if the connection breaks. The reader must verify the
+   * hash.
    * @throws CastleError image/not-found, image/registry-*, and what the reader throws
    */
   blob<T>(

@@ -63,7 +63,7 @@ const LOGIN_ERRORS: ReadonlySet<string> = new Set(["image/registry-refused", "im
 
 /** Requests to one registry: authorization when it is demanded, and redirects without leaking it. */
 export class RegistryHttp {
-  /** For people. */
+  /** For messages. */
   readonly host: string;
   readonly #access: RegistryAccess;
   readonly #authorization = new Map<string, string>();
@@ -82,8 +82,8 @@ export class RegistryHttp {
   }
 
   /**
-   * What a Location header means that answered a path: a whole address or a part of one. A registry behind a proxy may not
-   * know that it is called by HTTPS.
+   * Resolves the Location header of a response, which may be relative. A registry behind a proxy may name HTTP for
+   * HTTPS.
    */
   locate(location: string, path: string): string {
     const endpoint = new URL(this.#access.endpoint);
@@ -143,7 +143,7 @@ export class RegistryHttp {
         return this.#throwRefused(refused);
       const challenge = parseRegistryChallenge(headerText(headers["www-authenticate"]));
       if (challenge === undefined) return this.#throwRefused("requires an unsupported authentication scheme");
-      // The token is new and does not hold the right: another one will not either.
+      // A new token lacks the permission, so another one would too.
       if (renewals > 0 && challenge.isInsufficient === true) return this.#throwRefused(refused);
       // A name and password that were refused once are refused again; a token may only have expired.
       if ((await this.#renew(challenge, wanted.scope, used)) === used) return this.#throwRefused(refused);
@@ -225,7 +225,7 @@ export class RegistryHttp {
     }
   }
 
-  /** An interruption stays what it is. */
+  /** An interruption is not reported as an unreachable registry. */
   #unreachable(host: string, error: unknown): unknown {
     if (this.#access.signal?.aborted === true) return error;
     const why = describeNetworkError(error);

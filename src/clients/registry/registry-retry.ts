@@ -14,7 +14,7 @@ const MAX_ATTEMPTS = 5;
 const FIRST_DELAY_MS = 200;
 const MAX_DELAY_MS = 30_000;
 
-/** Errors of the next moment: no answer, too busy, or bytes that were spoilt on the way. */
+/** Errors that a retry may fix: no response, a busy registry, or corrupted data. */
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
   "image/registry-unreachable",
   "image/registry-busy",

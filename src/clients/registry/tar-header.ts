@@ -112,7 +112,7 @@ function octal(value: number, digits: number): string {
   return `${value.toString(8).padStart(digits, "0")}\u0000`;
 }
 
-/** The text where it fits; else what stands in the ustar field while a pax record holds the whole. */
+/** Shortens a name that does not fit into the ustar header. A pax record then has the full name. */
 function cut(text: string): string {
   const bytes = Buffer.from(text);
   if (bytes.byteLength <= NAME) return text;

@@ -13,9 +13,9 @@ export interface YamlFile {
 export interface WantedImage {
   /** The image's name for people, without tag. */
   readonly name: string;
-  /** Whether a name as a manifest writes it means this image. */
+  /** Whether a name in a manifest refers to this image. */
   readonly isOurs: (name: string, place: ImagePlace) => boolean;
-  /** Written instead of the present name, if it is given; only a whole reference has room for it. */
+  /** Returns a new name to write. It applies only where name and tag are in one field. */
   readonly rename?: (place: ImagePlace) => string | undefined;
 }
 
@@ -34,7 +34,7 @@ export function findImage(files: readonly YamlFile[], wanted: WantedImage): Imag
   // Flux' ImageRepository names an image to look for its tags, and runs nothing.
   const places = files.flatMap(placesOf).filter(({ object }) => object?.kind !== IMAGE_REPOSITORY);
   const ours = places.filter((place) => wanted.isOurs(place.name, place));
-  // A container without a tag is what a Kustomization or a chart fills in; it counts where nothing else does.
+  // A Kustomization or a chart may add the tag, so a place without one counts only if there is no other.
   const tagged = ours.filter(({ tag, digest }) => tag !== undefined || digest !== undefined);
   const matches = findDecidingPlaces(tagged.length > 0 ? tagged : ours, files);
   const bound = matches.find(({ rule }) => rule !== undefined);
@@ -69,8 +69,7 @@ export function findWatchedPlaces(
 }
 
 /**
- * A line that Flux' image automation writes as well: within its interval it would put the newest tag of its policy back,
- * and take the release off air.
+ * Refuses a line that Flux's image automation also writes, because that would soon replace the release.
  * @throws CastleError gitops/image-automated
  */
 export function assertNotAutomated(place: ImagePlace): void {
@@ -99,7 +98,7 @@ export function writeImage(
   const before = parseYamlText(file.path, file.bytes);
   if (before === undefined) throw imageUnwritableError(place, "not-yaml");
   let text = before.text;
-  // From the back, so that the offsets of those before stay true.
+  // From the end, so that the earlier offsets stay valid.
   for (const { holds, start, end } of place.spans.toSorted((one, other) => other.start - one.start)) {
     text = text.slice(0, start) + spanText(holds, name, release) + text.slice(end);
   }
@@ -110,7 +109,7 @@ export function writeImage(
   return bytes;
 }
 
-/** What a place says now is what the release is. */
+/** Whether the place already has the release's digest, and its tag if it has room for one. */
 export function showsRelease({ tag, digest, spans }: ImagePlace, release: Release): boolean {
   const hasTag = spans.some(({ holds }) => holds !== "digest");
   return digest === release.digest && (!hasTag || tag === release.tag);
@@ -140,7 +139,7 @@ function spanText(
   }
 }
 
-/** The last guard, against a fault of castle's own: all documents are equal but for the replaced values. */
+/** Guards against a bug in castle: the documents must be equal except for the replaced values. */
 function isOtherwiseEqual(before: YamlText, after: YamlText, place: ImagePlace): boolean {
   const old = new Set(place.spans.map(({ start, end }) => before.text.slice(start, end)));
   let changed = 0;

@@ -55,7 +55,7 @@ class Finder {
     return found;
   }
 
-  /** The rule that what lies around a place sets: written through an anchor, it would change elsewhere as well. */
+  /** Returns why nothing below these nodes may be edited. For example, an edit below an anchor changes its aliases too. */
   #around(ancestors: readonly unknown[]): PlaceRule | undefined {
     const shared = ancestors.some((node) =>
       this.#aliased.has(anchorOf(isPair(node) ? node.value : node) ?? ""),
@@ -97,7 +97,7 @@ class Finder {
     return this.#tagged("values", map, { name, tagKey: "tag", rule });
   }
 
-  /** A place whose tag and digest are fields of their own; one that has neither says nothing about a release. */
+  /** A place with separate fields for tag and digest, as in Helm's values. One with neither is ignored. */
   #tagged(
     kind: "kustomize" | "values",
     map: YAMLMap,
@@ -152,7 +152,7 @@ class Finder {
     return scalar === undefined ? undefined : scalarSource(scalar);
   }
 
-  /** The scalar behind a pair; a key with nothing behind it has no bytes that could be replaced. */
+  /** Returns the value of a pair if it is a scalar. An empty value, as in `tag:`, has no text to replace. */
   #scalar(pair: Pair | undefined): Scalar | undefined {
     const value = valueOf(this.#document, pair?.value);
     return isScalar(value) && value.value !== null ? value : undefined;
@@ -181,7 +181,7 @@ interface ScalarPlace {
   readonly rule: PlaceRule | undefined;
 }
 
-/** Helm, Jinja, Flux' substitution, ERB: what stands there is not what the cluster gets. */
+/** Template syntax of Helm, Jinja, Flux and ERB. The cluster gets another value than the file has. */
 const TEMPLATE = /\{\{|\$\{|\$\(|\{%|<%/;
 
 function isImageKey({ key }: Pair): boolean {
@@ -237,7 +237,7 @@ function objectOf(document: Document.Parsed): Pick<ImagePlace, "object"> {
   return { object: { kind, name, ...(namespace === undefined ? {} : { namespace }) } };
 }
 
-/** What a text that is no YAML seems to say: enough to know which rule keeps castle from writing there. */
+/** Finds `image:` lines in a file that is not valid YAML, only to report why castle does not edit them. */
 function roughPlaces({ path, text, lines }: YamlText, rule: PlaceRule = "not-yaml"): ImagePlace[] {
   return [...text.matchAll(/\bimage:[ \t]*["']?([^\s"'#]+)/g)].map((match) => ({
     file: path,

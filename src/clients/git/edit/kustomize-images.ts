@@ -44,7 +44,7 @@ function filesUnder(files: ReadonlyMap<string, YamlFile>, place: ImagePlace): Re
     return found;
   }
   takeAll(fluxPath);
-  // A folder without a Kustomization of its own: Flux takes all that lies in it.
+  // Flux applies every file in a folder without a kustomization.
   if (found.size === 0) {
     for (const path of files.keys()) if (fluxPath === "." || path.startsWith(`${fluxPath}/`)) found.add(path);
   }
