@@ -1,7 +1,7 @@
 import type { ErrorCode } from "../../support/errors/catalogue.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isSshAddress } from "./address.ts";
-import type { GitResult } from "./git.ts";
+import type { GitResult } from "./spawn.ts";
 import { WRITE_REFUSED, writeAccessHint } from "./write-access.ts";
 
 export interface RemoteName {

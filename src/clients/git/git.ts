@@ -1,15 +1,17 @@
 import { mkdir } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { runProgram } from "../../support/program.ts";
 import { type GitCredentials, withCredentials } from "./credentials.ts";
+import { type GitResult, spawnGit } from "./spawn.ts";
 
 export interface GitOptions {
-  /** Folder of the bare repository; made by `prepare`. Nothing but this program uses it. */
+  /** The repository's GIT_DIR. `prepare` creates a bare one. */
   readonly folder: string;
-  /** Where Git runs: paths and addresses that are relative are so to it. Castle's own folder by default. */
+  /** The base of relative paths and addresses; castle's working directory by default. */
   readonly cwd?: string | undefined;
-  /** The caller's environment: PATH, HOME, proxies. What of it would steer Git elsewhere is left out. */
+  /** The caller's environment: PATH, HOME, proxies. Variables that redirect Git, such as GIT_DIR, are dropped. */
   readonly environment: Readonly<Record<string, string | undefined>>;
+  /** The user's Git has checked out the work tree, so the user's `core.autocrlf` decides which files have changed. */
+  readonly isUserCheckout?: boolean;
   readonly credentials?: GitCredentials | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -23,23 +25,12 @@ export interface GitCall {
   readonly remote?: boolean;
 }
 
-export interface GitResult {
-  /** Git's exit code; undefined if it was ended by a signal, `late` says whether by the deadline. */
-  readonly exitCode: number | undefined;
-  readonly late: boolean;
-  readonly stdout: Buffer;
-  readonly stderr: string;
-}
-
 /** Milliseconds. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 
-/** None of the user's habits may change what castle writes; trusted authorities and proxies may stay. */
+/** Overrides the user's settings that would change what castle writes. Certificate authorities and proxies still apply. */
 const SETTINGS = [
   "core.askPass=",
-  "core.autocrlf=false",
-  "core.hooksPath=/dev/null",
-  "core.fsmonitor=false",
   "core.quotePath=false",
   "gc.auto=0",
   "i18n.commitEncoding=utf-8",
@@ -54,7 +45,7 @@ const SETTINGS = [
   "http.lowSpeedTime=20",
 ];
 
-/** Git's command line on one bare repository: no prompts, no user's hooks, every call with a deadline. */
+/** Git's command line on one repository: no prompts, no user's hooks, every call with a deadline. */
 export class Git {
   readonly #options: GitOptions;
 
@@ -73,11 +64,16 @@ export class Git {
    * @throws CastleError command/missing, command/interrupted
    */
   async call(args: readonly string[], call: GitCall = {}): Promise<GitResult> {
-    const { credentials, folder } = this.#options;
-    return withCredentials(call.remote === true ? credentials : undefined, folder, ({ env, settings }) =>
-      this.#spawn([...[...SETTINGS, ...settings].flatMap((setting) => ["-c", setting]), ...args], {
-        ...call,
-        env: { ...call.env, ...env },
+    const { credentials, folder, cwd, environment, isUserCheckout = false, signal } = this.#options;
+    const { input, remote = false, timeout = DEFAULT_TIMEOUT_MS } = call;
+    return withCredentials(remote ? credentials : undefined, folder, ({ env, settings }) =>
+      spawnGit(args, {
+        settings: [...SETTINGS, ...(isUserCheckout ? [] : ["core.autocrlf=false"]), ...settings],
+        env: { ...cleanEnvironment(environment), ...call.env, ...env, GIT_DIR: folder },
+        cwd,
+        input,
+        timeout,
+        signal,
       }),
     );
   }
@@ -97,31 +93,6 @@ export class Git {
   async text(args: readonly string[], call: GitCall = {}): Promise<string> {
     return (await this.bytes(args, call)).toString("utf8").replace(/\n$/, "");
   }
-
-  async #spawn(
-    args: readonly string[],
-    { input, env, timeout = DEFAULT_TIMEOUT_MS }: GitCall,
-  ): Promise<GitResult> {
-    const { folder, cwd, environment, signal } = this.#options;
-    const done = await runProgram("git", args, {
-      cwd,
-      env: { ...cleanEnvironment(environment), ...env, GIT_DIR: folder },
-      input,
-      timeout,
-      signal,
-    });
-    if (done === undefined) {
-      throw new CastleError("command/missing", {
-        message: "git is not installed or not on PATH",
-        hint: "install git, then run the command again",
-      });
-    }
-    const { exitCode, stopped, stdout, stderr } = done;
-    if (stopped === "interrupted" && exitCode !== 0) {
-      throw new CastleError("command/interrupted", { message: "git was interrupted" });
-    }
-    return { exitCode, late: stopped === "late", stdout, stderr: stderr.toString("utf8") };
-  }
 }
 
 function cleanEnvironment(environment: GitOptions["environment"]): Record<string, string> {
@@ -130,12 +101,9 @@ function cleanEnvironment(environment: GitOptions["environment"]): Record<string
   );
   return {
     ...Object.fromEntries(kept),
-    // Messages are read by this program.
-    LC_ALL: "C",
     GIT_TERMINAL_PROMPT: "0",
     GIT_LITERAL_PATHSPECS: "1",
-    GIT_NO_REPLACE_OBJECTS: "1",
-    // Without credentials of castle's own, ssh must fail rather than ask; in a session of its own it has no terminal.
+    // ssh must fail instead of asking for a passphrase. It has no terminal, so it would open a dialog.
     SSH_ASKPASS_REQUIRE: "never",
   };
 }

@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type RemoteName, toRemoteError } from "./failure.ts";
-import type { GitResult } from "./git.ts";
+import type { GitResult } from "./spawn.ts";
 import { WRITE_REFUSED } from "./write-access.ts";
 
 /** `behind`: another push moved the branch first. */

@@ -13,8 +13,17 @@ export interface TreeEntry {
 }
 
 export interface SizedEntry extends TreeEntry {
-  /** Bytes; 0 for submodules. */
+  /** Bytes; 0 for submodules, and if the repository lacks the content. */
   readonly size: number;
+}
+
+/** The modes of entries that are not files. */
+export const LINK = "120000";
+export const SUBMODULE = "160000";
+
+/** Whether Git refuses to check out a path, such as `../a` or `.git/config`. A commit can still contain it. */
+export function isUnsafePath(path: string): boolean {
+  return /(?:^|\/)(?:\.{0,2}|\.git)(?:\/|$)/i.test(path);
 }
 
 /** Whether it is executable makes no difference to castle; a link or a submodule does. */
@@ -35,23 +44,9 @@ export function parseSizedTree(output: Buffer): readonly SizedEntry[] {
     .filter((line) => line !== "")
     .map((line) => {
       const tab = line.indexOf("\t");
-      const [mode = "", , id = "", size = "-"] = line.slice(0, tab).split(/ +/);
-      return { path: line.slice(tab + 1), mode, id, size: size === "-" ? 0 : Number(size) };
+      const [mode = "", , id = "", size] = line.slice(0, tab).split(/ +/);
+      return { path: line.slice(tab + 1), mode, id, size: Number(size) || 0 };
     });
-}
-
-/** Parses the output of `git cat-file --batch`: a line "ID TYPE SIZE", the content, a line feed; or "ID missing". */
-export function parseContents(output: Buffer): ReadonlyMap<string, Buffer> {
-  const found = new Map<string, Buffer>();
-  for (let at = 0; at < output.length; ) {
-    const end = output.indexOf(0x0a, at);
-    const [id = "", , size] = output.toString("utf8", at, end).split(" ");
-    at = end + 1;
-    if (size === undefined) continue;
-    found.set(id, output.subarray(at, at + Number(size)));
-    at += Number(size) + 1;
-  }
-  return found;
 }
 
 /** Git would silently replace a file by a folder of its name, and the other way round. */

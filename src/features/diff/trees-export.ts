@@ -9,19 +9,17 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { isFile, parseContents, type TreeEntry } from "../../clients/git/tree-entry.ts";
+import { readBlobs } from "../../clients/git/blobs.ts";
+import { isFile, isUnsafePath, SUBMODULE, type TreeEntry } from "../../clients/git/tree-entry.ts";
 import { formatBytes } from "../../support/format.ts";
 import { type Checkout, createPartialCloneError, readGit, runGit } from "./trees-git.ts";
 
-export const LINK = "120000";
-export const SUBMODULE = "160000";
 export const MAX_FILE_BYTES = 16 * 1024 ** 2;
 /** In place of the ID of an uncommitted file that is too large to read. */
 export const OVERSIZED = "oversized";
 
 const MAX_FILES = 200_000;
 const MAX_TOTAL_BYTES = 2 * 1024 ** 3;
-const BATCH_BYTES = 32 * 1024 ** 2;
 
 /** By path. */
 export type Tree = ReadonlyMap<string, TreeEntry>;
@@ -52,23 +50,19 @@ export async function exportTrees(
   const targets = createFolders(trees);
   const env = { GIT_ALTERNATE_OBJECT_DIRECTORIES: JSON.stringify(objects) };
   const input = [...targets.keys()].filter((id) => id !== OVERSIZED).join("\n");
-  const { batches, oversized } = planBatches(
+  const { readable, oversized } = sortBySize(
     await readGit(checkout, ["cat-file", "--batch-check", "--buffer"], { input, env }),
   );
   const links: (Target & { readonly content: Buffer })[] = [];
-  for (const ids of batches) {
-    const output = await runGit(checkout, ["cat-file", "--batch", "--buffer"], {
-      input: ids.join("\n"),
-      env,
-    });
-    for (const [id, content] of parseContents(output)) {
-      let first: string | undefined;
-      for (const target of targets.get(id) ?? []) {
-        if (!isFile(target)) links.push({ ...target, content });
-        else if (!attempt(() => first !== undefined && linkSync(first, target.path))) {
-          writeFileSync(target.path, content);
-          first = target.path;
-        }
+  const blobs = readBlobs(readable, (args, ids) => runGit(checkout, args, { input: ids, env }));
+  for await (const [{ id }, content] of blobs) {
+    if (content === undefined) throw createPartialCloneError();
+    let first: string | undefined;
+    for (const target of targets.get(id) ?? []) {
+      if (!isFile(target)) links.push({ ...target, content });
+      else if (!attempt(() => first !== undefined && linkSync(first, target.path))) {
+        writeFileSync(target.path, content);
+        first = target.path;
       }
     }
   }
@@ -97,8 +91,7 @@ function createFolders(trees: ReadonlyMap<string, Tree>): ReadonlyMap<string, re
     // The repository reader finds the root by it.
     folders.add(join(root, ".git"));
     for (const entry of tree.values()) {
-      // Git refuses to check out these paths, but a commit can contain them.
-      if (/(?:^|\/)(?:\.{0,2}|\.git)(?:\/|$)/i.test(entry.path)) continue;
+      if (isUnsafePath(entry.path)) continue;
       const path = join(root, entry.path);
       folders.add(entry.mode === SUBMODULE ? path : dirname(path));
       if (entry.mode === SUBMODULE) continue;
@@ -111,24 +104,18 @@ function createFolders(trees: ReadonlyMap<string, Tree>): ReadonlyMap<string, re
 }
 
 /** @param listing a line "ID TYPE SIZE" or "ID missing" for each object */
-function planBatches(listing: string) {
-  const batches = new Map<number, string[]>();
+function sortBySize(listing: string) {
+  const readable: { readonly id: string; readonly size: number }[] = [];
   const oversized = new Set([OVERSIZED]);
-  let total = 0;
   for (const line of listing.split("\n").filter(Boolean)) {
     const [id = "", , size] = line.split(" ");
     if (size === undefined) throw createPartialCloneError();
-    if (Number(size) > MAX_FILE_BYTES) {
-      oversized.add(id);
-      continue;
-    }
-    total += Number(size);
-    const index = Math.floor(total / BATCH_BYTES);
-    if (!batches.has(index)) batches.set(index, []);
-    batches.get(index)?.push(id);
+    if (Number(size) > MAX_FILE_BYTES) oversized.add(id);
+    else readable.push({ id, size: Number(size) });
   }
+  const total = readable.reduce((sum, { size }) => sum + size, 0);
   assertWithinLimits(0, total);
-  return { batches: batches.values(), oversized };
+  return { readable, oversized };
 }
 
 /** Whether the work neither throws nor returns false. */

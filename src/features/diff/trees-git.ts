@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { runProgram } from "../../support/program.ts";
+import { spawnGit } from "../../clients/git/spawn.ts";
 import { quoteMessage } from "../../support/quote.ts";
 
 export interface Checkout {
@@ -18,11 +18,8 @@ interface GitCall {
 }
 
 const TIMEOUT_MS = 120_000;
-const SETTINGS = ["core.fsmonitor=", "core.hooksPath=/dev/null", "core.safecrlf=false"];
 const READ_ONLY = {
-  LC_ALL: "C",
   GIT_OPTIONAL_LOCKS: "0",
-  GIT_NO_REPLACE_OBJECTS: "1",
   GIT_NO_LAZY_FETCH: "1",
   // Older versions of Git ignore the previous variable.
   GIT_ALLOW_PROTOCOL: "",
@@ -39,39 +36,37 @@ export async function openCheckout({ cwd, env, signal }: Checkout): Promise<Chec
   return { cwd: root, env, signal, filters: [...new Set(filters)] };
 }
 
-/** Runs Git without the network, and without the programs that its configuration names. */
+/**
+ * Runs Git without the network, and without the programs that its configuration names. Unlike the class `Git`, it
+ * keeps GIT_CONFIG_*, with which CI marks a checkout as a safe.directory.
+ */
 export async function runGit(
   { cwd, env, signal, filters = [] }: Checkout,
   args: readonly string[],
   call: GitCall = {},
 ): Promise<Buffer> {
-  const options = [
-    ...SETTINGS.flatMap((setting) => ["-c", setting]),
-    // Unlike -c, this option accepts any name.
-    ...filters.flatMap((name) =>
-      ["clean", "process", "required"].map((key) => `--config-env=filter.${name}.${key}=GIT_EMPTY_VALUE`),
-    ),
-  ];
+  // Unlike -c, this option accepts any name.
+  const options = filters.flatMap((name) =>
+    ["clean", "process", "required"].map((key) => `--config-env=filter.${name}.${key}=GIT_EMPTY_VALUE`),
+  );
   // A hook inherits variables that point to another index, or are relative to another folder.
   const inherited = Object.entries(env).filter(
     ([name]) => !/^GIT_(?!CONFIG_|CEILING_|DISCOVERY_)/.test(name),
   );
-  const result = await runProgram("git", [...options, ...args], {
+  const result = await spawnGit([...options, ...args], {
+    settings: ["core.safecrlf=false"],
     cwd,
     env: { ...Object.fromEntries(inherited), ...READ_ONLY, ...call.env },
     input: call.input,
     timeout: TIMEOUT_MS,
     signal,
-  });
-  signal.throwIfAborted();
-  if (result === undefined)
-    throw new CastleError("command/missing", { message: "git is not on PATH", hint: "install Git" });
-  if (result.stopped === "late")
+  }).finally(() => signal.throwIfAborted());
+  if (result.late)
     throw new CastleError("command/timed-out", {
       message: `git ${args[0]} took over ${TIMEOUT_MS / 1000} s`,
     });
   if ([0, ...(call.accept ?? [])].includes(result.exitCode ?? -1)) return result.stdout;
-  const output = quoteMessage(result.stderr.toString());
+  const output = quoteMessage(result.stderr);
   if (/promisor remote|lazy fetching/.test(output)) throw createPartialCloneError();
   if (!/not a git repository|must be run in a work tree/.test(output))
     throw new CastleError("command/failed", { message: `git ${args[0]} failed: ${output}` });

@@ -1,9 +1,9 @@
 import { type BigIntStats, lstatSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import type { TreeEntry } from "../../clients/git/tree-entry.ts";
+import { LINK, SUBMODULE, type TreeEntry } from "../../clients/git/tree-entry.ts";
 import { quoteMessage } from "../../support/quote.ts";
-import { assertWithinLimits, LINK, MAX_FILE_BYTES, OVERSIZED, SUBMODULE, type Tree } from "./trees-export.ts";
+import { assertWithinLimits, MAX_FILE_BYTES, OVERSIZED, type Tree } from "./trees-export.ts";
 import { type Checkout, listGit, readGit } from "./trees-git.ts";
 
 interface WorkingTree {

@@ -77,6 +77,14 @@ describe("a source that can be published", () => {
     expect(facts.folder).toBe(join(source.folder, "posts"));
   });
 
+  it("may have the line endings that core.autocrlf gives it", async () => {
+    await source.git("config", "core.autocrlf", "true");
+    await source.write({ "index.md": "one\r\n" });
+    await source.git("add", "index.md");
+    await run("touch", ["-t", "202001010000", join(source.folder, "index.md")]);
+    await expect(checkSource(source.access)).resolves.toMatchObject({ branch: "main" });
+  });
+
   it("may have a theme as a submodule", async () => {
     await theme();
     expect((await checkSource(source.access)).subject).toBe("Theme");

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdir, readFile, readlink, stat, symlink, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readlink, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { umask } from "node:process";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -114,6 +114,28 @@ it("exports only the selected folder of a repository, with the history of its fi
   expect(await source.gitIn(site, "rev-parse", "--show-toplevel")).toBe(target);
   const log = await source.gitIn(site, "log", "--format=", "--name-only", "--", ".");
   expect(log.split("\n").toSorted()).toEqual(["blog/index.md", "blog/posts/a.md"]);
+});
+
+it("writes each of several files that have the same content", async () => {
+  await source.commit({ "a.md": "same", "b.md": "same", "c.md": "" });
+  await exportCommit(await factsOfHead(), target, access);
+  expect(await Promise.all(["a.md", "b.md", "c.md"].map(exported))).toEqual(["same", "same", ""]);
+});
+
+it("fails if the repository has lost a file's content", async () => {
+  const facts = await factsOfHead();
+  const id = await source.git("rev-parse", "HEAD:index.md");
+  await rm(join(source.folder, ".git", "objects", id.slice(0, 2), id.slice(2)));
+  await expect(exportCommit(facts, target, access)).rejects.toMatchObject({ code: "source/failed" });
+});
+
+it.each(["..", ".git"])("refuses a commit with a folder named %s, as Git does", async (name) => {
+  const facts = await factsOfHead();
+  const input = `040000 tree ${await source.git("rev-parse", "HEAD^{tree}")}\t${name}\n`;
+  const { stdout: tree } = await run("git", ["mktree"], { cwd: source.folder, input });
+  const commit = await source.git("commit-tree", "-m", "Odd", tree);
+  await expect(exportCommit({ ...facts, commit }, target, access)).rejects.toThrow(`${name}/index.md`);
+  await expect(stat(join(target, name, "index.md"))).rejects.toThrow("ENOENT");
 });
 
 async function factsOfHead() {

@@ -9,12 +9,12 @@ import {
 } from "node:fs";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { LINK } from "../../../clients/git/tree-entry.ts";
 import { exists } from "../../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
 import { formatPaths, sourceError } from "./source-fault.ts";
 import { openSource, type SourceAccess, type SourceRepository } from "./source-repository.ts";
 import {
-  LINK,
   listSourceTrees,
   parsePointer,
   readCommitContents,

@@ -45,7 +45,7 @@ export async function openSource(access: SourceAccess): Promise<SourceRepository
         prefix: prefix === "" ? "" : `${prefix}/`,
         gitFolder,
         commonFolder: await findCommonFolder(gitFolder),
-        git: new Git({ ...access, folder: gitFolder, cwd: root }),
+        git: new Git({ ...access, folder: gitFolder, cwd: root, isUserCheckout: true }),
         // Reading must not update the index, because the user may be working.
         workTree: { GIT_WORK_TREE: root, GIT_OPTIONAL_LOCKS: "0" },
       };

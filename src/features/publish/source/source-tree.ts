@@ -1,10 +1,17 @@
 import { readFile } from "node:fs/promises";
 import { join, posix } from "node:path";
+import { readBlobs } from "../../../clients/git/blobs.ts";
 import { Git } from "../../../clients/git/git.ts";
-import { parseSizedTree, type SizedEntry } from "../../../clients/git/tree-entry.ts";
+import {
+  isUnsafePath,
+  LINK,
+  parseSizedTree,
+  type SizedEntry,
+  SUBMODULE,
+} from "../../../clients/git/tree-entry.ts";
 import { exists } from "../../../support/exists.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import { formatPaths, type SourceFault } from "./source-fault.ts";
+import { formatPaths, sourceError, type SourceFault } from "./source-fault.ts";
 import { openSource, runGit, type SourceAccess, type SourceRepository } from "./source-repository.ts";
 
 /** A commit at a path of the export: the site itself, or a submodule, usually a theme. */
@@ -42,7 +49,7 @@ async function collectTrees(
   const pieces: SourceTree[] = [
     { repository, commit, at, entries: all.filter(({ mode }) => mode !== SUBMODULE) },
   ];
-  const faults: SourceFault[] = [];
+  const faults = checkPaths(all, at);
   const skipped: string[] = [];
   const unwanted = new Set(access.skipSubmodules?.map(folderName));
   for (const { path, id } of all.filter(({ mode }) => mode === SUBMODULE)) {
@@ -71,6 +78,14 @@ async function collectTrees(
     faults.push(...below.faults, ...(await checkPushed(submodule, id, place)));
   }
   return { pieces, faults, skipped };
+}
+
+/** A path such as `../a` would be written outside the export. */
+function checkPaths(entries: readonly SizedEntry[], at: string): SourceFault[] {
+  const paths = entries.flatMap(({ path }) => (isUnsafePath(path) ? at + path : []));
+  if (paths.length === 0) return [];
+  const message = `the commit has paths that Git does not check out: ${formatPaths(paths)}`;
+  return [{ code: "source/failed", message, hint: "use a commit without them", paths }];
 }
 
 /** Normalizes a folder: ./a/b/ → a/b. */
@@ -129,9 +144,6 @@ async function checkPushed({ git }: SourceRepository, commit: string, place: str
   ];
 }
 
-const SUBMODULE = "160000";
-export const LINK = "120000";
-
 /** All files of a commit. @param prefix the site's folder in it */
 async function listCommitEntries(
   repository: SourceRepository,
@@ -142,40 +154,21 @@ async function listCommitEntries(
   return parseSizedTree(await runGit(repository, ["ls-tree", "-r", "-z", "-l", "--full-tree", tree]));
 }
 
-/** Bytes for one call of Git. */
-const MAX_BATCH_BYTES = 64 * 1024 * 1024;
-
-/** Reads the content of entries in order and in batches, because a site's pictures may not fit into memory. */
+/** Reads the content of entries in their order. @throws CastleError source/failed */
 export async function* readCommitContents(
   repository: SourceRepository,
   entries: readonly SizedEntry[],
 ): AsyncGenerator<readonly [SizedEntry, Buffer]> {
-  let batch: SizedEntry[] = [];
-  let size = 0;
-  for (const entry of entries) {
-    batch.push(entry);
-    size += entry.size;
-    if (size < MAX_BATCH_BYTES) continue;
-    yield* readBatch(repository, batch);
-    batch = [];
-    size = 0;
-  }
-  yield* readBatch(repository, batch);
-}
-
-/** Output of `git cat-file --batch`: "ID TYPE SIZE", a line feed, the content, a line feed. */
-async function* readBatch(
-  repository: SourceRepository,
-  entries: readonly SizedEntry[],
-): AsyncGenerator<readonly [SizedEntry, Buffer]> {
-  if (entries.length === 0) return;
-  const input = entries.map(({ id }) => `${id}\n`).join("");
-  const output = await runGit(repository, ["cat-file", "--batch"], { input, timeout: 120_000 });
-  let at = 0;
-  for (const entry of entries) {
-    const start = output.indexOf(0x0a, at) + 1;
-    yield [entry, output.subarray(start, start + entry.size)];
-    at = start + entry.size + 1;
+  const blobs = readBlobs(entries, (args, input) => runGit(repository, args, { input, timeout: 120_000 }));
+  for await (const [entry, content] of blobs) {
+    if (content === undefined) {
+      const { root } = repository;
+      const message = `the repository lacks the content of ${entry.path}`;
+      throw sourceError(root, [
+        { code: "source/failed", message, hint: `git -C ${root} fsck`, paths: [entry.path] },
+      ]);
+    }
+    yield [entry, content];
   }
 }
 

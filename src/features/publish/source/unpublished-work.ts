@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { toRemoteError } from "../../../clients/git/failure.ts";
-import type { GitResult } from "../../../clients/git/git.ts";
+import type { GitResult } from "../../../clients/git/spawn.ts";
 import { exists } from "../../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
 import { formatPaths, type SourceFault } from "./source-fault.ts";
