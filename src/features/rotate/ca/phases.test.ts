@@ -18,6 +18,7 @@ const FIRST: CaRotation = { cluster: "id", name: "talos", phase: "trust", old, n
 const BUNDLE = createBundle("id", old);
 const nodes = [fortressNode("worker", 1), fortressNode("controlplane", 1)];
 const [WORKER, PLANE] = ["fortress-w-1", "fortress-cp-1"];
+const inPhase = (phase: string) => [`${phase} ${PLANE}`, `${phase} ${WORKER}`];
 const formatConfig = ({ certificate } = old) => `machine: { ca: { crt: ${btoa(certificate)} } }`;
 
 function open() {
@@ -57,7 +58,6 @@ function open() {
 it("the old CA is dropped last, after every node and client has moved to the new one", async () => {
   const { run, configs, events, rotate } = open();
   await rotate();
-  const inPhase = (phase: string) => [`${phase} ${PLANE}`, `${phase} ${WORKER}`];
   expect(events).toEqual([
     ...inPhase("trust"),
     ...inPhase("issue"),
