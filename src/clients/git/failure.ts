@@ -17,7 +17,7 @@ interface KnownFailure {
 }
 
 const lsRemoteCommand = ({ url }: Pick<RemoteName, "url">) => `git ls-remote ${url}`;
-/** For the castle's own repository, or one that the user's Git has to be able to use, such as a site's source. */
+/** The hint for refused credentials, for the cluster's GitOps repository or another one, such as a site's source. */
 function credentialsHint({ url }: RemoteName): string {
   const own = url.startsWith("https://")
     ? "for the cluster's GitOps repository, run CASTLE_GIT_TOKEN=USER:TOKEN castle up once, with a read-write token; for other repositories: "
@@ -91,13 +91,13 @@ const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
 ];
 
-/** What Git adds to every failure, and servers to their messages as a frame: neither says why. */
+/** Lines without a cause: Git's generic advice, and the frames around a server's message. */
 const NOISE =
   /^(?:remote:)?[\s=*#-]*$|^please make sure you have the correct access rights|^and the repository exists\.|^fatal: could not read from remote repository/i;
 /** Lines of a server's answer that a message quotes. */
 const MAX_QUOTED_LINES = 6;
 
-/** The lines that say why, the one that castle understood among them. */
+/** Returns the last informative lines of Git's output, always including the one that `matched` finds. */
 function quoteReason(output: string, matched: RegExp | undefined): string {
   const lines = output.split(/\r?\n/).map((line) => line.trimEnd());
   const informative = lines.filter((line) => !NOISE.test(line.trim()));

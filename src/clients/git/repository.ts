@@ -23,7 +23,7 @@ export interface Tip {
   readonly commit: string | undefined;
 }
 
-/** Whole paths in the repository to what shall lie there; undefined: nothing. */
+/** The new content of each file, by its path in the repository. Undefined deletes the file. */
 export type FileChanges = ReadonlyMap<string, Uint8Array | undefined>;
 
 export interface Change {
@@ -68,8 +68,7 @@ export class Repository {
    */
   async fetchTip(): Promise<Tip> {
     const known = await this.#knownTip();
-    // A copy that has nothing needs all there is, whatever the remote's heads are; if it cannot be had, listing them
-    // says why.
+    // An empty copy fetches without listing the branches first. If that fails, the listing reports why.
     const fetched = known === undefined ? this.#fetch(ANSWER_TIMEOUT_MS).catch(() => undefined) : undefined;
     const commit = await fetched;
     if (commit !== undefined) return { commit };
@@ -217,7 +216,7 @@ export class Repository {
 
   async #knownTip(): Promise<string | undefined> {
     try {
-      // Asking for the tree as well makes Git open the commit: a ref to a lost one is worth nothing.
+      // Asking for the tree makes Git read the commit, and so detects a ref to a missing one.
       const known = await this.#git.text(["for-each-ref", "--format=%(objectname) %(tree)", TIP_REF]);
       return known === "" ? undefined : known.split(" ")[0];
     } catch (error) {
@@ -247,7 +246,7 @@ export class Repository {
     throw toRemoteError(this.remote, result);
   }
 
-  /** What a kill left: files for one call, credentials among them. */
+  /** Removes the temporary files of a killed run, which may contain credentials. */
   async #removeLeftovers(): Promise<void> {
     const { folder } = this.#options;
     const left = (await readdir(folder).catch(() => [])).filter((name) =>

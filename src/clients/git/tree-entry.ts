@@ -26,7 +26,7 @@ export function isUnsafePath(path: string): boolean {
   return /(?:^|\/)(?:\.{0,2}|\.git)(?:\/|$)/i.test(path);
 }
 
-/** Whether it is executable makes no difference to castle; a link or a submodule does. */
+/** Whether the entry is a regular file, executable or not. */
 export function isFile({ mode }: TreeEntry): boolean {
   return mode === "100644" || mode === "100755";
 }

@@ -8,7 +8,7 @@ import { type RetryOptions, withRetries } from "./registry-retry.ts";
 export interface BlobUpload extends RetryOptions {
   readonly repository: string;
   readonly blob: Descriptor;
-  /** All of the blob's bytes, read anew for each try. */
+  /** Opens the blob's content. It is called again for each attempt. */
   readonly content: () => Readable;
   /** A repository of the same registry that may have the blob, which then needs no upload. */
   readonly mountFrom?: string | undefined;

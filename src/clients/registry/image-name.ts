@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 
-/** An image without tag and digest, read as Docker reads it: `example/blog` lies at Docker Hub. */
+/** An image without tag and digest. As in Docker, a name without a host, such as `example/blog`, means Docker Hub. */
 export interface ImageName {
   /** docker.io, or a host with port where it is not the default. */
   readonly registry: string;
@@ -53,7 +53,7 @@ export function parseImageName(text: string): ImageName {
   return { registry, repository };
 }
 
-/** Whether two names mean the same image; a text that is no name matches none. */
+/** Whether two names mean the same image. An invalid name matches nothing. */
 export function isSameImage(one: string, other: string): boolean {
   return canonical(one) !== undefined && canonical(one) === canonical(other);
 }

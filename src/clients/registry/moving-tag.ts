@@ -1,7 +1,7 @@
-/** What a tag says beside the release: the distribution, the machine or the language that an image is made for. */
+/** The part of a tag that names a variant: a distribution, an architecture, or a language. */
 const VARIANT =
   /(?:^|[-_.])(?:alpine|debian|ubuntu|ubi|deb|amd|arm|x86_|armv|pg|postgres(?:ql)?|php|python|py|node|java|jdk|jre|go|cuda|cu|rocm)[-_.v]?\d[\w.]*?(?=[-_]|$)/gi;
-/** A word without a number, or a version's first part alone where something says that it is a version: v1, 16-alpine. */
+/** A word without a number, or only a major version: v1, 16-alpine. */
 const MOVING = /^(?:\D*|v\d+|v?\d{1,3}-[a-z][a-z-]*)$/i;
 /** A commit may happen to have letters alone. */
 const COMMIT = /(?:^|-)[0-9a-f]{7,40}$/;

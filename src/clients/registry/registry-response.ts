@@ -74,7 +74,7 @@ export async function assertStatus(
   });
 }
 
-/** The error for a registry that may answer later; undefined: the status says something else. */
+/** Returns the error for a busy registry; undefined for any other status. */
 export function busyError(
   { statusCode, headers }: RegistryResponse,
   message: string,
@@ -105,7 +105,7 @@ const errorsShape = z.object({
 });
 const detailsShape = z.object({ details: z.string() });
 
-/** The distribution protocol's list of errors, Docker Hub's `details`, or plain text; a page for browsers says nothing. */
+/** Reads the reason from the protocol's list of errors, Docker Hub's `details`, or plain text. HTML is ignored. */
 function extractReason(text: string): string {
   const json = parseJson(text);
   const listed = errorsShape.safeParse(json).data?.errors;

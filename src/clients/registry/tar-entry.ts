@@ -12,7 +12,7 @@ export type TarEntry =
   | { readonly type: "symlink"; readonly path: string; readonly target: string }
   | { readonly type: "hardlink"; readonly path: string; readonly target: string };
 
-/** Bytes at hand, or a file to read while the archive is written. */
+/** Bytes in memory, or a file to read while the archive is written. */
 export type FileContent = Uint8Array | { readonly file: string; readonly size: number };
 
 /** Bytes of a file's content. */

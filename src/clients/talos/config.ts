@@ -38,7 +38,7 @@ export interface CastleConfigs {
 
 /**
  * The machine configurations of all nodes: generated once by `talosctl gen config` with the cluster's version contract,
- * then patched node by node. The same castle, environment and secrets give the same bytes.
+ * then patched node by node. The same spec, environment and secrets give the same bytes.
  * @throws CastleError talos/render-failed, command/…
  */
 export async function renderConfigs(

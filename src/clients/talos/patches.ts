@@ -20,7 +20,7 @@ import { buildStoragePatches } from "./volumes.ts";
  * The patches that turn a role's generated configuration into this node's, in order, so the user's come last and win.
  * Pure and deterministic. The VLAN is not set here: the hypervisor tags the frames, because a machine in maintenance
  * mode must be reachable before it has a configuration.
- * @param diskKey what opens the disks where the castle encrypts them with a static key
+ * @param diskKey for the disks that are encrypted with a static key
  */
 export function buildPatches(
   castle: Castle,

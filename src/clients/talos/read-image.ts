@@ -54,7 +54,7 @@ export async function readImage(
   };
 }
 
-/** Undefined: the text is no schematic, such as the page of a proxy. */
+/** Undefined if the text is not a schematic, such as the page of a proxy. */
 export function parseSchematic(text = ""): unknown {
   const document = parseDocument(text);
   const content: unknown = document.errors.length === 0 ? document.toJS() : undefined;

@@ -21,7 +21,7 @@ import { runWithVersions } from "./versions-edit.ts";
 export type NodeImages = ReadonlyMap<string, ComponentImages>;
 
 /**
- * The images that `castle up` would configure for this version, so that an upgraded castle has the configuration of a
+ * The images that `castle up` would configure for this version, so that an upgraded cluster has the configuration of a
  * new one, and the user's patches still apply, for example to the registry.
  * @throws CastleError lifecycle/upgrade-blocked if a patch pins another version
  */

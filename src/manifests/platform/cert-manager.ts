@@ -204,7 +204,7 @@ function workload(wanted: Workload): readonly Manifest[] {
   ];
 }
 
-/** Roles for people are aggregated into the Kubernetes and have no binding. */
+/** The roles for users are aggregated into Kubernetes' built-in roles, and have no binding. */
 function controllerRole(upstream: Manifest): readonly Manifest[] {
   const { name } = upstream.metadata;
   if (!name.startsWith(`${NAME}-`)) return [];

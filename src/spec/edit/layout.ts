@@ -67,8 +67,9 @@ export function scaleLayout(
 }
 
 /**
- * The whole cluster moved so that its first control plane has that address: VIP, nodes and pool by the same offset.
- * @param pool stands instead of the moved one
+ * Shifts the VIP, the nodes, and the load balancers' range by one offset, which gives the first control plane this
+ * address.
+ * @param pool replaces the shifted range
  */
 export function shiftLayout(castle: Castle, to: string, pool?: string): Layout {
   const layout = layoutOf(castle);

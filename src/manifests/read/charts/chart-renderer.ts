@@ -32,7 +32,7 @@ export interface ChartSettings extends HelmSettings, DownloadSettings {
   readonly kustomize: KustomizeProgram;
 }
 
-/** A release whose chart is at hand. */
+/** A release whose chart is available locally. */
 interface Loaded {
   readonly inputs: ReleaseInputs;
   readonly files: ChartFiles;
