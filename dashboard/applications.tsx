@@ -1,5 +1,5 @@
-import type { DashboardApp } from "../src/features/dashboard/document.ts";
 import { Card, Mark, type Mood } from "./marks.tsx";
+import type { DashboardApp } from "../src/features/dashboard/documents.ts";
 
 const MOODS: Readonly<Record<DashboardApp["state"], Mood>> = {
   ready: "good",

@@ -1,7 +1,7 @@
-import type { DashboardBackups, DashboardSupport } from "../src/features/dashboard/document.ts";
 import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
+import type { DashboardBackups, DashboardSupport } from "../src/features/dashboard/documents.ts";
 
 interface BackupsAndSupportProps {
   readonly backups: DashboardBackups;

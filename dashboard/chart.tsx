@@ -1,6 +1,6 @@
 import { useMemo } from "preact/hooks";
-import type { DashboardChart } from "../src/features/dashboard/document.ts";
 import { formatClock, place, type Span } from "./time.ts";
+import type { DashboardChart } from "../src/features/dashboard/documents.ts";
 
 const TITLES: Readonly<Record<DashboardChart["kind"], string>> = {
   cpu: "CPU",

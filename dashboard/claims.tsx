@@ -1,6 +1,7 @@
-import type { DashboardClaims } from "../src/features/dashboard/document.ts";
-import { type ClaimState, describeProtection } from "../src/cluster/volumes/claim-text.ts";
+import { describeProtection } from "../src/cluster/volumes/claim-text.ts";
 import { Card, Mark, type Mood } from "./marks.tsx";
+import type { DashboardClaims } from "../src/features/dashboard/documents.ts";
+import type { ClaimState } from "../src/cluster/volumes/documents.ts";
 
 const MOODS: Readonly<Record<ClaimState["protection"], Mood>> = {
   unprotected: "bad",

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { DashboardDocument } from "../src/features/dashboard/document.ts";
+import type { DashboardDocument } from "../src/features/dashboard/documents.ts";
 
 export interface Seen extends DashboardDocument {
   /** The names of all clusters, by index. */

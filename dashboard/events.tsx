@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import type { DashboardEvent } from "../src/features/dashboard/document.ts";
 import { Mark } from "./marks.tsx";
 import { formatClock, formatSeconds, place, type Span } from "./time.ts";
+import type { DashboardEvent } from "../src/features/dashboard/documents.ts";
 
 /** The number of events shown until the list is expanded. */
 const FEW = 6;

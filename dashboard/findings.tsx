@@ -1,6 +1,6 @@
-import type { DashboardDocument } from "../src/features/dashboard/document.ts";
 import { Hint } from "./commands.tsx";
 import { Card, Mark } from "./marks.tsx";
+import type { DashboardDocument } from "../src/features/dashboard/documents.ts";
 
 interface FindingsProps {
   readonly findings: DashboardDocument["findings"];

@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
-import type {
-  DashboardChart,
-  DashboardEvent,
-  DashboardEventKind,
-} from "../src/features/dashboard/document.ts";
 import { Chart } from "./chart.tsx";
 import { EventList, eventKey, Lane, Moment } from "./events.tsx";
 import { Card } from "./marks.tsx";
 import { formatClock, place, type Span } from "./time.ts";
+import type {
+  DashboardChart,
+  DashboardEvent,
+  DashboardEventKind,
+} from "../src/features/dashboard/documents.ts";
 
 const KINDS: Readonly<Record<DashboardEventKind, string>> = {
   run: "Commands",

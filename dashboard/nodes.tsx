@@ -1,6 +1,6 @@
-import type { DashboardNode } from "../src/features/dashboard/document.ts";
 import { Mark, Meter, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
+import type { DashboardNode } from "../src/features/dashboard/documents.ts";
 
 const GIB = 1024 ** 3;
 const ROLES = new Map([

@@ -1,7 +1,7 @@
-import type { DashboardRun, DashboardStep } from "../src/features/dashboard/document.ts";
 import { Hint } from "./commands.tsx";
 import { Card, Mark, type Mood } from "./marks.tsx";
 import { formatSeconds, secondsSince } from "./time.ts";
+import type { DashboardRun, DashboardStep } from "../src/features/dashboard/documents.ts";
 
 const MOODS: Readonly<Record<DashboardStep["state"], Mood>> = {
   running: "working",

@@ -1,5 +1,5 @@
-import type { DashboardSite } from "../src/features/dashboard/document.ts";
 import { Mark, type Mood } from "./marks.tsx";
+import type { DashboardSite } from "../src/features/dashboard/documents.ts";
 
 export function Site({ site, castle }: { readonly site: DashboardSite; readonly castle: number }) {
   const { name, host, url, certificate, daysLeft, release, page } = site;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { machineShape } from "./daemon/control-protocol.ts";
-import { path } from "../support/documents.ts";
+import { type Infer, path } from "../support/documents.ts";
 
 export const labDocuments = {
   LabUp: z
@@ -71,3 +71,5 @@ export const labDocuments = {
     .object({ lab: z.string(), machine: z.string(), action: z.enum(["on", "off", "cut"]) })
     .describe("castle lab power"),
 };
+
+export type LoadedImage = Infer<typeof labDocuments.LabLoad>["images"][number];

@@ -8,18 +8,13 @@ import { machineArchitecture } from "../support/architecture.ts";
 import { openScratch } from "../support/scratch-folder.ts";
 import type { LabFolders } from "./folders.ts";
 import { readSeededTag, registryStorage } from "./lan/registry-seed.ts";
+import type { LoadedImage } from "./documents.ts";
 
 interface LoadOptions {
   /** Replaces the names in an archive of one image. */
   readonly as?: string | undefined;
   readonly dryRun: boolean;
   readonly signal: AbortSignal;
-}
-
-export interface LoadedImage {
-  readonly name: string;
-  readonly digest: string;
-  readonly change: "added" | "replaced" | "unchanged";
 }
 
 const MAX_ARCHIVE_BYTES = 64 * 2 ** 30;

@@ -1,10 +1,10 @@
 import { dirname, join } from "node:path";
 import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { listAdopted } from "../../spec/adoption.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { type InitFlags, parseEndpoint, readTrust } from "./init-flags.ts";
 import { type AdoptOutcome, runAdopt } from "../../features/adopt/run-adopt.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 interface AdoptFlags extends Pick<InitFlags, "file" | "output" | "endpoint" | "ca" | "insecure"> {
   readonly dryRun: boolean;

@@ -4,7 +4,8 @@ import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-import { describeDisks, type DownDisk, type DownOutcome, runDown } from "../../features/reset/run-down.ts";
+import { describeDisks, type DownOutcome, runDown } from "../../features/reset/run-down.ts";
+import type { DownDisk } from "../../features/reset/documents.ts";
 
 interface DownFlags extends FileFlags, OutputFlags, YesFlags {
   readonly deleteVolumes: boolean;

@@ -1,7 +1,6 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { formatShownPlan } from "../../cluster/infrastructure/effects.ts";
-import type { PlatformPlan } from "../../cluster/platform/gitops/plan.ts";
-import type { CastlePlan, NodePlan } from "../../features/up/plan.ts";
+import type { CastlePlan } from "../../features/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../clients/machines/plan.ts";
 import { getLab } from "../../spec/lab.ts";
 import type { SpecWarning } from "../../spec/warnings.ts";
@@ -9,6 +8,8 @@ import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
+import type { PlatformPlan } from "../../cluster/platform/documents.ts";
+import type { NodePlan } from "../../features/up/documents.ts";
 
 interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
   readonly installTools: boolean;

@@ -1,5 +1,3 @@
-import type { Receipt } from "../../features/publish/delivery/receipt.ts";
-import type { PublishPlan } from "../../features/publish/publish-plan.ts";
 import {
   listSiteReleases,
   lockSite,
@@ -15,6 +13,7 @@ import { formatBytes, formatElapsed } from "../../support/format.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
+import type { PublishPlan, Receipt } from "../../features/publish/documents.ts";
 
 interface TargetFlags extends FileFlags, OutputFlags {
   /** Milliseconds. */

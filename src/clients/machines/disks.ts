@@ -1,5 +1,7 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
+import type { extraDisks } from "./documents.ts";
+import type { Infer } from "../../support/documents.ts";
 
 /** A data disk of `storage`. */
 export interface StoredDisk {
@@ -16,12 +18,7 @@ export interface StoredDisk {
 }
 
 /** A data disk, from the spec or not, that is destroyed with its machine. */
-export interface ExtraDisk {
-  readonly node: string;
-  readonly volume: string;
-  /** The option that refers to it, for example scsi1 or unused0; undefined: none does. */
-  readonly key?: string;
-}
+export type ExtraDisk = Infer<typeof extraDisks>[number];
 
 /** A data disk of an adopted machine, or of a machine that has replaced one. It moves to the node's next machine. */
 export interface AdoptedDisk extends Pick<StoredDisk, "node" | "host" | "volume" | "size"> {

@@ -7,7 +7,11 @@ export const values = z
 export const machineChange = z.object({
   address: z.string().describe("The Terraform resource address"),
   title: z.string(),
-  attributes: z.array(z.string()).describe("The provider's attributes that differ"),
+  attributes: z
+    .array(z.string())
+    .describe(
+      "The provider's attributes that differ or force a replacement, sorted. Empty for a new resource",
+    ),
   values,
   restarts: z.boolean().describe("The change restarts the machine"),
 });
@@ -17,7 +21,10 @@ export const extraDisks = z
     z.object({
       node: z.string(),
       volume: z.string(),
-      key: z.string().optional().describe("The Proxmox option that refers to it, if any"),
+      key: z
+        .string()
+        .optional()
+        .describe("The Proxmox option that refers to it, if any, for example scsi1 or unused0"),
     }),
   )
   .describe("Additional disks that are destroyed with their machines");

@@ -1,6 +1,8 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { isMachine, titleOf } from "./address.ts";
 import { listNodesWithoutDisk } from "./disks.ts";
+import type { machineChange, values } from "./documents.ts";
+import type { Infer } from "../../support/documents.ts";
 
 /** A device of a machine that castle did not add. */
 export interface ForeignDevice {
@@ -17,20 +19,9 @@ export interface PreflightFault {
   readonly hint: string;
 }
 
-export interface ValueChange {
-  readonly name: string;
-  readonly from: string;
-  readonly to: string;
-}
+export type ValueChange = Infer<typeof values>[number];
 
-export interface ResourceChange {
-  readonly address: string;
-  readonly title: string;
-  /** The sorted attributes that differ or force a replacement. Empty for a new resource. */
-  readonly attributes: readonly string[];
-  readonly values: readonly ValueChange[];
-  /** The machine has to be stopped and started for it. */
-  readonly restarts: boolean;
+export interface ResourceChange extends Infer<typeof machineChange> {
   /** The machine as its provider has it now. */
   readonly machine?: Pick<CastleNode, "name" | "vmid" | "host">;
 }

@@ -14,7 +14,6 @@ import type { SecretStore } from "../../clients/secrets/store.ts";
 import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
-import type { ClaimState } from "../volumes/claim-text.ts";
 import { readStoredAccess, type S3Access } from "../backup/volumes/schedule/settings.ts";
 import { assertAccepted, locateFolder, locateUsualFolder } from "./backup-folder.ts";
 import type { CastleContext, HostContext } from "./context.ts";
@@ -27,6 +26,7 @@ import {
   sortByOrigin,
 } from "../backup/files/origin.ts";
 import { isFromFuture } from "../backup/files/retention.ts";
+import type { ClaimState } from "../volumes/documents.ts";
 
 /** Milliseconds for each request of a command that only looks, and must not take long. */
 export const LOOK_DEADLINE_MS = 4_000;

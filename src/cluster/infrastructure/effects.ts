@@ -81,7 +81,7 @@ export type Effect =
       readonly node: string;
       readonly disk: string;
       /** The Proxmox option that refers to it. */
-      readonly key?: string;
+      readonly key?: string | undefined;
     }
   | { readonly kind: "replace-value"; readonly name: string }
   | RestoreEffect

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { appShape } from "./apps/app.ts";
+import type { Infer } from "../../support/documents.ts";
 
 export const revision = z.string().describe("BRANCH@sha1:COMMIT, applied by Flux");
 
@@ -16,7 +17,6 @@ export const platformRaised = z.object({
   sites: z.array(z.object({ name: z.string(), host: z.string(), url: z.string().optional() })),
 });
 
-/** What `up` would change in the GitOps repository. */
 export const platformPlan = z.object({
   changes: z.array(z.object({ path: z.string(), change: z.enum(["written", "removed"]) })),
   edits: z
@@ -28,11 +28,20 @@ export const platformPlan = z.object({
     .optional()
     .describe("The alert settings that the repository has and castle.yaml lacks"),
   previous: z
-    .object({ path: z.string(), moves: z.boolean(), ownerUnknown: z.literal(true).optional() })
+    .object({
+      path: z.string(),
+      moves: z
+        .boolean()
+        .describe(
+          "Its folders move to the new path. Only the running Flux proves that they are not those of a cluster with the same name",
+        ),
+      ownerUnknown: z
+        .literal(true)
+        .optional()
+        .describe("It may be another cluster's, for example because the history was squashed"),
+    })
     .optional()
-    .describe(
-      "The gitops.path that the repository has for this cluster, and whether its folders move to the new one. With ownerUnknown, it may be another cluster's",
-    ),
+    .describe("The gitops.path that the repository has for this cluster, while castle.yaml names a new one"),
 });
 
 export const platformStatus = z.object({
@@ -52,3 +61,10 @@ export const platformStatus = z.object({
   sites: z.array(siteStatus),
   applications: z.array(appShape).optional().describe("Not included in `healthy`"),
 });
+
+/** What `up` would change in the GitOps repository. */
+export type PlatformPlan = Infer<typeof platformPlan>;
+export type FileChange = PlatformPlan["changes"][number];
+
+/** The gitops.path under which the repository has the cluster's platform, while castle.yaml names a new one. */
+export type PreviousPath = NonNullable<PlatformPlan["previous"]>;

@@ -18,12 +18,13 @@ import { type Findings, type PlatformManifests, renderForRepository } from "./gi
 import { describeTakenFolder } from "./gitops/apps-folder.ts";
 import { type GitAccess, ensureGitAccess, openRepository } from "./gitops/git-access.ts";
 import { type PublishedManifests, publishManifests } from "./gitops/publish-manifests.ts";
-import { type PlatformPlan, planPlatform } from "./gitops/plan.ts";
+import { planPlatform } from "./gitops/plan.ts";
 import { describeNewPath } from "./gitops/previous-path.ts";
 import { restoreManifests } from "./gitops/saved-manifests.ts";
 import { describeStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
 import type { PlatformInputs, PlatformRun } from "./platform-run.ts";
+import type { PlatformPlan } from "./documents.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
 export interface PreparedPlatform {

@@ -1,21 +1,5 @@
-// The dashboard's page uses this file too, so it has no imports.
-
-/** Whether backups protect a claim's data. Times are ISO 8601. */
-export interface ClaimState {
-  /** NAMESPACE/NAME */
-  readonly claim: string;
-  /** `selected`: the next backup copies it, but none has it yet. */
-  readonly protection: "backed-up" | "selected" | "excluded" | "unprotected" | "unknown";
-  readonly reason?: string | undefined;
-  /** It has lost most of its data, or its newest snapshot is missing. */
-  readonly finding?: { readonly message: string; readonly hint: string } | undefined;
-  /** The newest backup that contains it. */
-  readonly backup?: { readonly name: string; readonly taken: string } | undefined;
-  /** The newest verified backup that contains it. */
-  readonly verified?:
-    | { readonly backup: string; readonly at: string; readonly level: "cluster" | "data" }
-    | undefined;
-}
+// The dashboard's page uses this file too, so it imports only types.
+import type { ClaimState } from "./documents.ts";
 
 export const SELECTION_HINT = "add it to backup.volumes.include or backup.volumes.exclude in castle.yaml";
 

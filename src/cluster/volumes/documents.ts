@@ -1,8 +1,8 @@
 import { z } from "zod";
+import type { Infer } from "../../support/documents.ts";
 
 export const claim = z.string().describe("NAMESPACE/NAME");
 
-/** Whether backups protect a claim's data. */
 export const claimState = z.object({
   claim,
   protection: z
@@ -26,3 +26,6 @@ export const claimState = z.object({
     .optional()
     .describe("The newest verified backup that contains it"),
 });
+
+/** Whether backups protect a claim's data. Times are ISO 8601. */
+export type ClaimState = Infer<typeof claimState>;

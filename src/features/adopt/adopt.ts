@@ -19,7 +19,6 @@ import { openScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import { draftSections, formatSpec, type LiveCluster, readClusterName } from "./draft-spec.ts";
 import { type AdoptionDraft, draftAdoption, parseDraft } from "./draft.ts";
 import { downloadSchematic } from "../../clients/talos/image-factory.ts";
@@ -27,6 +26,7 @@ import { readLiveNodes } from "./read-nodes.ts";
 import { type AdoptionReview, reviewAdoption } from "./review.ts";
 import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
 import { getVersions } from "../../spec/untested.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 export interface AdoptOptions {
   readonly name: string | undefined;

@@ -25,9 +25,9 @@ import type { FindSchematic } from "../../clients/talos/read-image.ts";
 import { type Kind, listResources } from "../../clients/talos/resources.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import { ALL_CLAIMS, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 const PARALLEL_NODES = 6;
 

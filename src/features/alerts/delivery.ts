@@ -1,8 +1,8 @@
 import { parse } from "yaml";
 import { z } from "zod";
 import { tryPoll } from "../../support/poll.ts";
-import type { TestResult } from "./result.ts";
 import type { Server } from "./servers.ts";
+import type { TestResult } from "./documents.ts";
 
 /** One kind of notification of one of Alertmanager's receivers. */
 export interface Target {

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Infer } from "../../support/documents.ts";
 
 const strings = z.record(z.string(), z.string());
 const rule = z.object({
@@ -33,3 +34,6 @@ export const alertDocuments = {
     .object({ castle: z.string(), groups: z.array(z.object({ name: z.string(), rules: z.array(rule) })) })
     .describe("castle alerts rules"),
 };
+
+/** The outcome for one receiver, the heartbeat, the ping, or Prometheus. It contains no credential. */
+export type TestResult = Infer<typeof alertDocuments.AlertTest>["results"][number];

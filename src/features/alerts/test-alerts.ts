@@ -18,11 +18,11 @@ import type { Castle } from "../../spec/castle.ts";
 import { expandValues } from "../../spec/locked-files.ts";
 import { isMonitored } from "../../spec/monitoring.ts";
 import { tryPoll } from "../../support/poll.ts";
-import type { TestResult } from "./result.ts";
 import { listServers, type Server } from "./servers.ts";
 import { describePing, testScheduledPing } from "./test-ping.ts";
 import { checkPrometheus, describePrometheus } from "./test-prometheus.ts";
 import { describeMismatch, type TestRun, testReceivers } from "./test-receivers.ts";
+import type { TestResult } from "./documents.ts";
 
 /** Prometheus finds a new pod, and scrapes it, within this time. */
 const DISCOVERY_TIMEOUT_MS = 45_000;

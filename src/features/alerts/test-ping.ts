@@ -17,8 +17,8 @@ import type { Secret } from "../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { FILES, settingsShape, TEST_PING } from "../../cluster/backup/volumes/schedule/settings.ts";
 import { CRON_JOB_PATH, SCHEDULE_NAME, SCHEDULED } from "../../cluster/backup/volumes/schedule/status.ts";
-import type { TestResult } from "./result.ts";
 import { describeMismatch, type TestRun } from "./test-receivers.ts";
+import type { TestResult } from "./documents.ts";
 
 const name = "ping";
 const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;

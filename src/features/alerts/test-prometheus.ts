@@ -1,6 +1,6 @@
 import { z } from "zod";
-import type { TestResult } from "./result.ts";
 import type { Server } from "./servers.ts";
+import type { TestResult } from "./documents.ts";
 
 const rulesShape = z.object({
   data: z.object({ groups: z.array(z.object({ rules: z.array(z.object({ query: z.string() })) })) }),

@@ -8,8 +8,8 @@ import { expandValues } from "../../spec/locked-files.ts";
 import type { Secret } from "../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { readCounters, readTargets, type Target, type Watch, watchDelivery } from "./delivery.ts";
-import type { TestResult } from "./result.ts";
 import type { Server } from "./servers.ts";
+import type { TestResult } from "./documents.ts";
 
 export type TestRun = Pick<CastleRun, "castle" | "report" | "now" | "signal" | "timeout">;
 

@@ -1,9 +1,9 @@
-import type { DashboardDocument } from "./document.ts";
 import type { History } from "./history.ts";
 import { measure, observeFacts, type Source } from "./observe.ts";
 import type { Readings } from "./readings.ts";
 import { type ChartKind, describeCharts } from "./samples.ts";
 import { describeEvents } from "./timeline.ts";
+import type { DashboardDocument } from "./documents.ts";
 
 /** Events and charts of the last day. They are expensive to compute, so they are cached until their data changes. */
 export class Chronicle {

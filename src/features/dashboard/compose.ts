@@ -2,10 +2,10 @@ import { explainByPower } from "../doctor/powered-off.ts";
 import type { CastleStatus } from "../status/status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { supportEnd } from "../../spec/support.ts";
-import type { DashboardDocument, DashboardNode, DashboardSilence, DashboardSite } from "./document.ts";
 import type { Readings } from "./readings.ts";
 import { isNotRaised, judge } from "./verdict.ts";
 import { DAY_MS } from "../../support/units.ts";
+import type { DashboardDocument, DashboardNode, DashboardSilence, DashboardSite } from "./documents.ts";
 
 const SOURCES = [
   ["spec", "the configuration"],
@@ -56,7 +56,10 @@ export function composeDashboard(
 }
 
 /** Connection errors suggest `castle status` to see which machines are on. The page shows that, so give the next step. */
-function replaceStatusHint<T extends { readonly fix?: string }>(item: T, nodes: readonly DashboardNode[]): T {
+function replaceStatusHint<T extends { readonly fix?: string | undefined }>(
+  item: T,
+  nodes: readonly DashboardNode[],
+): T {
   if (!/^[^;]*\bcastle status\b[^;]*$/.test(item.fix ?? "")) return item;
   if (nodes.some(({ power }) => power === "stopped" || power === "missing"))
     return { ...item, fix: "castle up" };

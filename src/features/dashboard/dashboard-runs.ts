@@ -1,6 +1,5 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { DashboardRun } from "./document.ts";
 import { describeRuns, dropNewestRuns, listUnfinished, type UnfinishedRun } from "./runs.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { type JournalLine, readJournal } from "../../support/journal/journal.ts";
@@ -10,6 +9,7 @@ import { resumeCommand } from "../../cluster/infrastructure/ledger/unfinished.ts
 import { identify } from "../../support/process-identity.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { DAY_MS } from "../../support/units.ts";
+import type { DashboardRun } from "./documents.ts";
 
 /** How many of castle's runs are read. */
 const MAX_RUNS = 30;

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from "node:util";
-import type { DashboardBackups } from "./document.ts";
 import type { DashboardSources } from "./watcher.ts";
 import { backupAge, findOldVerification } from "../doctor/checks/backup-age.ts";
 import { backupSchedule } from "../doctor/checks/backup-schedule.ts";
@@ -18,6 +17,7 @@ import { examineCastle, openStatusSources } from "../status/examination.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { DAY_MS } from "../../support/units.ts";
+import type { DashboardBackups } from "./documents.ts";
 
 /** Opens the data sources of a cluster. Its spec may be edited while they are in use. */
 export function openDashboardSources(first: CastleContext): DashboardSources {

@@ -1,4 +1,3 @@
-import type { SitePage } from "./document.ts";
 import { findPicture, pictureType, readTitle } from "./page-content.ts";
 import type { PageReading, Picture } from "./readings.ts";
 import type { Infrastructure } from "../../cluster/infrastructure/infrastructure.ts";
@@ -8,6 +7,7 @@ import { createWebEndpoint, type HttpRequester } from "../publish/delivery/site-
 import type { Site } from "../../spec/castle.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import type { SitePage } from "./documents.ts";
 
 /** Enough for a title and a thumbnail. */
 const MAX_BYTES = 2 * 1024 ** 2;

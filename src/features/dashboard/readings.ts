@@ -1,6 +1,7 @@
 import type { CheckResult } from "../doctor/health.ts";
 import type { CastleStatus } from "../status/status.ts";
 import type { Castle } from "../../spec/castle.ts";
+import type { Samples } from "./samples.ts";
 import type {
   DashboardApp,
   DashboardBackups,
@@ -8,8 +9,7 @@ import type {
   DashboardNode,
   DashboardRun,
   SitePage,
-} from "./document.ts";
-import type { Samples } from "./samples.ts";
+} from "./documents.ts";
 
 /** A machine as the hypervisor sees it. */
 export interface MachineReading {

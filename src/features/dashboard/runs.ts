@@ -1,5 +1,5 @@
 import type { JournalLine } from "../../support/journal/journal.ts";
-import type { DashboardRun, DashboardStep } from "./document.ts";
+import type { DashboardRun, DashboardStep } from "./documents.ts";
 
 interface RunContext {
   /** Names of the cluster's nodes. */

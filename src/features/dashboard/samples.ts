@@ -1,5 +1,5 @@
-import type { DashboardChart } from "./document.ts";
 import { MINUTE_MS } from "../../support/units.ts";
+import type { DashboardChart } from "./documents.ts";
 
 export type ChartKind = DashboardChart["kind"];
 

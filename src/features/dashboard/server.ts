@@ -2,7 +2,7 @@ import { randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { DashboardWatcher } from "./watcher.ts";
-import type { DashboardDocument } from "./document.ts";
+import type { DashboardDocument } from "./documents.ts";
 
 export interface DashboardFile {
   readonly type: string;

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import type { DashboardRun } from "./document.ts";
 import type { Fact } from "./facts.ts";
 import { minuteOf } from "./samples.ts";
 import { describeEvents } from "./timeline.ts";
+import type { DashboardRun } from "./documents.ts";
 
 const NOW = new Date("2026-12-21T12:00:00Z");
 const at = (time: string) => `2026-12-21T${time}.000Z`;

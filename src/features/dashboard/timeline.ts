@@ -1,7 +1,7 @@
-import type { DashboardEvent, DashboardEventKind, DashboardRun } from "./document.ts";
 import { type Fact, subjectOf } from "./facts.ts";
 import { minuteOf, type Samples } from "./samples.ts";
 import { DAY_MS, MINUTE_MS } from "../../support/units.ts";
+import type { DashboardEvent, DashboardEventKind, DashboardRun } from "./documents.ts";
 
 interface Witnessed {
   readonly facts: readonly Fact[];

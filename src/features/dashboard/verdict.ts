@@ -3,10 +3,10 @@ import type { Castle } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
-import type { DashboardDocument, DashboardNode, DashboardVerdict } from "./document.ts";
 import type { Failure, Readings } from "./readings.ts";
 import { findRunning } from "./runs.ts";
 import { API_OBJECT } from "./timeline.ts";
+import type { DashboardDocument, DashboardNode, DashboardVerdict } from "./documents.ts";
 
 type Known = Pick<DashboardDocument, "nodes" | "findings" | "events">;
 

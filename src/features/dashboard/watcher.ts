@@ -2,13 +2,13 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { Chronicle } from "./chronicle.ts";
 import { composeDashboard } from "./compose.ts";
-import type { DashboardDocument } from "./document.ts";
 import type { History } from "./history.ts";
 import type { Source } from "./observe.ts";
 import { withOwnSignal } from "./own-signal.ts";
 import { type Failure, NO_READINGS, type Picture, type Reading, type Readings } from "./readings.ts";
 import { Schedule } from "./schedule.ts";
 import { findRunning } from "./runs.ts";
+import type { DashboardDocument } from "./documents.ts";
 
 /** The dashboard's data sources. Each may fail at any time. */
 export type DashboardSources = {

@@ -7,8 +7,8 @@ import type { Trees } from "./trees.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import type { AccessFiles, LiveCluster } from "./live-cluster.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 export interface ClusterAccess extends AccessFiles {
   readonly offline: boolean;

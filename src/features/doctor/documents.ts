@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { claimState } from "../../cluster/volumes/documents.ts";
-import { finding } from "../../manifests/read/documents.ts";
+import { diagnosis, finding } from "../../manifests/read/documents.ts";
 import { milliseconds } from "../../support/documents.ts";
 
 export const doctorDocuments = {
@@ -29,14 +29,7 @@ export const doctorDocuments = {
   Diagnoses: z
     .object({
       objects: z.int().describe("The number of objects and values that were read"),
-      diagnoses: z.array(
-        finding.extend({
-          disease: z.string().describe("Stable"),
-          evidence: z.array(z.string()).describe("What was read, and where"),
-          command: z.string().optional().describe("The command that fixes it, or that leads to the fix"),
-          symptoms: z.array(z.string()).optional().describe("Other objects that the problem affects"),
-        }),
-      ),
+      diagnoses: z.array(diagnosis),
       unknown: z
         .array(z.object({ disease: z.string(), reason: z.string() }))
         .describe("What could not be checked, and why; also causes exit code 3"),

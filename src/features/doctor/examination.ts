@@ -1,7 +1,6 @@
 import type { BackupsExamination } from "../../cluster/backup/files/examination.ts";
 import type { Maintenance } from "../../spec/maintenance.ts";
 import type { ScheduleStatus } from "../../cluster/backup/volumes/schedule/status.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import type { Hold } from "../../cluster/backup/volumes/holds.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { EtcdMember, EtcdStatus } from "../../clients/talos/etcd.ts";
@@ -12,6 +11,7 @@ import type { ListeningSocket } from "../../clients/talos/sockets.ts";
 import type { MachineState } from "../../clients/talos/stage.ts";
 import type { ClusterObjects } from "../../manifests/read/objects/cluster-objects.ts";
 import type { PowerStates } from "./powered-off.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 /** A snapshot of a cluster's state as plain data, so that checks can be pure functions. */
 export interface Examination {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { quorumStatus } from "../../cluster/infrastructure/documents.ts";
-import { milliseconds } from "../../support/documents.ts";
+import { type Infer, milliseconds } from "../../support/documents.ts";
 
 const ghost = z.object({
   class: z.enum(["G1", "G2", "G3", "G4", "G5", "G6", "G7", "G8"]),
@@ -12,7 +12,7 @@ const ghost = z.object({
   evidence: z.array(
     z.object({
       source: z.enum(["spec", "machine", "etcd", "discovery", "kubernetes", "hypervisor"]),
-      fact: z.string(),
+      fact: z.string().describe("One fact, with the names and IDs in it"),
     }),
   ),
   cures: z.array(z.object({ kind: z.string(), text: z.string() })),
@@ -65,3 +65,8 @@ export const ghostDocuments = {
     })
     .describe("castle ghosts --cure"),
 };
+
+export type Evidence = Infer<typeof ghost>["evidence"][number];
+
+/** A command that recovers a cluster after quorum loss, and the data that it loses. */
+export type RecoveryOption = Infer<typeof ghostDocuments.Ghosts>["waysOut"][number];

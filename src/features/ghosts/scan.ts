@@ -2,9 +2,10 @@ import { classify } from "./classify/classify.ts";
 import type { AssessedGhost } from "./classify/ghost.ts";
 import { type Quorum, assessQuorum } from "./classify/quorum.ts";
 import type { MembershipReport } from "./classify/membership-report.ts";
-import { type RecoveryOption, findRecoveryOptions } from "./classify/recovery-options.ts";
+import { findRecoveryOptions } from "./classify/recovery-options.ts";
 import { poll } from "../../support/poll.ts";
 import { type ReportSources, collectReport } from "./membership-report.ts";
+import type { RecoveryOption } from "./documents.ts";
 
 /** The result of one scan. */
 export interface GhostScan {

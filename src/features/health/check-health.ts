@@ -1,13 +1,13 @@
 import { updateVolumeRecord } from "../../cluster/change/volume-record.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
-import type { ClaimState } from "../../cluster/volumes/claim-text.ts";
 import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { findOldVerification } from "../doctor/checks/backup-age.ts";
 import { findLowBackupMemory } from "../doctor/checks/backup-schedule.ts";
 import { runningVersions } from "../doctor/examination.ts";
 import { type Health, judgeHealth } from "../doctor/health.ts";
 import { examineCastle, openStatusSources } from "../status/examination.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 interface CheckedCastle {
   readonly castle: string;

@@ -17,6 +17,7 @@ import { renderServerConfiguration, SITE_ROOT } from "./pack/server-configuratio
 import type { PublishHost } from "./publish-site.ts";
 import type { SiteLock } from "./release.ts";
 import { quoteAlways } from "../../support/quote.ts";
+import type { WrittenFile } from "./documents.ts";
 
 interface DockerfileOptions {
   readonly lock: SiteLock;
@@ -129,12 +130,6 @@ const LEFT_BY_HUGO = [".hugo_build.lock", "public", "resources"];
 export function renderDockerignore({ build }: SiteLock): string {
   const names = [...REPOSITORY_FILES, ...(build.kind === "hugo" ? LEFT_BY_HUGO : [])];
   return `# ${DOCKERFILE_MARK}.\n${names.toSorted().join("\n")}\n`;
-}
-
-export interface WrittenFile {
-  readonly path: string;
-  /** False if the file had this content already. */
-  readonly changed: boolean;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { milliseconds, path } from "../../support/documents.ts";
+import { type Infer, milliseconds, path } from "../../support/documents.ts";
 
 const digest = z.string().describe("sha256:…");
 const pushedBlobs = z.object({ blobs: z.int(), bytes: z.int() });
@@ -9,7 +9,9 @@ export const publishDocuments = {
     .object({
       site: z.string(),
       action: z.enum(["publish", "rollback", "resume"]),
-      outcome: z.enum(["live", "committed"]).describe("committed: there was no cluster to check"),
+      outcome: z
+        .enum(["live", "committed"])
+        .describe("live: verified in every pod; committed: there was no cluster to check"),
       at: z.string().describe("ISO 8601, UTC"),
       image: z.string(),
       commit: z.string().describe("The commit in the site's repository"),
@@ -61,14 +63,16 @@ export const publishDocuments = {
       tag: z.string(),
       digest,
       live: z.string().optional().describe("Tag of the live release"),
-      same: z.boolean(),
+      same: z.boolean().describe("The release is live already"),
       added: z.array(z.string()),
       changed: z.array(z.string()),
       gone: z.array(z.string()),
-      unlisted: z.boolean().describe("The live image does not list its files"),
+      unlisted: z
+        .boolean()
+        .describe("The live image does not list its files, so the comparison is incomplete"),
       pages: z.int(),
-      bytes: z.int(),
-      push: pushedBlobs,
+      bytes: z.int().describe("The size of all files"),
+      push: pushedBlobs.describe("What the registry lacks"),
       warnings: z.array(z.string()),
     })
     .describe("castle publish --dry-run"),
@@ -78,7 +82,9 @@ export const publishDocuments = {
   DockerfileWritten: z
     .object({
       site: z.string(),
-      files: z.array(z.object({ path, changed: z.boolean() })),
+      files: z.array(
+        z.object({ path, changed: z.boolean().describe("False if the file had this content already") }),
+      ),
     })
     .describe("castle publish --dockerfile"),
   SiteReleases: z
@@ -95,9 +101,22 @@ export const publishDocuments = {
             .optional()
             .describe("When the manifests first referenced it; absent if they never did"),
           live: z.boolean(),
-          registry: z.enum(["there", "gone", "changed"]),
+          registry: z
+            .enum(["there", "gone", "changed"])
+            .describe("there: the registry has the unchanged image, so a rollback is possible"),
         }),
       ),
     })
     .describe("castle releases, newest first"),
 };
+
+/** The result of a publication or a rollback, as plain data. */
+export type Receipt = Omit<Infer<typeof publishDocuments.Released>, "at" | "url">;
+export type PodProof = Receipt["pods"][number];
+export type PublicProof = NonNullable<Receipt["public"]>;
+export type PhaseTime = Receipt["phases"][number];
+export type KnownRelease = Infer<typeof publishDocuments.SiteReleases>["releases"][number];
+export type WrittenFile = Infer<typeof publishDocuments.DockerfileWritten>["files"][number];
+
+/** What a publication would do. */
+export type PublishPlan = Infer<typeof publishDocuments.PublishPlan>;

@@ -6,6 +6,7 @@ import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
 import { ignorePlaceholderCommit, type LiveRelease, readLiveRelease } from "./delivery/live-release.ts";
 import { TRAILERS } from "./delivery/manifest-commit.ts";
 import { parseReleaseTag } from "./release.ts";
+import type { KnownRelease } from "./documents.ts";
 
 /** A release in the history of the manifests. */
 export interface PastRelease {
@@ -107,18 +108,6 @@ export async function resolvePastRelease(
     hint: "castle releases shows which releases are intact",
     details: { tag, found, recorded: digest },
   });
-}
-
-interface KnownRelease {
-  readonly tag: string;
-  readonly commit: string;
-  readonly digest: string | undefined;
-  /** Time of its first commit in the manifests, ISO 8601; undefined if it was never committed. */
-  readonly at: string | undefined;
-  /** The manifests name it now. */
-  readonly live: boolean;
-  /** "there": the registry has the unchanged image, so a rollback is possible. */
-  readonly registry: "there" | "gone" | "changed";
 }
 
 /** Only the newest tags are checked. */

@@ -7,29 +7,7 @@ import { readReleaseFacts, type ReleaseFacts } from "./delivery/release-facts.ts
 import { DeliveryRun, ReleaseProgress } from "./delivery/run.ts";
 import type { PublishOptions } from "./publish.ts";
 import { type PackedRelease, releaseTag } from "./release.ts";
-
-/** What a publication would do. */
-export interface PublishPlan {
-  readonly site: string;
-  readonly commit: string;
-  readonly tag: string;
-  readonly digest: string;
-  /** Tag of the live release. */
-  readonly live: string | undefined;
-  /** The release is live already. */
-  readonly same: boolean;
-  /** Paths of files, sorted. */
-  readonly added: readonly string[];
-  readonly changed: readonly string[];
-  readonly gone: readonly string[];
-  /** The live release does not list its files, so the comparison is incomplete. */
-  readonly unlisted: boolean;
-  readonly pages: number;
-  /** Bytes of all files, and of the blobs to upload. */
-  readonly bytes: number;
-  readonly push: { readonly blobs: number; readonly bytes: number };
-  readonly warnings: readonly string[];
-}
+import type { PublishPlan } from "./documents.ts";
 
 /**
  * Builds and compares; changes nothing outside of this machine.

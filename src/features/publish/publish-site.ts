@@ -5,12 +5,12 @@ import type { Site } from "../../spec/castle.ts";
 import { openScratch, type ScratchFolder } from "../../support/scratch-folder.ts";
 import { chooseBuildRoot } from "./build/build-root.ts";
 import type { Delivery } from "./delivery/delivery.ts";
-import type { Receipt } from "./delivery/receipt.ts";
 import { readSiteLock } from "./lock/site-lock.ts";
 import type { Architecture } from "../../clients/registry/base-image.ts";
-import { planRelease, type PublishPlan } from "./publish-plan.ts";
+import { planRelease } from "./publish-plan.ts";
 import { publish, type PublishOptions } from "./publish.ts";
 import { checkSource } from "./source/check-source.ts";
+import type { PublishPlan, Receipt } from "./documents.ts";
 
 export interface SiteSource {
   readonly site: Site;

@@ -11,7 +11,7 @@ import { type PreflightResult, runPreflight } from "./delivery/preflight.ts";
 import { type Proof, proveRollout } from "./delivery/prove-rollout.ts";
 import { ensurePullAccess } from "./delivery/pull-access.ts";
 import { adoptPushedImage, assertStillTagged } from "./delivery/pushed-image.ts";
-import { createReceipt, type Receipt } from "./delivery/receipt.ts";
+import { createReceipt } from "./delivery/receipt.ts";
 import { pushRelease, type PushSummary } from "./delivery/registry-push.ts";
 import {
   readPageCount,
@@ -22,6 +22,7 @@ import {
 import { DeliveryRun, NO_CLUSTER_REASON, ReleaseProgress } from "./delivery/run.ts";
 import { type PackedRelease, releaseTag, type SourceFacts } from "./release.ts";
 import { rollBackFailed } from "./rollback.ts";
+import type { Receipt } from "./documents.ts";
 
 export interface PublishOptions {
   readonly source: SourceFacts;

@@ -1,9 +1,10 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
-import { createReceipt, type Receipt } from "./delivery/receipt.ts";
+import { createReceipt } from "./delivery/receipt.ts";
 import { DeliveryRun, ReleaseProgress } from "./delivery/run.ts";
 import { readReleaseHistory } from "./history.ts";
+import type { Receipt } from "./documents.ts";
 
 /**
  * Proves the release that the manifests name, and changes nothing.

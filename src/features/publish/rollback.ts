@@ -7,7 +7,7 @@ import { type FluxSync, readFluxObjects, waitForFluxSync } from "./delivery/flux
 import type { LiveRelease } from "./delivery/live-release.ts";
 import { commitRelease, runCommitPhase } from "./delivery/manifest-commit.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
-import { createReceipt, type Receipt } from "./delivery/receipt.ts";
+import { createReceipt } from "./delivery/receipt.ts";
 import { DeliveryRun, NO_CLUSTER_REASON, ReleaseProgress } from "./delivery/run.ts";
 import {
   findPreviousRelease,
@@ -16,6 +16,7 @@ import {
   type ReleaseHistory,
   resolvePastRelease,
 } from "./history.ts";
+import type { Receipt } from "./documents.ts";
 
 /**
  * Commits an earlier release to the manifests again. Nothing is built or pushed.

@@ -1,9 +1,7 @@
 import { recordRun } from "../../cluster/change/record-run.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import type { Receipt } from "./delivery/receipt.ts";
 import { listReleases } from "./history.ts";
 import { pinSite } from "./lock/pin-site.ts";
-import type { PublishPlan } from "./publish-plan.ts";
 import { planSite, type PublishHost, publishSite, type PublishTarget } from "./publish-site.ts";
 import {
   createPublishHost,
@@ -14,6 +12,7 @@ import {
 } from "./publish-target.ts";
 import { proveCurrentRelease } from "./resume.ts";
 import { rollback } from "./rollback.ts";
+import type { PublishPlan, Receipt } from "./documents.ts";
 
 /** Selects a site. The name is optional if the file has only one. */
 export interface SiteRequest {

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { extraDisks } from "../../clients/machines/documents.ts";
+import type { Infer } from "../../support/documents.ts";
 
 const storedDisks = z.array(
   z.object({
@@ -29,3 +30,5 @@ export const resetDocuments = {
     })
     .describe("castle down: the machines that were deleted"),
 };
+
+export type DownDisk = Infer<typeof storedDisks>[number];

@@ -18,17 +18,10 @@ import { getLab } from "../../spec/lab.ts";
 import { listPhysical, listVirtual } from "../../spec/metal.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import type { DownDisk } from "./documents.ts";
 
 export interface DownRequest extends ChangeFlags {
   readonly deleteVolumes: boolean;
-}
-
-export interface DownDisk {
-  readonly node: string;
-  readonly host: string;
-  readonly volume: string;
-  /** GiB. */
-  readonly size: number;
 }
 
 /** What was deleted and kept, or would be after a dry run. */

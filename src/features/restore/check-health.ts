@@ -5,7 +5,7 @@ import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { type CheckResult, judgeHealth } from "../doctor/health.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { waitForWorkloads } from "../../clients/kubernetes/unready-workloads.ts";
-import { findMissingWorkloads, type MissingWorkload } from "./missing-workloads.ts";
+import { findMissingWorkloads } from "./missing-workloads.ts";
 import { withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
 import { warnOfUnreadyApps } from "../../cluster/platform/flux/unready-apps.ts";
 import { SELF_HEALING_CHECKS } from "../up/health.ts";
@@ -14,6 +14,7 @@ import { listConsumers } from "../../cluster/volumes/consumers.ts";
 import type { VolumeLocation } from "../../manifests/platform/storage/layout.ts";
 import { selectByClaim } from "../../cluster/volumes/persistent-volumes.ts";
 import { waitForDatabases } from "./wait-for-databases.ts";
+import type { MissingWorkload } from "./documents.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { name, place, taken } from "../backup/documents.ts";
-import { warnings } from "../../support/documents.ts";
+import { type Infer, warnings } from "../../support/documents.ts";
 
 const keys = z.array(z.string());
 
@@ -44,7 +44,13 @@ export const restoreDocuments = {
       emptyClaims: z.array(z.string()).describe("Claims whose data neither the backup nor the nodes have"),
       healthy: z.boolean().optional().describe("The result of castle health after the restore"),
       workloads: z
-        .array(z.object({ object: z.string(), message: z.string(), command: z.string() }))
+        .array(
+          z.object({
+            object: z.string().describe("KIND NAMESPACE/NAME"),
+            message: z.string(),
+            command: z.string(),
+          }),
+        )
         .optional()
         .describe("The workloads that did not start, each with the cause and the command to run"),
       warnings,
@@ -52,3 +58,6 @@ export const restoreDocuments = {
     })
     .describe("castle restore; exit code 3 if the restored cluster is not healthy, or has empty claims"),
 };
+
+/** A workload that a restore did not bring back. */
+export type MissingWorkload = NonNullable<Infer<typeof restoreDocuments.CastleRestored>["workloads"]>[number];

@@ -10,14 +10,7 @@ import { SITE, siteNamespace } from "../../manifests/platform/site-names.ts";
 import type { Castle, Site } from "../../spec/castle.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { exists } from "../../support/exists.ts";
-
-/** A workload that a restore did not bring back. */
-export interface MissingWorkload {
-  /** KIND NAMESPACE/NAME */
-  readonly object: string;
-  readonly message: string;
-  readonly command: string;
-}
+import type { MissingWorkload } from "./documents.ts";
 
 interface RestoredCastle {
   readonly castle: Castle;

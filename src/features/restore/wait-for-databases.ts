@@ -2,7 +2,7 @@ import { formatId } from "../../clients/kubernetes/model/meta.ts";
 import { PostgresClusters } from "../../clients/kubernetes/model/operators.ts";
 import { type Api, listIfServed } from "../../clients/kubernetes/model/read.ts";
 import { tryPoll } from "../../support/poll.ts";
-import type { MissingWorkload } from "./missing-workloads.ts";
+import type { MissingWorkload } from "./documents.ts";
 
 const POLL_INTERVAL_MS = 2_000;
 

@@ -1,12 +1,7 @@
 import type { PlatformRun } from "../../cluster/platform/platform-run.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { machineAddress } from "../../clients/machines/address.ts";
-import {
-  EMPTY_PLAN,
-  listResources,
-  type ResourceChange,
-  type ValueChange,
-} from "../../clients/machines/plan.ts";
+import { EMPTY_PLAN, listResources, type ResourceChange } from "../../clients/machines/plan.ts";
 import type { MachinePlan } from "../../clients/machines/provider.ts";
 import { planNewMachines } from "../../clients/machines/providers.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
@@ -26,7 +21,7 @@ import { planMachineChange, planMachines } from "../../cluster/infrastructure/ma
 import { explainMaintenance, findMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { resolveZones } from "../../cluster/infrastructure/zones.ts";
-import { planNewPlatform, planPlatform, type PlatformPlan } from "../../cluster/platform/gitops/plan.ts";
+import { planNewPlatform, planPlatform } from "../../cluster/platform/gitops/plan.ts";
 import { listRestartedComponents } from "../../cluster/node/config-diff.ts";
 import { getNodeConfig } from "../../cluster/node/identity.ts";
 import { planLabelsAndTaints } from "./labels-and-taints.ts";
@@ -36,38 +31,11 @@ import { describeEntries, planBootstrapList } from "../../cluster/platform/pod-n
 import { findCniChange } from "../../cluster/platform/pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "../../cluster/platform/pod-network/plan.ts";
 import { readRunningConfigs } from "../../cluster/node/preconditions.ts";
+import type { PlatformPlan } from "../../cluster/platform/documents.ts";
+import type { NodePlan } from "./documents.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const SILENCE_TIMEOUT_MS = 6_000;
-
-/** A change that only `castle upgrade` applies. */
-interface VersionChange {
-  readonly running: string;
-  readonly wanted: string;
-}
-
-export interface NodePlan {
-  readonly name: string;
-  /** `foreign`: it has other secrets, and `up` will refuse it; `unknown`: it does not respond. */
-  readonly change: "configure" | "reconfigure" | "none" | "foreign" | "unknown";
-  /** Paths in the machine configuration. */
-  readonly differences: readonly string[];
-  /** With `reconfigure`. */
-  readonly values?: readonly ValueChange[];
-  /** With `reconfigure`: whether the node restarts, for its configuration or for its machine. */
-  readonly restarts?: boolean;
-  /** The components of Kubernetes that restart although the node does not. */
-  readonly restartedComponents?: readonly string[];
-  /** Why `up` leaves the configuration as it is. */
-  readonly deferred?: string;
-  readonly reason?: string;
-  /** Changes of its Node object. */
-  readonly labelsAndTaints?: readonly ValueChange[];
-  /** Only if they differ. */
-  readonly talos?: VersionChange;
-  /** The kubelet versions; only if they differ. */
-  readonly kubernetes?: VersionChange;
-}
 
 /** Whether the guest agent device can be removed is known only for a node that responds. */
 type ExaminedNode = NodePlan & { readonly machine?: ResourceChange | undefined };

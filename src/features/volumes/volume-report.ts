@@ -14,11 +14,12 @@ import { addStoredAccess, listWithinTimeout } from "../../cluster/context/backup
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { inspectVolumes } from "../../cluster/context/volumes.ts";
-import { type ClaimState, SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
+import { SELECTION_HINT } from "../../cluster/volumes/claim-text.ts";
 import { isSameClaim } from "../../cluster/volumes/names.ts";
 import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import type { VolumeSelection } from "../../spec/castle.ts";
 import { describeHold } from "../doctor/checks/volumes.ts";
+import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 /** A claim's data on one node, or a claim without data on the data disks. */
 export interface VolumeRow extends Partial<Omit<ClaimState, "claim">> {

@@ -6,13 +6,13 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { parseImageName, registryEndpoint } from "../../../src/clients/registry/image-name.ts";
 import { findCredentials } from "../../../src/clients/registry/registry-credentials.ts";
 import { RegistryClient } from "../../../src/clients/registry/registry-client.ts";
-import type { Receipt } from "../../../src/features/publish/delivery/receipt.ts";
 import { publish } from "../../../src/features/publish/publish.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { faultResponse } from "../../fixtures/registry-front.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
 import { COMMITS, tagOf, World } from "./world.ts";
+import type { Receipt } from "../../../src/features/publish/documents.ts";
 
 async function authFile(folder: string, content: object): Promise<string> {
   const path = join(folder, "auth.json");

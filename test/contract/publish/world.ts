@@ -5,13 +5,13 @@ import { parseImageName } from "../../../src/clients/registry/image-name.ts";
 import { RegistryClient } from "../../../src/clients/registry/registry-client.ts";
 import type { StepEvent } from "../../../src/support/journal/step.ts";
 import type { Ancestry, Delivery, DeliveryCluster } from "../../../src/features/publish/delivery/delivery.ts";
-import type { Receipt } from "../../../src/features/publish/delivery/receipt.ts";
 import { publish, type PublishOptions } from "../../../src/features/publish/publish.ts";
 import { type PackedRelease, releaseTag, type SourceFacts } from "../../../src/features/publish/release.ts";
 import { GitRemote } from "../../fixtures/git-remote.ts";
 import { packedRelease } from "../../fixtures/packed-release.ts";
 import { openFront, type RegistryFront } from "../../fixtures/registry-front.ts";
 import type { TestRegistry } from "../../fixtures/registry.ts";
+import type { Receipt } from "../../../src/features/publish/documents.ts";
 
 export const SITE = { name: "blog", host: "blog.tazlab.net", image: "registry.lan/tazlab/blog" };
 export const MANIFEST = "clusters/fortress/blog.yaml";

@@ -1,8 +1,8 @@
 import { loadArchive, type LoadOptions } from "../../../features/lab/load.ts";
-import type { LoadedImage } from "../../../lab/load-images.ts";
 import type { OutputFlags } from "../../flags.ts";
 import { createCommand } from "../../output.ts";
 import { formatTable } from "../../table.ts";
+import type { LoadedImage } from "../../../lab/documents.ts";
 
 export const runLoad = createCommand(async (context, flags: LoadOptions & OutputFlags, archive: string) => {
   const data = await loadArchive(context, archive, flags, context.process.stdin);

@@ -1,9 +1,9 @@
 import { describeSize, findLoss, mergeCopies, type StoredCopy } from "../files/copies.ts";
 import { describeOrigin, isSameOrigin } from "../files/origin.ts";
 import type { StoredBackup } from "../files/stored-backups.ts";
-import type { ClaimState } from "../../volumes/claim-text.ts";
 import { isChecked } from "./claims/checked-mark.ts";
 import { type Choice, findDatabase, type SurveyedClaim } from "./selection.ts";
+import type { ClaimState } from "../../volumes/documents.ts";
 
 type Subject = Choice & Pick<SurveyedClaim, "claim"> & Partial<Pick<SurveyedClaim, "request">>;
 

@@ -1,3 +1,6 @@
+import type { quorumStatus } from "../documents.ts";
+import type { Infer } from "../../../support/documents.ts";
+
 /** One member of etcd as the planner counts it. */
 export interface Voter {
   /** A stable identifier: the etcd member ID, 16 hexadecimal digits. */
@@ -13,14 +16,7 @@ export interface VotingMembers {
 }
 
 /** The quorum calculation. All values are numbers of voters. */
-export interface QuorumStatus {
-  readonly voters: number;
-  readonly healthy: number;
-  /** Votes that a decision needs: (voters / 2) + 1, rounded down. */
-  readonly quorum: number;
-  /** How many healthy voters can fail without losing quorum; if negative, how many are missing. */
-  readonly tolerance: number;
-}
+export type QuorumStatus = Infer<typeof quorumStatus>;
 
 /** Raft's majority: (n / 2) + 1, rounded down. */
 export function majority(voters: number): number {

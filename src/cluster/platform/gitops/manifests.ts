@@ -38,15 +38,11 @@ import type { PlatformInputs } from "../platform-run.ts";
 import { assertAppsKept, isAppsFolderTaken, readRunningFolders } from "./apps-folder.ts";
 import { GIT_SECRET, type GitAccess } from "./git-access.ts";
 import { packChart } from "./pack-chart.ts";
-import {
-  findPreviousPath,
-  findRenamedFolders,
-  type PreviousPath,
-  readFollowedPath,
-} from "./previous-path.ts";
+import { findPreviousPath, findRenamedFolders, readFollowedPath } from "./previous-path.ts";
 import { findStoppedAlerts } from "./stopped-alerts.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
+import type { PreviousPath } from "../documents.ts";
 
 /** The platform for this spec and infrastructure. */
 export interface PlatformManifests {

@@ -8,27 +8,10 @@ import { confirmLosses } from "../../infrastructure/agreement.ts";
 import type { PlatformInputs, PlatformRun } from "../platform-run.ts";
 import { renderForRepository } from "./manifests.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
-import { describeNewPath, type PreviousPath } from "./previous-path.ts";
+import { describeNewPath } from "./previous-path.ts";
 import { handEditedError } from "./publish-manifests.ts";
 import { describeStoppedAlerts } from "./stopped-alerts.ts";
-
-export interface FileChange {
-  /** The path in the repository. */
-  readonly path: string;
-  readonly change: "written" | "removed";
-}
-
-/** What `up` would change in the GitOps repository. */
-export interface PlatformPlan {
-  readonly changes: readonly FileChange[];
-  /** Manual changes in castle's folder, at which `up` stops unless called with --yes. */
-  readonly edits: readonly { readonly path: string; readonly change: "edited" | "added" | "removed" }[];
-  /** The difference between what castle wrote and the current files. */
-  readonly diff: string;
-  /** The keys of castle.yaml whose alerts would stop. */
-  readonly stoppedAlerts?: readonly string[];
-  readonly previous?: PreviousPath;
-}
+import type { FileChange, PlatformPlan } from "../documents.ts";
 
 /** The plan for a cluster without infrastructure: every component is new. */
 export function planNewPlatform(castle: Castle): PlatformPlan {

@@ -13,15 +13,7 @@ import type { Castle, GitopsSettings } from "../../../spec/castle.ts";
 import type { Loss } from "../../infrastructure/agreement.ts";
 import type { RunningFlux } from "../flux/running-flux.ts";
 import { isAppsFolderActive } from "./apps-folder.ts";
-
-/** The gitops.path under which the repository has the cluster's platform, while castle.yaml names a new one. */
-export interface PreviousPath {
-  readonly path: string;
-  /** Whether its folders move. Only the running Flux proves that they are not those of a cluster with the same name. */
-  readonly moves: boolean;
-  /** The history does not name the folder's cluster, for example because it was squashed. */
-  readonly ownerUnknown?: true;
-}
+import type { PreviousPath } from "../documents.ts";
 
 const RECORD = `/castle/${RECORD_FILE}`;
 

@@ -1,14 +1,9 @@
 import type { AssessedStep } from "../../../cluster/infrastructure/quorum/plan.ts";
 import type { Step } from "../../../cluster/infrastructure/quorum/step.ts";
+import type { Evidence } from "../documents.ts";
 
 /** The classes of ghosts. G6 was last seen between etcd 3.5 and 3.6. */
 export type GhostClass = "G1" | "G2" | "G3" | "G4" | "G5" | "G6" | "G7" | "G8";
-
-export interface Evidence {
-  readonly source: "spec" | "machine" | "etcd" | "discovery" | "kubernetes" | "hypervisor";
-  /** One fact, with the names and ids in it. */
-  readonly fact: string;
-}
 
 /** An action that removes a ghost. */
 export type Cure =

@@ -1,11 +1,6 @@
 import type { Quorum } from "./quorum.ts";
 import type { MembershipReport, NodeReport } from "./membership-report.ts";
-
-/** A command that recovers a cluster after quorum loss, and the data that it loses. */
-export interface RecoveryOption {
-  readonly command: string;
-  readonly loses: string;
-}
+import type { RecoveryOption } from "../documents.ts";
 
 /**
  * The options for recovering from quorum loss, least destructive first; none if etcd has quorum.

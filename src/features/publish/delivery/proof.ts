@@ -15,20 +15,7 @@ import type { RolledOutWorkload } from "./rollout.ts";
 import { findHomePage, sampleFiles, toUrlPath } from "./sample.ts";
 import type { HttpRequester, HttpResponse, SiteEndpoint } from "./site-endpoint.ts";
 import { findContainer } from "./workload.ts";
-
-export interface PodProof {
-  readonly namespace: string;
-  readonly pod: string;
-  readonly node: string | undefined;
-  readonly imageId: string;
-  /** Files whose bytes were compared. */
-  readonly files: number;
-}
-
-export interface PublicProof {
-  readonly url: string;
-  readonly files: number;
-}
+import type { PodProof, PublicProof } from "../documents.ts";
 
 const RELEASE_HEADER = "castle-release";
 /** Milliseconds between two requests, and until the ingress must serve the new release. */

@@ -2,11 +2,12 @@ import { queryCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
 import { findFluxSync, type FluxSync, readFluxObjects } from "./flux-sync.ts";
 import type { ManifestCommit } from "./manifest-commit.ts";
-import { type PodProof, provePods, provePublic, type PublicProof } from "./proof.ts";
+import { provePods, provePublic } from "./proof.ts";
 import { trackRelease, waitForKustomizations, waitForSource } from "./reconcile.ts";
 import { readReleaseFacts, type ReleaseFacts } from "./release-facts.ts";
 import { type RolledOutWorkload, waitForRollout } from "./rollout.ts";
 import type { DeliveryRun } from "./run.ts";
+import type { PodProof, PublicProof } from "../documents.ts";
 
 export interface Proof {
   readonly pods: readonly PodProof[];

@@ -1,28 +1,8 @@
 import type { Delivery, ReleaseName } from "./delivery.ts";
-import type { ManifestCommit } from "./manifest-commit.ts";
-import type { PodProof, PublicProof } from "./proof.ts";
 import type { Proof } from "./prove-rollout.ts";
 import type { PushSummary } from "./registry-push.ts";
-import type { DeliveryRun, PhaseTime } from "./run.ts";
-
-/** The result of a publication or a rollback, as plain data. */
-export interface Receipt {
-  readonly site: string;
-  readonly action: "publish" | "rollback" | "resume";
-  /** live: proven in every pod; committed: without a cluster to check. */
-  readonly outcome: "live" | "committed";
-  readonly image: string;
-  readonly commit: string;
-  readonly tag: string;
-  readonly digest: string;
-  readonly registry: Omit<PushSummary, "warnings"> | undefined;
-  readonly manifests: Pick<ManifestCommit, "commit" | "previous" | "pushed" | "file">;
-  readonly pods: readonly PodProof[];
-  readonly public: PublicProof | undefined;
-  readonly warnings: readonly string[];
-  readonly milliseconds: number;
-  readonly phases: readonly PhaseTime[];
-}
+import type { DeliveryRun } from "./run.ts";
+import type { Receipt } from "../documents.ts";
 
 interface RunOutcome {
   readonly action: Receipt["action"];

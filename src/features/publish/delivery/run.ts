@@ -1,6 +1,7 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { ExitCode } from "../../../support/errors/exit-code.ts";
 import { type Report, runStep, type StepResult } from "../../../support/journal/step.ts";
+import type { PhaseTime } from "../documents.ts";
 
 /** The phases of a publication, with the exit code for an error in each. */
 const PHASE_EXIT = {
@@ -13,14 +14,6 @@ const PHASE_EXIT = {
 } as const satisfies Record<string, ExitCode>;
 
 export type Phase = keyof typeof PHASE_EXIT;
-
-export interface PhaseTime {
-  readonly phase: Phase;
-  readonly step: string;
-  readonly milliseconds: number;
-  readonly outcome: "done" | "skipped" | "failed";
-  readonly detail?: string;
-}
 
 /** Reason for a skipped proof. */
 export const NO_CLUSTER_REASON = "there is no kubeconfig: the release is committed, not verified";

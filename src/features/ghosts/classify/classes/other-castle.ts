@@ -1,6 +1,7 @@
-import type { Evidence, Ghost } from "../ghost.ts";
+import type { Ghost } from "../ghost.ts";
 import type { Member, NodeReport, MembershipReport } from "../membership-report.ts";
 import { findExpectedByName, formatMember, listEtcdMembers, formatEtcdService } from "../report-queries.ts";
+import type { Evidence } from "../../documents.ts";
 
 /** G8: a machine that has a disk from another cluster, with a different CA or etcd cluster ID. */
 export function findForeignDisks(membership: MembershipReport): Ghost[] {

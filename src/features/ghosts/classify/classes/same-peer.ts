@@ -1,4 +1,4 @@
-import type { Cure, Evidence, Ghost } from "../ghost.ts";
+import type { Cure, Ghost } from "../ghost.ts";
 import type { ExpectedNode, Member, NodeReport, MembershipReport } from "../membership-report.ts";
 import {
   findExpectedByAddress,
@@ -7,6 +7,7 @@ import {
   formatEtcdService,
   findNodeReport,
 } from "../report-queries.ts";
+import type { Evidence } from "../../documents.ts";
 
 /** Seconds after which a voter that never started is a ghost: an operator who adds one by hand starts it next. */
 const UNSTARTED_TIMEOUT_S = 30;

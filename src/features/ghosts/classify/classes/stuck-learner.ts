@@ -1,4 +1,4 @@
-import type { Evidence, Ghost } from "../ghost.ts";
+import type { Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import {
   findExpectedByAddress,
@@ -7,6 +7,7 @@ import {
   formatEtcdService,
   findNodeReport,
 } from "../report-queries.ts";
+import type { Evidence } from "../../documents.ts";
 
 /** Seconds after which a learner that never started is a ghost: healthy ones take up to 20. */
 export const UNSTARTED_TIMEOUT_S = 30;
