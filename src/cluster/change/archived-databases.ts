@@ -1,8 +1,7 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { INSTANCE } from "../backup/volumes/claims/base-backup.ts";
 import {
-  describeNewTimeline,
-  describeOwnRecovery,
+  describeArchive,
   NO_RECOVERY,
   RECOVERY_GUIDE,
   RESTORE_FROM,
@@ -19,8 +18,10 @@ export function describeArchives(decisions: readonly Decision[]): readonly strin
   const notes = decisions.flatMap((decision) => {
     const { archive, copy, isLost, recovery, saved } = decision;
     if (isLost !== true && recovery === undefined) return [];
-    if (archive !== undefined) return describeOwnRecovery(nameDatabase(decision), archive);
-    return (copy && saved?.walArchive && describeNewTimeline(nameDatabase(decision), saved.walArchive)) ?? [];
+    const found = archive ?? (copy && saved?.walArchive);
+    return found === undefined
+      ? []
+      : describeArchive(nameDatabase(decision), found, { isRestored: archive === undefined });
   });
   return [...new Set(notes)];
 }

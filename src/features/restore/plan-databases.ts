@@ -2,8 +2,7 @@ import type { BackupContents, HeldVolume } from "../../cluster/backup/files/cont
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { nameSaved } from "../../cluster/backup/volumes/claims/definitions.ts";
 import {
-  describeNewTimeline,
-  describeOwnRecovery,
+  describeArchive,
   findOwnArchive,
   readArchives,
 } from "../../cluster/backup/volumes/claims/wal-archive.ts";
@@ -46,11 +45,9 @@ export async function planDatabases(contents: BackupContents, overwrite: boolean
     ...missing.flatMap(({ claim }) => claim ?? []),
   ].filter((claim) => hasOwnRecovery(claim) && !restored.has(nameDatabase(claim)));
   const notes = [...archives].flatMap(([database, archive]) => {
-    if (archive === undefined) return [];
-    if (restored.has(database)) return describeNewTimeline(database, archive);
-    return left.some((claim) => nameDatabase(claim) === database)
-      ? describeOwnRecovery(database, archive)
-      : [];
+    const isRestored = restored.has(database);
+    const isAffected = isRestored || left.some((claim) => nameDatabase(claim) === database);
+    return archive !== undefined && isAffected ? describeArchive(database, archive, { isRestored }) : [];
   });
   return { held, left, notes, hasOwnRecovery };
 }

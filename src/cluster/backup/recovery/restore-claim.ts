@@ -14,7 +14,7 @@ import { readBoundVolume } from "../volumes/claims/mounts.ts";
 import { findNesting, listNestedFolders, listOverlapping } from "../volumes/claims/overlap.ts";
 import { TemporaryPods } from "../volumes/claims/temporary-pods.ts";
 import type { Copy } from "../volumes/claims/volume-content.ts";
-import { describeNewTimeline } from "../volumes/claims/wal-archive.ts";
+import { describeArchive } from "../volumes/claims/wal-archive.ts";
 import { assertWebhooksRespond } from "../volumes/claims/webhook-check.ts";
 import {
   listRecoveries,
@@ -142,7 +142,7 @@ export async function planClaimRestore(
       `If ${formatClaim(claim)} gets its former volume back, and that still has data, castle keeps the data and restores nothing.`,
     );
   const archive = targets[0]?.walArchive;
-  if (database && archive !== undefined) notes.push(describeNewTimeline(database, archive));
+  if (database && archive !== undefined) notes.push(describeArchive(database, archive, { isRestored: true }));
   return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
 }
 

@@ -201,15 +201,16 @@ export function findOwnArchive(archive: WalArchive | undefined): WalArchive | un
   return archive?.isBypassed === true ? undefined : archive;
 }
 
-/** What a plan says about a database that castle does not restore. */
-export function describeOwnRecovery(database: string, { name, defect, obstacle }: WalArchive): string {
+/** What a plan says about a database with a WAL archive. */
+export function describeArchive(
+  database: string,
+  { name, defect, obstacle }: WalArchive,
+  { isRestored }: { readonly isRestored: boolean },
+): string {
+  if (isRestored)
+    return `The database ${database} starts a new timeline, so its WAL archive ${name} keeps what it has. The archive covers the restored database only after the next Backup of CloudNativePG.`;
   const reason = defect ?? obstacle;
   return reason === undefined
     ? `Unless an instance of the database ${database} survives, CloudNativePG recovers it from its WAL archive ${name}; what has not been archived is lost. castle does not restore it.`
     : `Unless an instance of the database ${database} survives, it does not start until you choose between its WAL archive ${name} and castle's backup: ${reason}.`;
-}
-
-/** What a plan says about a database that castle restores although it has an archive. */
-export function describeNewTimeline(database: string, { name }: WalArchive): string {
-  return `The database ${database} starts a new timeline, so its WAL archive ${name} keeps what it has. The archive covers the restored database only after the next Backup of CloudNativePG.`;
 }
