@@ -16,18 +16,6 @@ export async function confirm(context: Context, yes: boolean, what: string): Pro
   });
 }
 
-/** Asks during an operation, once for each change. With --yes, it only reports what will happen. */
-export function createConfirmation(context: Context, yes: boolean): (what: string) => Promise<boolean> {
-  const agreed = new Set<string>();
-  return async (what) => {
-    if (agreed.has(what)) return true;
-    if (yes) context.report({ type: "warning", message: `This will ${what}` });
-    else if (!(await askYesNo(context, `This will ${what}. Continue?`))) return false;
-    agreed.add(what);
-    return true;
-  };
-}
-
 export function canAsk({ interactive, process }: Context): boolean {
   return interactive && process.stdin.isTTY === true;
 }

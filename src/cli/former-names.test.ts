@@ -13,7 +13,7 @@ import * as durable from "../features/rotate/durable.ts";
 import * as upgrade from "../features/upgrade/run-upgrade.ts";
 import * as verify from "../features/backup/verify/verify-backup.ts";
 import * as publish from "../features/publish/publish-site.ts";
-import * as up from "./commands/up.run.ts";
+import * as up from "../features/up/run-up.ts";
 import { app } from "./app.ts";
 import { findCommand, listCommands, listFlags } from "./command-line.ts";
 import { completeWords } from "./completion.ts";
@@ -48,7 +48,7 @@ beforeEach(() => {
   replace(durable, "assertDurable", () => record("new secrets"));
   replace(infrastructure, "requireInfrastructure", async () => ({}));
   replace(upgrade, "runUpgrade", (_, { noVerify }: Flags) => record({ noVerify }));
-  replace(up, "runUp", (_, __, { plan }: { plan: (run: unknown) => unknown }) => plan({}));
+  replace(up, "runChangeWithUp", (_, __, { plan }: { plan: (run: unknown) => unknown }) => plan({}));
   replace(machines, "assertMachinesListed", async () => {});
   replace(edit, "planShiftEdit", (_, __, request) => record(request));
   replace(target, "findSite", async () => ({ from: {} }));

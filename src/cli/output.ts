@@ -1,7 +1,6 @@
 import { CastleError } from "../support/errors/castle-error.ts";
 import type { ExitCode } from "../support/errors/exit-code.ts";
-import type { Report, StepEvent } from "../support/journal/step.ts";
-import { type ShownPlan, formatShownPlan } from "../cluster/infrastructure/effects.ts";
+import { formatShownPlan, type ShownPlan } from "../cluster/infrastructure/effects.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
 import { askYesNo } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
@@ -9,6 +8,7 @@ import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
 import type { OutputFormat } from "./flags.ts";
 import { createLiveProgress } from "./progress/live.ts";
 import { createPlainProgress } from "./progress/plain.ts";
+import { dropRepeatedWarnings, type Warning } from "../support/journal/warnings.ts";
 
 /** Repeated here because documents.ts loads zod, which commands do not need. */
 const apiVersion: typeof API_VERSION = "castle.dev/v1alpha1";
@@ -111,19 +111,6 @@ function openProgress(
   };
 }
 
-/** Several steps of a command may find the same problem. */
-function dropRepeatedWarnings(report: Report): Report {
-  const seen = new Set<string>();
-  return (event) => {
-    if (event.type === "warning") {
-      const text = `${event.message}\n${event.hint}`;
-      if (seen.has(text)) return;
-      seen.add(text);
-    }
-    report(event);
-  };
-}
-
 function printResult<K extends DocumentKind>(
   context: CommandLine,
   output: OutputFormat,
@@ -203,26 +190,6 @@ export function assertNoJsonWithFollow(output: OutputFormat): void {
     message: "--follow streams output, but -o json prints a single document",
     hint: "use only one of them",
   });
-}
-
-export type Warning = Pick<Extract<StepEvent, { type: "warning" }>, "message" | "hint">;
-
-/** Passes all events on, and collects the warnings so that a long run can repeat them at its end. */
-export function collectWarnings(report: Report): {
-  readonly report: Report;
-  readonly warnings: readonly Warning[];
-} {
-  const warnings: Warning[] = [];
-  return {
-    warnings,
-    report: dropRepeatedWarnings((event) => {
-      if (event.type === "warning") {
-        const { message, hint } = event;
-        warnings.push({ message, ...(hint === undefined ? {} : { hint }) });
-      }
-      report(event);
-    }),
-  };
 }
 
 export function formatWarnings(warnings: readonly Warning[]): readonly string[] {

@@ -1,52 +1,28 @@
 import type { Reviewed } from "../../cluster/change/change.ts";
-import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { nameVolume, selectAffected, listDeletedDisks } from "../../cluster/infrastructure/effects.ts";
-import {
-  assertMachinesListed,
-  readUnlistedNodes,
-} from "../../cluster/infrastructure/ledger/unlisted-machines.ts";
-import {
-  type NodeChangePlan,
-  planRebuild,
-  planReplace,
-  planReset,
-  planScale,
-  planShift,
-  planFullWipe,
-  planWipeIfCreated,
-} from "../../features/nodes/change-plan.ts";
-import { getNode, replaceNode } from "../../features/nodes/replace.ts";
-import { scaleCastle } from "../../features/nodes/scale.ts";
-import { shiftCastle } from "../../features/nodes/shift.ts";
-import {
-  planScaleEdit,
-  planShiftEdit,
-  type SpecEdit,
-  type SpecSource,
-} from "../../cluster/node/spec-edit.ts";
-import { rebuild } from "../../features/reset/rebuild.ts";
-import { reset } from "../../features/reset/reset.ts";
-import { planMachineRestarts } from "../../features/up/effects.ts";
-import type { UpResult } from "../../features/up/up.ts";
-import { runChange } from "../../cluster/change/run-change.ts";
-import { forgetRemovedSpare } from "../../features/upgrade/spare-worker.ts";
+import { listDeletedDisks, nameVolume } from "../../cluster/infrastructure/effects.ts";
+import type { NodeChangePlan } from "../../features/nodes/change-plan.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
-import { listWithEntries, withNewMachines } from "../../spec/adoption.ts";
-import type { Castle, CastleNode } from "../../spec/castle.ts";
+import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { Context } from "../context.ts";
-import type { YesFlags, BudgetFlags } from "../flags.ts";
+import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
-import { formatUpResult, type RaiseFlags, runUp } from "./up.run.ts";
-import { assertDurable, createRotationStore, type KeyLossFlags } from "../../features/rotate/durable.ts";
+import { formatUpResult } from "./up.run.ts";
+import type { KeyLossFlags } from "../../features/rotate/durable.ts";
+import type { NodeChangeOutcome } from "../../features/nodes/change-nodes.ts";
+import { runReplace } from "../../features/nodes/run-replace.ts";
+import { runScale } from "../../features/nodes/run-scale.ts";
+import { runShift } from "../../features/nodes/run-shift.ts";
+import { runReset } from "../../features/nodes/run-reset.ts";
+import { runRebuild } from "../../features/nodes/run-rebuild.ts";
 
-interface NodeChangeFlags extends RaiseFlags, YesFlags {
+interface NodeChangeFlags extends FileFlags, OutputFlags, RegistryFlags, YesFlags {
   readonly dryRun: boolean;
+  readonly overwrite: boolean;
+  readonly installTools: boolean;
+  /** Milliseconds. */
+  readonly timeout?: number;
 }
 
 interface ScaleFlags extends NodeChangeFlags, ScaleRequestFlags, BudgetFlags {
@@ -66,56 +42,29 @@ interface RebuildFlags extends NodeChangeFlags, KeyLossFlags {
 
 type ResetFlags = Pick<NodeChangeFlags, "file" | "output" | "yes" | "dryRun" | "timeout">;
 
-/** A dry run lists refusals and exits with 3. An address that cannot be used is an error of the request instead. */
-function isReported({ code }: CastleError): boolean {
-  return code !== "lifecycle/quarantined" && code !== "lifecycle/address-changed";
-}
-
-export const replaceOneNode = createCommand((context, flags: NodeChangeFlags & BudgetFlags, name: string) =>
-  changeNodes(context, flags, {
-    verb: "replace",
-    resolve: (run) => Promise.resolve(getNode(run, name)),
-    plan: planReplace,
-    operation: replaceNode,
-  }),
+export const replaceOneNode = createCommand(
+  async (context, flags: NodeChangeFlags & BudgetFlags, name: string) => {
+    const castleContext = await loadCastle(context, flags.file);
+    return formatOutcome(castleContext.castle, "replace", await runReplace(castleContext, flags, name));
+  },
 );
 
-export const scale = createCommand((context, flags: ScaleFlags, count?: number) => {
-  const request = readScaleRequest(flags, count);
-  return changeNodes(context, flags, {
-    verb: "scale",
-    resolve: async (run, source): Promise<SpecEdit> => {
-      const edit = await planScaleEdit(run, source, request);
-      return flags.prune ? { ...edit, pruned: await readUnlistedNodes(run) } : edit;
-    },
-    plan: planScale,
-    operation: async (run, edit) => {
-      await forgetRemovedSpare(run, edit);
-      return scaleCastle(run, edit);
-    },
-  });
+export const scale = createCommand(async (context, flags: ScaleFlags, count?: number) => {
+  const wanted = readScaleRequest(flags, count);
+  const castleContext = await loadCastle(context, flags.file);
+  return formatOutcome(castleContext.castle, "scale", await runScale(castleContext, flags, wanted));
 });
 
-export const shift = createCommand((context, flags: ShiftFlags) => {
+export const shift = createCommand(async (context, flags: ShiftFlags) => {
   const { to, addressRange: pool = flags.pool } = flags;
-  return changeNodes(context, flags, {
-    verb: "shift",
-    resolve: (run, source) => planShiftEdit(run, source, { to, pool }),
-    plan: planShift,
-    operation: shiftCastle,
-  });
+  const castleContext = await loadCastle(context, flags.file);
+  return formatOutcome(castleContext.castle, "shift", await runShift(castleContext, flags, { to, pool }));
 });
 
 export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const { castle } = castleContext;
-  const { result: outcomes, ...reviewed } = await runChange(castleContext, flags, {
-    verb: "reset",
-    reports: isReported,
-    plan: planReset,
-    planWithoutLab: () => planFullWipe(castle),
-    apply: (run) => reset(run),
-  });
+  const { result: outcomes, ...reviewed } = await runReset(castleContext, flags);
   if (outcomes === undefined) return formatNodeChange(castle, "reset", reviewed);
   const nodes = Object.entries(outcomes).map(([name, outcome]) => ({ name, outcome }));
   return {
@@ -128,84 +77,34 @@ export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
 export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) => {
   const castleContext = await loadCastle(context, flags.file);
   const { castle } = castleContext;
-  const renews = flags.newClusterSecrets || flags.newIdentity;
-  if (renews) await assertDurable(castleContext, flags);
-  const openStore = (run: CastleRun) =>
-    renews ? createRotationStore(castleContext, run, flags, "rebuild --new-cluster-secrets") : undefined;
-  const { raised, ...reviewed } = await runUp(castleContext, flags, {
-    verb: "rebuild",
-    reports: isReported,
-    plan: async (run) => {
-      const plan = planRebuild(castle, await planWipeIfCreated(run), renews);
-      return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
-    },
-    planWithoutLab: () => planRebuild(castle, planFullWipe(castle), renews),
-    apply: (run) => rebuild(run, openStore(run)),
-  });
-  return raised === undefined
+  const newClusterSecrets = flags.newClusterSecrets || flags.newIdentity;
+  const { created, ...reviewed } = await runRebuild(castleContext, { ...flags, newClusterSecrets });
+  return created === undefined
     ? formatNodeChange(castle, "rebuild", reviewed)
-    : formatUpResult(castleContext, raised);
+    : formatUpResult(castle, created);
 });
 
-/** An operation that changes which nodes a cluster has, or their addresses. */
-interface NodeChange<Target> {
-  readonly verb: "replace" | "scale" | "shift" | "reset" | "rebuild";
-  /** Finds out what to change, without changing it. */
-  readonly resolve: (run: CastleRun, source: SpecSource) => Promise<Target>;
-  readonly plan: (run: CastleRun, target: Target) => Promise<NodeChangePlan>;
-  readonly operation: (run: CastleRun, target: Target) => Promise<UpResult>;
-}
+type Verb = ResultOf<"CastleMove">["data"]["verb"];
 
-async function changeNodes<Target extends CastleNode | SpecEdit>(
-  context: Context,
-  flags: NodeChangeFlags & { readonly prune?: boolean },
-  { verb, operation, ...change }: NodeChange<Target>,
-): Promise<ResultOf<"CastleMove">> {
-  const castleContext = await loadCastle(context, flags.file);
-  const { castle, path, text: spec } = castleContext;
-  let start = 0;
-  const { raised, ...reviewed } = await runUp(castleContext, flags, {
-    verb,
-    reports: isReported,
-    plan: async (run) => {
-      if (flags.prune !== true) await assertMachinesListed(run);
-      const target = await change.resolve(run, { path, text: spec, file: flags.file });
-      if ("castle" in target) await assertConfigsValid({ ...castleContext, castle: target.castle });
-      const plan = await change.plan(run, target);
-      await checkRecreation(castleContext, plan);
-      return { ...plan, target };
-    },
-    apply: (run, { target }) => {
-      start = performance.now();
-      return operation(run, target);
-    },
-  });
-  if (raised === undefined) return formatNodeChange(castle, verb, reviewed);
-  const { result, warnings, absent } = raised;
+function formatOutcome(
+  castle: Castle,
+  verb: Verb,
+  { created, ...reviewed }: NodeChangeOutcome,
+): ResultOf<"CastleMove"> {
+  if (created === undefined) return formatNodeChange(castle, verb, reviewed);
+  const { result, warnings, absent } = created;
   const { kind, data, text } = formatNodeChange(castle, verb, reviewed, {
     ready: result.ready,
-    all: Math.round(performance.now() - start),
+    all: created.milliseconds,
   });
   const summary =
     absent.length === 0 ? text : text.replace("all nodes", `all nodes but ${absent.join(", ")}`);
   return { kind, data: { ...data, warnings }, text: [summary, ...formatWarnings(warnings)].join("\n") };
 }
 
-/** Validates the configurations of the machines that are deleted and created again. */
-async function checkRecreation(context: CastleContext, { effects }: NodeChangePlan) {
-  const { castle } = context;
-  const nodes = selectAffected(
-    selectAffected(castle.nodes, effects, "delete-machine"),
-    effects,
-    "create-machine",
-  );
-  const renewed = listWithEntries({ nodes }).map(({ name }) => name);
-  if (renewed.length > 0) await assertConfigsValid({ ...context, castle: withNewMachines(castle, renewed) });
-}
-
 function formatNodeChange(
   castle: Castle,
-  verb: NodeChange<unknown>["verb"],
+  verb: Verb,
   { plan, review: { effects, notes, refusals } }: Reviewed<NodeChangePlan>,
   milliseconds?: { readonly ready: number; readonly all: number },
 ): ResultOf<"CastleMove"> {

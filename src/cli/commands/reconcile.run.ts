@@ -3,7 +3,8 @@ import type { Reconciled } from "../../cluster/platform/flux/reconcile.ts";
 import { reconcilePushed } from "../../features/up/reconcile-pushed.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
+import { collectWarnings } from "../../support/journal/warnings.ts";
+import { createCommand, formatWarnings } from "../output.ts";
 
 interface ReconcileFlags extends FileFlags, OutputFlags {
   /** Milliseconds. */

@@ -1,14 +1,14 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
-import { restore, type RestoreOptions } from "../../features/restore/restore.ts";
+import { type RestoreRequest, runRestore } from "../../features/restore/run-restore.ts";
 import type { VolumesToRestore } from "../../features/restore/restore-disks.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { VolumeRestore } from "../../cluster/backup/volumes/restore-plan.ts";
-import { createConfirmation } from "../confirm.ts";
 import type { OutputFlags } from "../flags.ts";
-import { collectWarnings, createCommand, formatWarnings } from "../output.ts";
+import { collectWarnings } from "../../support/journal/warnings.ts";
+import { createCommand, formatWarnings } from "../output.ts";
 
-interface RestoreFlags extends OutputFlags, Omit<RestoreOptions, "confirmErase"> {}
+interface RestoreFlags extends OutputFlags, RestoreRequest {}
 
 /** @throws CastleError backup/… before anything is touched; lifecycle/…, talos/… */
 export const restoreCastle = createCommand(async (context, flags: RestoreFlags, name: string) => {
@@ -18,11 +18,10 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
       message: "Specify either --overwrite-volumes or --skip-volumes",
     });
   const { report, warnings } = collectWarnings(context.report);
-  const confirmErase = createConfirmation({ ...context, report }, flags.yes);
-  const { castle, location, source, files, changes, loss, emptyClaims, result } = await restore(
+  const { castle, location, source, files, changes, loss, emptyClaims, result } = await runRestore(
     { ...context, report },
     name,
-    { ...flags, confirmErase },
+    flags,
   );
   const { taken, etcd } = source.contents.manifest;
   const common = {

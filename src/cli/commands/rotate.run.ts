@@ -1,7 +1,8 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { findRotation, runRotation } from "../../features/rotate/rotations.ts";
+import { findRotation } from "../../features/rotate/rotations.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
+import { runRotate } from "../../features/rotate/run-rotate.ts";
 
 interface RotateFlags extends FileFlags, OutputFlags, YesFlags {
   readonly acceptKeyLoss: boolean;
@@ -15,7 +16,7 @@ export const rotateCredential = createCommand(async (context, flags: RotateFlags
   findRotation(credential);
   const castleContext = await loadCastle(context, flags.file);
   const castle = castleContext.castle.name;
-  const { plan, done, result } = await runRotation(castleContext, flags, credential);
+  const { plan, done, result } = await runRotate(castleContext, flags, credential);
   const { steps, resumes, what } = plan;
   const notes = result ?? plan.advice;
   const list = steps.map((step, index) => `\n  ${index + 1}. ${step}`).join("");

@@ -33,5 +33,5 @@ export const upCommand = buildCommand({
     },
     aliases: aliasesWithYes,
   },
-  loader: async () => (await import("./up.run.ts")).raiseCastle,
+  loader: async () => (await import("./up.run.ts")).createCastle,
 });

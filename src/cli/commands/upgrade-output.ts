@@ -3,7 +3,8 @@ import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehea
 import { formatProduct } from "../../features/upgrade/path.ts";
 import type { PlannedStep, UpgradePlan } from "../../features/upgrade/plan.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { formatWarnings, type ResultOf, type Warning } from "../output.ts";
+import { formatWarnings, type ResultOf } from "../output.ts";
+import type { Warning } from "../../support/journal/warnings.ts";
 import type { UpgradeOutcome } from "../../features/upgrade/run-upgrade.ts";
 import type { BackupSummary } from "../../features/upgrade/backup.ts";
 import { describeLack } from "../../cluster/backup/files/claims.ts";

@@ -1,27 +1,30 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehearse.ts";
-import { requestPause } from "../../features/upgrade/pause.ts";
 import { withVersions } from "../../spec/versions.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { Context } from "../context.ts";
 import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
-import { collectWarnings, createCommand, formatWarnings, type ResultOf, type Warning } from "../output.ts";
+import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
+import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import {
   describeRehearsal,
   formatBackup,
   formatPlan,
-  formatRehearsal,
   formatPreview,
+  formatRehearsal,
   formatVersions,
 } from "./upgrade-output.ts";
-import { rehearseOnTwin } from "../../features/rehearsal/run-twin.ts";
-import { runUndo, runUpgrade, type UpgradeRequest } from "../../features/upgrade/run-upgrade.ts";
+import {
+  runUpgrade,
+  runUpgradePause,
+  runUpgradeUndo,
+  type UpgradeOutcome,
+  type UpgradeRequest,
+} from "../../features/upgrade/run-upgrade.ts";
 import { known } from "../../spec/known.ts";
 import type { Castle } from "../../spec/castle.ts";
+import { runUpgradeRehearsal } from "../../features/rehearsal/run-upgrade-rehearsal.ts";
 
 interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
   readonly dryRun: boolean;
@@ -44,40 +47,52 @@ interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
 
 export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) => {
   const flags = { ...given, noVerify: given.noVerify || given.noProve };
-  const { file, dryRun, until, timeout, ignoreBudgets: ignoredBudgets } = flags;
+  const { file, dryRun, until } = flags;
   const { report, warnings } = collectWarnings(context.report);
   const castleContext = await loadCastle({ ...context, report }, file);
   const { castle, path, text } = castleContext;
   const wanted = selectVersions(castle, flags);
   const volumes = selectVolumes(flags);
   if (flags.pause) return pauseUpgrade(castleContext);
-  await requireInfrastructure(castleContext);
   // An upgrade asks no question of its own.
   const request = { ...flags, yes: flags.yes || undefined, wanted, source: { path, text, file } };
-  if (flags.undo) return undoLastStep({ ...castleContext, warnings }, request);
-  let rehearsal: Rehearsal | undefined;
-  if (dryRun || flags.rehearse) {
-    const outcome = await runUpgrade(castleContext, { ...request, dryRun: true }, !dryRun);
-    const {
-      plan,
-      review: { preflight },
-      backup,
-    } = outcome;
-    const isReady = plan !== undefined && plan.steps.length > 0 && preflight?.obstacles.length === 0;
-    if (dryRun || !isReady) return formatPreview(withVersions(castle, wanted), outcome, { dryRun, warnings });
-    rehearsal = await rehearseOnTwin(castleContext, {
-      plan,
-      until,
-      timeout,
-      spare: preflight.spare,
-      ignoredBudgets,
-      volumes,
-    });
-    if (!flags.yes || rehearsal.findings.length > 0)
-      return formatRehearsal(castle.name, { ...preflight, backup, warnings, plan, rehearsal });
+  if (flags.undo) return undoLastStep(castleContext, request, warnings);
+  const preview = (outcome: UpgradeOutcome) =>
+    formatPreview(withVersions(castle, wanted), outcome, { dryRun, warnings });
+  if (dryRun || !flags.rehearse) {
+    const outcome = await runUpgrade(castleContext, request);
+    return dryRun ? preview(outcome) : formatUpgrade(castle, outcome, { until, warnings });
   }
-  const start = performance.now();
-  const { review, backup, ...outcome } = await runUpgrade(castleContext, request);
+  const {
+    preview: planned,
+    rehearsal,
+    upgrade,
+  } = await runUpgradeRehearsal(castleContext, { ...request, volumes });
+  if (rehearsal === undefined) return preview(planned);
+  if (upgrade !== undefined) return formatUpgrade(castle, upgrade, { until, warnings, rehearsal });
+  const { plan, review, backup } = planned;
+  return formatRehearsal(castle.name, {
+    ...known(review.preflight),
+    backup,
+    warnings,
+    plan: known(plan),
+    rehearsal,
+  });
+});
+
+function formatUpgrade(
+  castle: Castle,
+  { review, backup, milliseconds, ...outcome }: UpgradeOutcome,
+  {
+    until,
+    warnings,
+    rehearsal,
+  }: {
+    readonly until: string | undefined;
+    readonly warnings: readonly Warning[];
+    readonly rehearsal?: Rehearsal;
+  },
+): ResultOf<"CastleUpgrade"> {
   const plan = known(outcome.plan);
   const { data } = formatPlan(castle.name, plan, { obstacles: [], backup });
   return {
@@ -87,13 +102,13 @@ export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) 
       ...(rehearsal === undefined ? [] : [`${describeCoverage(rehearsal)} in the rehearsal.`]),
       plan.steps.length === 0 && review.preflight !== undefined
         ? `Cluster ${castle.name} runs ${formatVersions(plan)}: there was nothing to upgrade`
-        : `Cluster ${castle.name} was upgraded in ${formatElapsed(Math.round(performance.now() - start))}${until === undefined ? ` to ${formatVersions(plan)}` : `, up to step ${until}`}.`,
+        : `Cluster ${castle.name} was upgraded in ${formatElapsed(milliseconds)}${until === undefined ? ` to ${formatVersions(plan)}` : `, up to step ${until}`}.`,
       ...formatBackup(backup, false),
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),
   };
-});
+}
 
 /** Undefined: all. @throws CastleError command/usage */
 function selectVolumes({ rehearse, volumes = [] }: UpgradeFlags): readonly string[] | undefined {
@@ -116,8 +131,9 @@ function selectVersions(
   };
 }
 
-async function pauseUpgrade({ castle, folder }: CastleContext): Promise<ResultOf<"CastleUpgradePaused">> {
-  await requestPause(homeOf(folder, castle.name));
+async function pauseUpgrade(context: CastleContext): Promise<ResultOf<"CastleUpgradePaused">> {
+  const { castle } = context;
+  await runUpgradePause(context);
   return {
     kind: "CastleUpgradePaused",
     data: { castle: castle.name },
@@ -127,24 +143,13 @@ async function pauseUpgrade({ castle, folder }: CastleContext): Promise<ResultOf
 
 const EARLIER_EXTENSIONS = ", with its previous extensions";
 
-/** @throws CastleError command/usage, lifecycle/upgrade-order */
 async function undoLastStep(
-  context: Context & CastleContext & { readonly warnings: readonly Warning[] },
-  flags: Omit<UpgradeFlags, "yes"> & UpgradeRequest,
+  context: CastleContext,
+  request: UpgradeRequest,
+  warnings: readonly Warning[],
 ): Promise<ResultOf<"CastleUpgradeUndone">> {
-  const { castle, warnings } = context;
-  if (
-    flags.surge ||
-    flags.pinned ||
-    [flags.talos, flags.kubernetes, flags.until, flags.surgePool].some((flag) => flag !== undefined)
-  ) {
-    throw new CastleError("command/usage", {
-      message:
-        "--undo returns each node to its previous Talos version, so it cannot be used with a version, a step or --surge",
-      hint: "castle upgrade --undo --dry-run shows the nodes and their versions",
-    });
-  }
-  const { plan, result, done } = await runUndo(context, flags);
+  const { castle } = context;
+  const { plan, result, done } = await runUpgradeUndo(context, request);
   const nodes = result ?? plan.nodes;
   if (!done) {
     return {

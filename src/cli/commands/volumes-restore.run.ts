@@ -6,7 +6,8 @@ import {
 } from "../../features/volumes/restore-volume.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { collectWarnings, createCommand, type ResultOf } from "../output.ts";
+import { collectWarnings } from "../../support/journal/warnings.ts";
+import { createCommand, type ResultOf } from "../output.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, VolumeRestoreOptions {
   readonly cancel: boolean;

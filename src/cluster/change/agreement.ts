@@ -9,6 +9,7 @@ import {
   needsWarning,
 } from "../infrastructure/effects.ts";
 import type { ChangeReview } from "./review.ts";
+import type { Confirm } from "../infrastructure/castle-run.ts";
 
 /** Returns a function that stops at a refusal, and asks for what the user has not agreed to yet. */
 export function createAgreement(
@@ -43,6 +44,21 @@ export function createAgreement(
     for (const message of review.differences ?? []) shown.add(message);
     agreed.push(...open);
     isAsked = true;
+  };
+}
+
+/** Asks during an operation, once for each change. With --yes, it only reports what will happen. */
+export function createConfirmation(
+  { ask, report }: Pick<HostContext, "ask" | "report">,
+  yes: boolean,
+): Confirm {
+  const agreed = new Set<string>();
+  return async (what) => {
+    if (agreed.has(what)) return true;
+    if (yes) report({ type: "warning", message: `This will ${what}` });
+    else if ((await ask?.(`This will ${what}. Continue?`)) !== true) return false;
+    agreed.add(what);
+    return true;
   };
 }
 

@@ -15,14 +15,8 @@ import type { UpgradeStep } from "./path.ts";
 import { planUpgrade, selectSteps, type UpgradePlan } from "./plan.ts";
 import { blockedError, findObstacles, findUnreachableDisks } from "./preflight.ts";
 import { describeRepairs, listRestarts, planResume } from "./resume-nodes.ts";
-import {
-  findPartialSpare,
-  isRemoval,
-  listSpareRemoval,
-  makesRoom,
-  planSpare,
-  readSpare,
-} from "./spare-worker.ts";
+import { findPartialSpare, isRemoval, listSpareRemoval, makesRoom, planSpare } from "./spare-worker.ts";
+import { readSpare } from "../../cluster/node/spare-note.ts";
 import { findNoexecVolumes } from "./breakages.ts";
 import type { ChangePlan } from "../../cluster/change/change-plan.ts";
 import { listCreations } from "../up/effects.ts";

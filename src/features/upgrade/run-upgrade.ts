@@ -14,6 +14,10 @@ import { createUpgradeTools } from "./tools.ts";
 import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
 import { assertVersionsAllowed } from "../../cluster/change/version-guard.ts";
+import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { requestPause } from "./pause.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
   readonly noVerify: boolean;
@@ -25,6 +29,7 @@ export interface UpgradeOutcome {
   readonly plan: UpgradePlan | undefined;
   /** Undefined if none is taken. */
   readonly backup: BackupSummary | undefined;
+  readonly milliseconds: number;
 }
 
 const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
@@ -39,6 +44,8 @@ export async function runUpgrade(
   waits = !request.dryRun,
 ): Promise<UpgradeOutcome> {
   const { castle } = context;
+  await requireInfrastructure(context);
+  const start = performance.now();
   const change = { ...CHANGE, targets: request.wanted };
   assertVersionsAllowed(context, change);
   await assertConfigsValid(context);
@@ -62,13 +69,27 @@ export async function runUpgrade(
   const plan = result ?? review.upgrade;
   // A dry run lists refusals with the steps. Without steps, it would report that all is well.
   if (refusals[0] !== undefined && plan?.steps.length === 0) throw refusals[0];
-  if (plan === undefined || plan.steps.length === 0) return { review, plan, backup: undefined };
-  const backup = await backups.summarize(withVersions(castle, plan.running), result === undefined);
-  return { review, plan, backup };
+  const backup =
+    plan === undefined || plan.steps.length === 0
+      ? undefined
+      : await backups.summarize(withVersions(castle, plan.running), result === undefined);
+  return { review, plan, backup, milliseconds: Math.round(performance.now() - start) };
 }
 
-/** `castle upgrade --undo`. */
-export function runUndo(context: CastleContext, request: ChangeFlags & Pick<UpgradeOptions, "source">) {
+/** `castle upgrade --undo`. @throws CastleError command/usage, lifecycle/upgrade-order */
+export async function runUpgradeUndo(context: CastleContext, request: UpgradeRequest) {
+  await requireInfrastructure(context);
+  const { wanted, until, surge, surgePool } = request;
+  if (
+    surge === true ||
+    [wanted.talos, wanted.kubernetes, until, surgePool].some((given) => given !== undefined)
+  ) {
+    throw new CastleError("command/usage", {
+      message:
+        "--undo returns each node to its previous Talos version, so it cannot be used with a version, a step or --surge",
+      hint: "castle upgrade --undo --dry-run shows the nodes and their versions",
+    });
+  }
   const options = { source: request.source, tools: createUpgradeTools(context, undefined) };
   return runChange(context, request, {
     ...CHANGE,
@@ -76,4 +97,9 @@ export function runUndo(context: CastleContext, request: ChangeFlags & Pick<Upgr
     reports: ({ code }) => code === "lifecycle/drain-blocked",
     apply: (run, reviewed) => undoUpgrade(run, options, reviewed),
   });
+}
+
+/** `castle upgrade --pause`. @throws CastleError command/usage if no upgrade runs */
+export function runUpgradePause({ castle, folder }: CastleContext): Promise<void> {
+  return requestPause(homeOf(folder, castle.name));
 }

@@ -4,7 +4,8 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { parseOrThrow } from "../../spec/edit/spec-edit.ts";
 import { changeLedger, setUnfinished } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { planScaleEdit } from "../../cluster/node/spec-edit.ts";
-import { addSpare, forgetRemovedSpare, planSpare, readSpare, removeSpare } from "./spare-worker.ts";
+import { forgetRemovedSpare, readSpare } from "../../cluster/node/spare-note.ts";
+import { addSpare, planSpare, removeSpare } from "./spare-worker.ts";
 import { upgradeCastle } from "./upgrade.ts";
 import type { UpgradeOptions } from "./options.ts";
 

@@ -1,17 +1,13 @@
-import { readFile, rm } from "node:fs/promises";
-import { join } from "node:path";
-import { z } from "zod";
+import { rm } from "node:fs/promises";
 import { runStep } from "../../support/journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { countNodes } from "../../spec/edit/layout.ts";
 import { isUntainted, listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { editVersions } from "../../spec/edit/versions-edit.ts";
-import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { queryOwnershipWithRetry } from "../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import type { CastleHome } from "../../cluster/infrastructure/home.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { findInterrupted, readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { findAddedNodes } from "../nodes/scale.ts";
@@ -21,31 +17,7 @@ import { type Versions, withVersions } from "../../spec/versions.ts";
 import { runWithVersions } from "./versions-edit.ts";
 import { turnStorageOff } from "../../spec/edit/spec-edit.ts";
 import type { Effect } from "../../cluster/infrastructure/effects.ts";
-
-const noteShape = z.object({
-  /** The worker's name. */
-  name: z.string(),
-  /** castle.yaml before and after the worker was added, with the versions at that time. */
-  before: z.string(),
-  after: z.string(),
-});
-
-/** The worker that an upgrade has added, kept in the cluster's home until it is gone. */
-export type SpareWorker = z.infer<typeof noteShape>;
-
-const noteFile = ({ folder }: Pick<CastleHome, "folder">) => join(folder, "upgrade-spare.json");
-
-/** Undefined: there is none. */
-export async function readSpare(home: Pick<CastleHome, "folder">): Promise<SpareWorker | undefined> {
-  const text = await readFile(noteFile(home), "utf8").catch(() => "");
-  return noteShape.safeParse(parseJson(text)).data;
-}
-
-/** Called when the user removes the spare, so that an upgrade does not delete a later node with the same name. */
-export async function forgetRemovedSpare({ home }: CastleRun, { castle }: SpecEdit): Promise<void> {
-  const spare = await readSpare(home);
-  if (castle.nodes.every(({ name }) => name !== spare?.name)) await rm(noteFile(home), { force: true });
-}
+import { readSpare, spareNoteFile, type SpareWorker } from "../../cluster/node/spare-note.ts";
 
 /** castle.yaml and the cluster that it describes, with the oldest versions that run. */
 export interface SpareContext {
@@ -122,7 +94,7 @@ export async function addSpare(
   const { edit, node } = await planSpare(run, source, pool);
   return runStep(run.report, { id: "spare", title: `${node.name}: spare worker added` }, async () => {
     const note: SpareWorker = { name: node.name, before: edit.before, after: edit.text };
-    await writeFileAtomic(noteFile(run.home), JSON.stringify(note));
+    await writeFileAtomic(spareNoteFile(run.home), JSON.stringify(note));
     return { ...(await applyEdit(context, edit)), detail: node.address };
   });
 }
@@ -151,7 +123,7 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
       },
     );
   }
-  await rm(noteFile(run.home), { force: true });
+  await rm(spareNoteFile(run.home), { force: true });
   return changed;
 }
 

@@ -1,8 +1,8 @@
 import { basename, dirname } from "node:path";
-import type { CastleContext } from "../cluster/context/context.ts";
-import { ignoreFailure } from "../support/errors/failure.ts";
-import { homeOf } from "../cluster/infrastructure/home.ts";
-import { run } from "../support/run.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { homeOf } from "../../cluster/infrastructure/home.ts";
+import { run } from "../../support/run.ts";
 
 /** A .gitignore does not affect files that are already tracked. */
 export async function warnOfTrackedKeys({ castle, folder, report, signal }: CastleContext): Promise<void> {

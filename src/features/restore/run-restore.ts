@@ -2,7 +2,6 @@ import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { isolateRestoredLab } from "../../cluster/context/lab-uplink.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
-import type { Confirm } from "../../cluster/infrastructure/castle-run.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import { applyRestore } from "./apply.ts";
 import { checkBackup } from "./check-backup.ts";
@@ -19,22 +18,22 @@ import {
   type WipeFlags,
 } from "./plan.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";
+import { createConfirmation } from "../../cluster/change/agreement.ts";
 
-export interface RestoreOptions extends Pick<ChangeFlags, "dryRun" | "timeout">, VolumeFlags, WipeFlags {
+export interface RestoreRequest extends Pick<ChangeFlags, "dryRun" | "timeout">, VolumeFlags, WipeFlags {
   readonly file: string;
   readonly from?: string;
   readonly yes: boolean;
   readonly overwrite: boolean;
   readonly allowOld: boolean;
   readonly installTools: boolean;
-  readonly confirmErase: Confirm;
 }
 
 /**
- * Checks a backup, and restores the cluster from it. A dry run has no `result`.
+ * `castle restore`. Checks a backup, and restores the cluster from it. A dry run has no `result`.
  * @throws CastleError backup/… before anything is touched; lifecycle/…, talos/…
  */
-export async function restore(host: HostContext, name: string, given: RestoreOptions) {
+export async function runRestore(host: HostContext, name: string, given: RestoreRequest) {
   const { spec, location, contents, missing, restored } = await openRestore(host, name, given);
   const context = { ...host, ...spec, restored };
   const { castle, report, signal } = context;
@@ -70,7 +69,11 @@ export async function restore(host: HostContext, name: string, given: RestoreOpt
     apply: (run, planned) => {
       if (options.yes && planned.alternative !== undefined)
         report({ type: "warning", message: planned.alternative });
-      return applyRestore({ ...run, confirmErase: options.confirmErase }, source, planned);
+      return applyRestore(
+        { ...run, confirmErase: createConfirmation(context, options.yes) },
+        source,
+        planned,
+      );
     },
   });
   return {
@@ -85,7 +88,7 @@ export async function restore(host: HostContext, name: string, given: RestoreOpt
   };
 }
 
-function formatArguments(backup: string, options: RestoreOptions): string {
+function formatArguments(backup: string, options: RestoreRequest): string {
   return [
     backup,
     options.allowOld && "--allow-old",

@@ -1,0 +1,33 @@
+import type { CastleContext } from "../../cluster/context/context.ts";
+import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
+import { planFullWipe, planRebuild, planWipeIfCreated } from "./change-plan.ts";
+import { rebuild } from "../reset/rebuild.ts";
+import { planMachineRestarts } from "../up/effects.ts";
+import { assertDurable, createRotationStore, type KeyLossFlags } from "../rotate/durable.ts";
+import { runChangeWithUp, type UpRequest } from "../up/run-up.ts";
+import { isReported } from "./change-nodes.ts";
+
+export interface RebuildRequest extends UpRequest, KeyLossFlags {
+  readonly newClusterSecrets: boolean;
+}
+
+/** `castle rebuild`. A dry run has no `created`. */
+export async function runRebuild(context: CastleContext, request: RebuildRequest) {
+  const { castle } = context;
+  const { newClusterSecrets } = request;
+  if (newClusterSecrets) await assertDurable(context, request);
+  const openStore = (run: CastleRun) =>
+    newClusterSecrets
+      ? createRotationStore(context, run, request, "rebuild --new-cluster-secrets")
+      : undefined;
+  return runChangeWithUp(context, request, {
+    verb: "rebuild",
+    reports: isReported,
+    plan: async (run) => {
+      const plan = planRebuild(castle, await planWipeIfCreated(run), newClusterSecrets);
+      return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
+    },
+    planWithoutLab: () => planRebuild(castle, planFullWipe(castle), newClusterSecrets),
+    apply: (run) => rebuild(run, openStore(run)),
+  });
+}
