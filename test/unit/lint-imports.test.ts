@@ -7,11 +7,13 @@ const { checkImport } = await import(join(root, "scripts/lint-imports.js"));
 
 it.each([
   ["manifests/platform/component.ts", "parts/part.ts", "comes before it"],
-  ["features/up/up.ts", "features/restore/restore.ts", "comes before it"],
+  ["features/up/up.ts", "features/restore/run-restore.ts", "comes before it"],
   ["cluster/change/guards.ts", "features/doctor/health.ts", "comes before it"],
   ["cluster/infrastructure/home.ts", "cluster/context/lab.ts", "comes before it"],
   ["features/up/up.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
   ["clients/machines/plan.ts", "clients/machines/proxmox/terraform.ts", "use MachineProvider"],
+  ["cli/commands/down.run.ts", "cluster/change/run-change.ts", "in its feature"],
+  ["cli/commands/plan.run.ts", "cluster/change/change-castle.ts", "in its feature"],
   ["cli/app.ts", "new/file.ts", "src/new/file.ts is in no folder"],
   ["features/new/file.ts", "spec/castle.ts", "src/features/new/file.ts is in no folder"],
   ["cli/app.ts", "features/file.ts", "src/features/file.ts is in no folder"],
@@ -20,7 +22,8 @@ it.each([
 });
 
 it.each([
-  ["features/restore/restore.ts", "features/up/up.ts"],
+  ["features/restore/run-restore.ts", "features/up/up.ts"],
+  ["features/reset/run-down.ts", "cluster/change/run-change.ts"],
   ["features/up/up.ts", "cluster/backup/files/archive.ts"],
   ["clients/machines/providers.ts", "clients/machines/proxmox/provider.ts"],
   ["spec/resolve.ts", "support/versions.ts"],
