@@ -4,19 +4,23 @@ import { readBackups, readFileless } from "../../cluster/backup/files/stored-bac
 import { recordHost } from "../../cluster/backup/volumes/restic-locks.ts";
 import { openBackupStorage } from "../../cluster/context/backups.ts";
 import { Secret } from "../../support/secret.ts";
-import { planPrune, type PruneOptions } from "./prune-backups.ts";
+import { pruneBackups, type PruneOptions } from "./prune-backups.ts";
 
 const PHOTOS = "home/photos";
 
 async function open(spec = "backup: { keep: 1 }") {
   const { context, addBackup } = await openCheckout(spec);
   const storage = openBackupStorage(context);
-  const prune = (options: Partial<PruneOptions> = {}) => planPrune(context, { yes: true, ...options });
+  /** A dry run by default. The user declines if `yes` is false. */
+  const prune = ({ yes = true, ...options }: Partial<PruneOptions> = {}) =>
+    pruneBackups(context, { yes, dryRun: true, ...options }, async (what) => {
+      if (!yes) throw new Error(`declined to ${what}`);
+    });
   return { storage, addBackup, prune };
 }
 
 describe("a prune", () => {
-  it("deletes only the cluster's own expired backups, and only when it is applied", async () => {
+  it("deletes only the cluster's own expired backups, without a question, and not in a dry run", async () => {
     const { storage, addBackup, prune } = await open();
     const others = [
       await addBackup(2, { origin: { ...OWN_ORIGIN, cluster: "other-id" } }),
@@ -24,18 +28,20 @@ describe("a prune", () => {
     ];
     const [expired, newest] = [await addBackup(3), await addBackup(4)];
     const list = async () => (await readBackups(storage, "fort")).map(({ name }) => name);
-    const { apply } = await prune();
+    await prune();
     expect(await list()).toEqual([newest, expired, ...others]);
-    await apply();
+    await prune({ dryRun: false, yes: false });
     expect(await list()).toEqual([newest, ...others]);
   });
 
-  it("deletes the list of a backup whose file is gone, unless another cluster has written it", async () => {
+  it("deletes the list of a backup whose file is gone after a question, unless it is another cluster's", async () => {
     const { storage, addBackup, prune } = await open("");
     const foreign = await addBackup(1, { origin: { ...OWN_ORIGIN, cluster: "other-id" } });
     for (const name of [foreign, await addBackup(2)]) await storage.remove(name);
     await addBackup(3);
-    await (await prune()).apply();
+    await expect(prune({ dryRun: false, yes: false })).rejects.toThrow("declined to delete the volumes");
+    expect(await readFileless(storage, "fort")).toHaveLength(2);
+    await prune({ dryRun: false });
     expect(await readFileless(storage, "fort")).toMatchObject([{ name: foreign }]);
   });
 

@@ -63,22 +63,20 @@ describe("the plan of a replacement", () => {
 });
 
 describe("the plan of a reset", () => {
-  const states = {
-    "fort-cp-2": "stopped",
-    "fort-cp-3": "unreachable",
-    "fort-worker-1": "empty",
-    "fort-worker-2": "missing",
-    "fort-worker-3": "foreign",
-  } as const;
+  const spec = SCALABLE_SPEC.replaceAll("count: 3", "count: 1");
 
-  it("wipes every node that may have data, and refuses another cluster's", async () => {
-    const plan = await planReset((await openScalableCluster({ states })).run);
-    expect(listNodes(plan, "wipe")).toEqual(["fort-cp-1", "fort-cp-2", "fort-cp-3"]);
-    expect(listNodes(plan, "start")).toEqual(["fort-cp-2"]);
-    expect(plan.machines.at(-1)).toMatchObject({ name: "fort-worker-1", change: "empty already" });
-    expect(plan.refusals).toMatchObject([
-      { code: "lifecycle/foreign-node", details: { node: "fort-worker-3" } },
-    ]);
+  it.each([
+    ["stopped", ["start", "wipe"], []],
+    ["unreachable", ["wipe"], []],
+    ["empty", [], []],
+    ["missing", [], []],
+    ["foreign", [], ["lifecycle/foreign-node"]],
+  ] as const)("for a node that is %s has the effects %j and the refusals %j", async (state, kinds, codes) => {
+    const plan = await planReset(
+      (await openScalableCluster({ spec, states: { "fort-worker-1": state } })).run,
+    );
+    const effects = plan.effects.filter((effect) => "node" in effect && effect.node === "fort-worker-1");
+    expect([effects.map(({ kind }) => kind), plan.refusals?.map(({ code }) => code)]).toEqual([kinds, codes]);
   });
 
   it("is refused without the cluster's credentials", async () => {
@@ -89,9 +87,9 @@ describe("the plan of a reset", () => {
   });
 
   it("gets only the missing machines added by a rebuild", async () => {
-    const { run } = await openScalableCluster({ states: { "fort-worker-2": "missing" } });
+    const { run } = await openScalableCluster({ spec, states: { "fort-worker-1": "missing" } });
     const plan = planRebuild(run.castle, await planReset(run), false);
-    expect(listNodes(plan, "create-machine")).toEqual(["fort-worker-2"]);
+    expect(listNodes(plan, "create-machine")).toEqual(["fort-worker-1"]);
   });
 });
 
