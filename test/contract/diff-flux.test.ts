@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
-import type { DataChange } from "../../src/features/diff/report.ts";
 import { compareFiles, readFolder } from "../fixtures/diff-trees.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { followSteps, isPreventable, listCases } from "../fixtures/pruning/cases.ts";
 import { FluxCluster } from "../fixtures/pruning/flux-cluster.ts";
 import { CHART_FILES, type Item, toFiles } from "../fixtures/pruning/items.ts";
+import type { DataChange } from "../../src/features/diff/documents.ts";
 
 const PREVIEW = {
   "remove-claim": "deleted",

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { acknowledge, readTrailers } from "../../features/diff/acknowledge.ts";
-import type { DataChange, DiffReport } from "../../features/diff/report.ts";
 import { formatMarkdown } from "./diff-markdown.ts";
 import { buildOutline, type Diff } from "./diff-outline.ts";
 import { formatText, quoteStrings } from "./diff-text.ts";
+import type { DataChange, DiffReport } from "../../features/diff/documents.ts";
 
 const LOSS: DataChange = {
   object: "PersistentVolumeClaim a/data",

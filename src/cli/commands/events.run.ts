@@ -1,8 +1,8 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import type { CastleEvent } from "../../features/status/events.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../output.ts";
 import { type PastEvents, runEvents } from "../../features/status/run-events.ts";
+import type { CastleEvent } from "../../features/status/documents.ts";
 
 interface EventsFlags extends FileFlags, OutputFlags {
   readonly follow: boolean;

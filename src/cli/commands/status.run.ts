@@ -1,11 +1,11 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import type { CastleStatus } from "../../features/status/status.ts";
-import type { PlatformStatus } from "../../cluster/platform/status.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 import { runStatus } from "../../features/status/run-status.ts";
+import type { CastleStatus } from "../../features/status/documents.ts";
+import type { PlatformStatus } from "../../cluster/platform/documents.ts";
 
 export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const status = await runStatus(await loadCastle(context, file));

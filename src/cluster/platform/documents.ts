@@ -22,7 +22,7 @@ export const platformPlan = z.object({
   edits: z
     .array(z.object({ path: z.string(), change: z.enum(["edited", "added", "removed"]) }))
     .describe("Files in castle's folder that were changed manually; castle up stops because of them"),
-  diff: z.string(),
+  diff: z.string().describe("The difference between what castle wrote and the current files"),
   stoppedAlerts: z
     .array(z.string())
     .optional()
@@ -51,10 +51,10 @@ export const platformStatus = z.object({
   components: z.array(
     z.object({
       name: z.string(),
-      ready: z.boolean(),
+      ready: z.boolean().describe("Flux has applied the latest revision, and everything in it is healthy"),
       applying: z.boolean().describe("Flux is applying a new revision; the cluster stays healthy"),
       revision: z.string().optional(),
-      message: z.string(),
+      message: z.string().describe("The message from Flux"),
     }),
   ),
   ingress: z.object({ wanted: z.string().optional(), address: z.string().optional() }),
@@ -68,3 +68,6 @@ export type FileChange = PlatformPlan["changes"][number];
 
 /** The gitops.path under which the repository has the cluster's platform, while castle.yaml names a new one. */
 export type PreviousPath = NonNullable<PlatformPlan["previous"]>;
+export type PlatformStatus = Infer<typeof platformStatus>;
+export type ComponentStatus = PlatformStatus["components"][number];
+export type SiteStatus = Infer<typeof siteStatus>;

@@ -1,4 +1,3 @@
-import type { App } from "./apps/app.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Services } from "../../clients/kubernetes/model/network.ts";
 import { tryFind } from "../../clients/kubernetes/model/read.ts";
@@ -11,37 +10,7 @@ import { readCertificateStates } from "./certificates/certificate-state.ts";
 import { type FluxState, readFluxState } from "./flux/flux-state.ts";
 import { readApplications } from "./flux/unready-apps.ts";
 import { siteUrl } from "./wait-for-pages.ts";
-
-export interface ComponentStatus {
-  readonly name: string;
-  /** Flux has applied the latest revision, and everything in it is healthy. */
-  readonly ready: boolean;
-  /** Not ready yet, because Flux is applying a new revision. This does not make the cluster unhealthy. */
-  readonly applying: boolean;
-  readonly revision?: string;
-  /** Flux's own message. */
-  readonly message: string;
-}
-
-export interface SiteStatus {
-  readonly name: string;
-  readonly host: string;
-  readonly url: string;
-  readonly certificate: "pending" | "valid" | "failed" | "none";
-}
-
-export interface PlatformStatus {
-  readonly healthy: boolean;
-  /** The revision that Flux fetched last, BRANCH@sha1:COMMIT. */
-  readonly revision?: string;
-  /** Flux's message about the repository. */
-  readonly source: string;
-  readonly components: readonly ComponentStatus[];
-  readonly ingress: { readonly wanted?: string; readonly address?: string };
-  readonly sites: readonly SiteStatus[];
-  /** They do not count for `healthy`. */
-  readonly applications?: readonly App[];
-}
+import type { ComponentStatus, PlatformStatus, SiteStatus } from "./documents.ts";
 
 /** The current state of Flux, the ingress and the certificates. @throws CastleError kubernetes/… */
 export async function readPlatformStatus(

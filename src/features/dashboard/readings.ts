@@ -1,5 +1,4 @@
 import type { CheckResult } from "../doctor/health.ts";
-import type { CastleStatus } from "../status/status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Samples } from "./samples.ts";
 import type {
@@ -10,6 +9,7 @@ import type {
   DashboardRun,
   SitePage,
 } from "./documents.ts";
+import type { CastleStatus } from "../status/documents.ts";
 
 /** A machine as the hypervisor sees it. */
 export interface MachineReading {

@@ -1,5 +1,5 @@
 import { quoteMessage } from "../../support/quote.ts";
-import type { DataChange, DiffReport } from "./report.ts";
+import type { DataChange, DiffReport } from "./documents.ts";
 
 export const TRAILER = "Castle-Accept";
 

@@ -12,7 +12,6 @@ import {
   type RenderedCluster,
   type RenderedOwner,
 } from "./render/rendered.ts";
-import type { DiffReport, ObjectChange, Problem, Unrendered } from "./report.ts";
 import { findDatabaseUpgrades } from "./rules/databases.ts";
 import { findRefusals } from "./rules/refused.ts";
 import { listImageChanges, listRestarts } from "./rules/restarts.ts";
@@ -22,6 +21,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { ASSUMED_ROOT } from "./render/tasks.ts";
 import { asMapping, isMapping } from "../../spec/config-tree.ts";
+import type { DiffReport, ObjectChange, Problem, Unrendered } from "./documents.ts";
 
 export interface Comparison {
   readonly report: DiffReport;

@@ -5,13 +5,13 @@ import type { CastleContext, HostContext } from "../../cluster/context/context.t
 import { withRenderTools } from "../../cluster/context/render-tools.ts";
 import { acknowledge, readTrailers } from "./acknowledge.ts";
 import { compareTrees } from "./compare.ts";
-import type { DiffReport } from "./report.ts";
 import { type Trees, withTrees } from "./trees.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { formatCount } from "../../support/format.ts";
 import { addLiveData, type ClusterAccess } from "./live-claims.ts";
 import { findNodeRestarts } from "./node-restarts.ts";
+import type { DiffReport } from "./documents.ts";
 
 export interface DiffOptions extends ClusterAccess {
   readonly accept?: readonly string[];

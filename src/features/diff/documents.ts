@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { claimState } from "../../cluster/volumes/documents.ts";
+import type { Infer } from "../../support/documents.ts";
 
 const object = z.string().describe("KIND NAMESPACE/NAME, or KIND NAME");
 const subject = z.object({
@@ -7,15 +8,9 @@ const subject = z.object({
   place: z.string().optional().describe("FILE:LINE, relative to the repository"),
   cluster: z.string().optional().describe("Set if the repository has several clusters"),
 });
-const alarm = subject.extend({
-  accept: z
-    .string()
-    .optional()
-    .describe("The value for --accept or Castle-Accept; absent if the entry does not affect the exit code"),
-  isAccepted: z.boolean().optional(),
-});
 
-const dataChange = alarm.extend({
+/** What happens to an object that holds data. */
+const dataChange = subject.extend({
   fate: z
     .enum(["deleted", "recreated", "left-behind", "kept"])
     .describe("left-behind: its application goes on without it; kept: it outlives its removal"),
@@ -24,19 +19,81 @@ const dataChange = alarm.extend({
   claims: z
     .array(z.object({ namespace: z.string(), name: z.string().optional() }))
     .describe("Without a name, all claims of the namespace. A name can end with *"),
-  volumes: z
-    .array(claimState.extend({ reclaimPolicy: z.string().optional() }))
-    .describe("The claims with their backups. A name with * stands for claims that were not found"),
 });
 
-const notes = z.array(
-  z.object({
-    object,
-    message: z.string(),
-    log: z.string().optional().describe("May contain real data; do not publish it"),
-  }),
-);
-const stage = z.object({ outcome: z.enum(["passed", "failed", "untested"]), failures: notes });
+/** Why the change will not work in a running cluster. */
+const problem = subject.extend({
+  rule: z.enum(["refused", "database-major", "ignored-value", "lost-variable", "build-fails"]),
+  message: z.string(),
+  fix: z.string(),
+});
+
+/** Something that castle could not render, or not exactly. */
+const unrendered = subject.extend({
+  reason: z.string(),
+  isAffected: z.boolean().describe("The change affects it, so its result is unknown"),
+});
+
+/** What the comparison of two trees finds. */
+const report = z.object({
+  data: z.array(dataChange),
+  problems: z.array(problem),
+  restarts: z.array(subject.extend({ reason: z.string() })),
+  images: z.array(
+    subject.extend({ container: z.string(), from: z.string().nullable(), to: z.string().nullable() }),
+  ),
+  objects: z.array(
+    subject.extend({
+      change: z.enum(["added", "removed", "changed", "moved"]),
+      owner: z.string(),
+      fields: z
+        .array(z.string())
+        .describe("Paths of the fields that differ, without values, which may be secret"),
+    }),
+  ),
+  findings: z
+    .array(subject.extend({ message: z.string(), fix: z.string().optional() }))
+    .describe("Findings of the doctor that the base does not have"),
+  unrendered: z.array(unrendered),
+});
+
+/** The fields of an entry that can fail the command. */
+const acceptance = {
+  accept: z
+    .string()
+    .optional()
+    .describe("The value for --accept or Castle-Accept; absent if the entry does not affect the exit code"),
+  isAccepted: z.boolean().optional(),
+};
+
+const volumes = z
+  .array(claimState.extend({ reclaimPolicy: z.string().optional() }))
+  .describe("The claims with their backups. A name with * stands for claims that were not found");
+
+const note = z.object({
+  object,
+  message: z.string().describe("Contains no output of the application or of Flux"),
+  log: z
+    .string()
+    .optional()
+    .describe("A container's last lines, or Flux's error. May contain real data; do not publish it"),
+});
+
+const stage = z.object({
+  outcome: z
+    .enum(["passed", "failed", "untested"])
+    .describe("untested: nothing failed, but a part of the change could not be tried"),
+  failures: z.array(note),
+});
+
+const rehearsal = z.object({
+  backup: z.object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") }),
+  namespaces: z.array(z.string()).describe("Those whose pods ran on the twin"),
+  passed: z.array(note).describe("The objects that work after the change, with what was observed"),
+  untested: z.array(note),
+  change: stage,
+  revert: stage,
+});
 
 export const diffDocuments = {
   RepositoryDiff: z
@@ -47,48 +104,24 @@ export const diffDocuments = {
         .boolean()
         .optional()
         .describe("Whether a Flux or Argo CD object was found; absent if no file changed"),
-      data: z.array(dataChange),
-      problems: z.array(
-        alarm.extend({
-          rule: z.enum(["refused", "database-major", "ignored-value", "lost-variable", "build-fails"]),
-          message: z.string(),
-          fix: z.string(),
-        }),
-      ),
-      restarts: z.array(subject.extend({ reason: z.string() })),
-      images: z.array(
-        subject.extend({ container: z.string(), from: z.string().nullable(), to: z.string().nullable() }),
-      ),
-      objects: z.array(
-        subject.extend({
-          change: z.enum(["added", "removed", "changed", "moved"]),
-          owner: z.string(),
-          fields: z.array(z.string()).describe("Paths of the fields that differ, without values"),
-        }),
-      ),
-      findings: z
-        .array(subject.extend({ message: z.string(), fix: z.string().optional() }))
-        .describe("Findings of the doctor that the base does not have"),
-      unrendered: z.array(
-        alarm.extend({
-          reason: z.string(),
-          isAffected: z.boolean().describe("The change affects it, so its result is unknown"),
-        }),
-      ),
+      ...report.shape,
+      data: z.array(dataChange.extend({ ...acceptance, volumes })),
+      problems: z.array(problem.extend(acceptance)),
+      unrendered: z.array(unrendered.extend(acceptance)),
       unmatched: z.array(z.string()).describe("Values of --accept and Castle-Accept that match no entry"),
-      rehearsal: z
-        .union([
-          z.object({
-            backup: z.object({ name: z.string(), taken: z.string().describe("ISO 8601, UTC") }),
-            namespaces: z.array(z.string()).describe("Those whose pods ran on the twin"),
-            passed: notes,
-            untested: notes,
-            change: stage,
-            revert: stage,
-          }),
-          z.object({ skipped: z.string() }),
-        ])
-        .optional(),
+      rehearsal: z.union([rehearsal, z.object({ skipped: z.string() })]).optional(),
     })
     .describe("castle diff"),
 };
+
+export type DiffReport = Infer<typeof report>;
+export type DataChange = Infer<typeof dataChange>;
+export type Problem = Infer<typeof problem>;
+export type Unrendered = Infer<typeof unrendered>;
+export type Restart = DiffReport["restarts"][number];
+export type ImageChange = DiffReport["images"][number];
+export type ObjectChange = DiffReport["objects"][number];
+export type NewFinding = DiffReport["findings"][number];
+export type ChangeRehearsal = Infer<typeof rehearsal>;
+export type RehearsalStage = Infer<typeof stage>;
+export type RehearsalNote = Infer<typeof note>;

@@ -6,7 +6,7 @@ import { isCrd } from "../../manifests/read/schema/definitions.ts";
 import { formatObject, indexObjects } from "./owner.ts";
 import type { RenderedCluster, RenderedOwner } from "./render/rendered.ts";
 import { ASSUMED_ROOT } from "./render/tasks.ts";
-import type { DiffReport, ObjectChange, Problem } from "./report.ts";
+import type { DiffReport, ObjectChange, Problem } from "./documents.ts";
 
 /** What the doctor finds only in the new tree. A finding that stops Flux or Argo CD from applying is a problem. */
 export function findNewFindings(

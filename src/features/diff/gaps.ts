@@ -11,8 +11,8 @@ import {
   type RenderedOwner,
   SECRETS_ONLY,
 } from "./render/rendered.ts";
-import type { Unrendered } from "./report.ts";
 import { findHiddenChanges } from "./variables.ts";
+import type { Unrendered } from "./documents.ts";
 
 /** Finds the unrendered parts that may hide a change. Their objects are kept, so that they are not reported as deleted. */
 export function settleGaps(

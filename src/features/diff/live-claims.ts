@@ -2,13 +2,13 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { mayBeUnread } from "../../cluster/backup/files/newest-backups.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import type { DataChange, DiffReport } from "./report.ts";
 import type { Trees } from "./trees.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { matchesPattern } from "../../support/pattern.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
 import type { AccessFiles, LiveCluster } from "./live-cluster.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
+import type { DataChange, DiffReport } from "./documents.ts";
 
 export interface ClusterAccess extends AccessFiles {
   readonly offline: boolean;

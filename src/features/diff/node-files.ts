@@ -1,7 +1,7 @@
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { relative, resolve, sep } from "node:path";
-import type { DiffReport } from "./report.ts";
 import { decodeText } from "../../support/decode-text.ts";
+import type { DiffReport } from "./documents.ts";
 
 export type NodeReport = Pick<DiffReport, "restarts" | "data" | "problems" | "unrendered">;
 

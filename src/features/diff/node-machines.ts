@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import type { DataChange, Problem } from "./report.ts";
 import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { CPU_TYPE, LIVE_OPTIONS } from "../../spec/proxmox-options.ts";
+import type { DataChange, Problem } from "./documents.ts";
 
 export interface SpecNode {
   readonly castle: Castle;

@@ -4,11 +4,11 @@ import { join, relative } from "node:path";
 import { isFile, parseTree, type TreeEntry, SUBMODULE } from "../../clients/git/tree-entry.ts";
 import { formatBytes } from "../../support/format.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
-import type { Unrendered } from "./report.ts";
 import { type Base, findBase } from "./trees-base.ts";
 import { exportTrees, MAX_FILE_BYTES, type Tree } from "./trees-export.ts";
 import { type Checkout, openCheckout, readGit, runGit } from "./trees-git.ts";
 import { readWorkingTree } from "./trees-working.ts";
+import type { Unrendered } from "./documents.ts";
 
 /** Private copies of the merge base and the working tree. They share files, so do not write to them. */
 export interface Trees {

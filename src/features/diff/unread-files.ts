@@ -4,7 +4,7 @@ import { APPS } from "../../manifests/platform/app-names.ts";
 import { formatObject } from "./owner.ts";
 import { createsOwners } from "./render/builder.ts";
 import type { RenderedCluster, RenderedOwner } from "./render/rendered.ts";
-import type { Unrendered } from "./report.ts";
+import type { Unrendered } from "./documents.ts";
 
 /** Changed manifests that no owner reads. They are affected if an owner that castle cannot follow may read them. */
 export function findUnreadFiles(

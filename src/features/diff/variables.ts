@@ -6,7 +6,7 @@ import {
 } from "../../manifests/read/repository/substitute.ts";
 import { formatObject, identify, indexObjects } from "./owner.ts";
 import { indexOwners, type RenderedCluster, type RenderedOwner } from "./render/rendered.ts";
-import type { Problem } from "./report.ts";
+import type { Problem } from "./documents.ts";
 
 /** Fields that decide which object or which data is meant. */
 const DECISIVE_FIELD =

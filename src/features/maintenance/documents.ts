@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { quorumStatus } from "../../cluster/infrastructure/documents.ts";
 import { hostsInMaintenance } from "../status/documents.ts";
-import { warnings } from "../../support/documents.ts";
+import { type Infer, warnings } from "../../support/documents.ts";
 
 const done = z.boolean().describe("False with --dry-run, or if there was nothing to do");
 const nodes = z.array(z.string());
@@ -15,7 +15,12 @@ export const maintenanceDocuments = {
       nodes,
       quorum: quorumStatus.describe("etcd without these nodes"),
       outages: z
-        .array(z.object({ workload: z.string(), reason: z.string() }))
+        .array(
+          z.object({
+            workload: z.string().describe("For example StatefulSet db/postgres"),
+            reason: z.string(),
+          }),
+        )
         .describe("The workloads with pods that cannot run on another host"),
     })
     .describe("castle maintenance start"),
@@ -64,3 +69,6 @@ export const maintenanceDocuments = {
     .object({ castle: z.string(), done, nodes, maintenance: hostsInMaintenance, warnings })
     .describe("castle start"),
 };
+
+/** A workload with pods that cannot run while a host is in maintenance. */
+export type Outage = Infer<typeof maintenanceDocuments.MaintenanceStarted>["outages"][number];

@@ -44,6 +44,7 @@ import {
   type Placement,
   readPlacement,
 } from "../../cluster/node/drain/placement.ts";
+import type { Outage } from "./documents.ts";
 
 export interface HostPlan {
   readonly host: string;
@@ -249,13 +250,6 @@ export async function endMaintenance(
     if (baseline !== undefined) await waitForRecovery(run, api, baseline, "warning");
     await withApiRetry(run, () => forgetBaseline(api, nodes, run.signal));
   });
-}
-
-/** A workload with pods that cannot run while a host is in maintenance. */
-interface Outage {
-  /** For example StatefulSet db/postgres. */
-  readonly workload: string;
-  readonly reason: string;
 }
 
 async function findOutages(

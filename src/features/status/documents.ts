@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { platformStatus } from "../../cluster/platform/documents.ts";
-import { pool, role } from "../../support/documents.ts";
+import { type Infer, pool, role } from "../../support/documents.ts";
 
 export const hostsInMaintenance = z
   .array(z.object({ host: z.string(), nodes: z.array(z.string()) }))
@@ -18,7 +18,9 @@ const nodeStatus = z.object({
   role,
   pool,
   address: z.string(),
-  host: z.string(),
+  host: z
+    .string()
+    .describe("Where its machine is now; that of castle.yaml if the hypervisor does not report it"),
   machine: z.enum(["running", "stopped", "missing", "unknown"]),
   talos: z.string().describe("The Talos stage, or why it is unknown"),
   talosVersion: z.string().optional(),
@@ -43,7 +45,7 @@ export const statusDocuments = {
   CastleStatus: z
     .object({
       castle: z.string(),
-      healthy: z.boolean(),
+      healthy: z.boolean().describe("Everything is healthy and matches castle.yaml"),
       maintenance: hostsInMaintenance.optional(),
       nodes: z.array(nodeStatus),
       etcd: z.object({ voters: z.array(z.string()), leader: z.string().optional(), unknown }),
@@ -57,7 +59,7 @@ export const statusDocuments = {
       podNetwork: z
         .object({ ready: z.int(), wanted: z.int() })
         .optional()
-        .describe("The agents of a CNI other than flannel"),
+        .describe("The agents of a CNI other than flannel. Nodes stay Ready without them"),
       platform: platformStatus.optional().describe("With gitops, if the API responds"),
     })
     .describe("castle status"),
@@ -85,3 +87,9 @@ export const statusDocuments = {
     })
     .describe("castle certs; exit code 3 if one failed"),
 };
+
+export type CastleStatus = Infer<typeof statusDocuments.CastleStatus>;
+export type NodeStatus = Infer<typeof nodeStatus>;
+
+/** An event of a cluster, reported by a node or by a run of castle itself. */
+export type CastleEvent = Infer<typeof statusDocuments.CastleEvents>["events"][number];

@@ -5,16 +5,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { eventTime } from "../../clients/talos/event-time.ts";
 import { type EventSettings, type MachineEvent, watchEvents } from "../../clients/talos/events.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
-
-/** An event of a cluster, reported by a node or by a run of castle itself. */
-export interface CastleEvent {
-  /** ISO 8601, UTC; nodes report whole seconds. */
-  readonly at: string;
-  /** A node's name, or "castle" for the journal. */
-  readonly from: string;
-  readonly type: string;
-  readonly text: string;
-}
+import type { CastleEvent } from "./documents.ts";
 
 /** Milliseconds without an event after which a node has sent all past ones. */
 const IDLE_TIMEOUT_MS = 700;

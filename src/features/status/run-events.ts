@@ -4,8 +4,9 @@ import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { readJournal } from "../../support/journal/journal.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
-import { type CastleEvent, followNodeEvents, journalEvents, nodeEvents, sortEvents } from "./events.ts";
+import { followNodeEvents, journalEvents, nodeEvents, sortEvents } from "./events.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
+import type { CastleEvent } from "./documents.ts";
 
 /** The latest runs of castle whose journals are included. */
 const MAX_JOURNAL_RUNS = 5;

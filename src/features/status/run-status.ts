@@ -1,8 +1,9 @@
 import { openStatusSources } from "./examination.ts";
-import { type CastleStatus, readCastleStatus } from "./status.ts";
+import { readCastleStatus } from "./status.ts";
 import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
 import { warnOfUntested } from "../../cluster/context/untested-warning.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
+import type { CastleStatus } from "./documents.ts";
 
 /** `castle status`. */
 export async function runStatus(context: CastleContext): Promise<CastleStatus> {

@@ -6,8 +6,8 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { type KubernetesApi, withApi } from "../../clients/kubernetes/api.ts";
 import { type AgentCount, readNetworkAgents } from "../../clients/kubernetes/network-agents.ts";
 import { type ClusterNode, createClusterReader } from "../../clients/kubernetes/cluster.ts";
-import type { Castle, CastleNode, Role } from "../../spec/castle.ts";
-import { groupByHost, type HostInMaintenance, type Maintenance } from "../../spec/maintenance.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { groupByHost, type Maintenance } from "../../spec/maintenance.ts";
 import type { Secret } from "../../support/secret.ts";
 import { etcdMembers, etcdStatus } from "../../clients/talos/etcd.ts";
 import { getVersion } from "../../clients/talos/machine.ts";
@@ -17,56 +17,14 @@ import type { Infrastructure } from "../../cluster/infrastructure/infrastructure
 import { readMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
 import { locateNodes } from "../../cluster/infrastructure/zones.ts";
-import { type PlatformStatus, readPlatformStatus } from "../../cluster/platform/status.ts";
+import { readPlatformStatus } from "../../cluster/platform/status.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+import type { CastleStatus, NodeStatus } from "./documents.ts";
 
 /** Milliseconds for each node: a dead one must not delay the status for long. */
 const NODE_TIMEOUT_MS = 2_500;
-
-export interface NodeStatus {
-  readonly name: string;
-  readonly role: Role;
-  readonly pool: string;
-  readonly address: string;
-  /** Where its machine is now; that of castle.yaml if the hypervisor does not report it. */
-  readonly host: string;
-  readonly machine: "running" | "stopped" | "missing" | "unknown";
-  /** The Talos stage, or why it is unknown. */
-  readonly talos: string;
-  readonly talosVersion: string | undefined;
-  readonly etcd: "leader" | "voter" | "learner" | undefined;
-  readonly vip: boolean;
-  readonly kubernetes: "ready" | "not-ready" | "missing" | "unknown";
-  readonly kubeletVersion: string | undefined;
-}
-
-interface Uncertain {
-  /** The control planes that did not answer this question, and are not known to be off. Absent: there are none. */
-  readonly unknown?: readonly string[];
-}
-
-export interface CastleStatus {
-  readonly castle: string;
-  /** Everything is healthy and matches the spec. */
-  readonly healthy: boolean;
-  /** Absent: no host is in maintenance. */
-  readonly maintenance?: readonly HostInMaintenance[];
-  readonly nodes: readonly NodeStatus[];
-  readonly etcd: Uncertain & { readonly voters: readonly string[]; readonly leader: string | undefined };
-  readonly vip: Uncertain & {
-    readonly address: string;
-    readonly holder: string | undefined;
-    readonly off?: true;
-  };
-  /** Undefined: the API does not respond. */
-  readonly kubernetes: string | undefined;
-  /** The agents of a CNI other than flannel. Nodes stay Ready without them. */
-  readonly podNetwork?: AgentCount;
-  /** Only with gitops, and if the API responds. */
-  readonly platform?: PlatformStatus;
-}
 
 export interface StatusSources {
   readonly castle: Castle;
@@ -145,7 +103,7 @@ function listUnknown(
   nodes: readonly NodeStatus[],
   talos: readonly TalosState[],
   question: "etcd" | "vip",
-): Uncertain {
+): Pick<CastleStatus["etcd"], "unknown"> {
   const unknown = nodes
     .filter((_, index) => talos[index] === undefined || talos[index][question] === "unknown")
     .filter(({ role, machine }) => role === "controlplane" && machine !== "stopped" && machine !== "missing")

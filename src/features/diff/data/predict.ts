@@ -3,7 +3,6 @@ import { selectMap, selectString } from "../../../manifests/read/objects/fields.
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import { type ClusterChange, formatObject, identify, type Owner } from "../owner.ts";
-import type { DataChange, Unrendered } from "../report.ts";
 import { type Cause, Deletions } from "./deletions.ts";
 import { type Abandoned, findAbandoned, findReplacement } from "./left-behind.ts";
 import { CLAIM } from "./mounts.ts";
@@ -20,6 +19,7 @@ import {
   VOLUME,
 } from "./storage.ts";
 import type { Tree, Trees } from "./tree.ts";
+import type { DataChange, Unrendered } from "../documents.ts";
 
 type Outcome = Pick<DataChange, "fate" | "reason" | "steps">;
 

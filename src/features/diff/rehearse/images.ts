@@ -2,7 +2,7 @@ import type { ClusterChange } from "../owner.ts";
 import { listImageChanges } from "../rules/restarts.ts";
 import type { Finding } from "../../../manifests/read/finding.ts";
 import type { Check } from "./checks.ts";
-import type { RehearsalNote } from "./result.ts";
+import type { RehearsalNote } from "../documents.ts";
 
 /** The kubelet repeats a failed pull after 10 s, and then after 20 s. */
 const RETRY_MS = 60_000;

@@ -14,13 +14,13 @@ import { blockUnversionedCharts, type ChartPackager, packTree, type ServedTree }
 import { detachPods, holdTwin, shrinkToOneNode } from "./hold-twin.ts";
 import { TwinImages } from "./images.ts";
 import { isFluxObject } from "./owners.ts";
-import type { ChangeRehearsal } from "./result.ts";
 import { type AffectedCluster, planScope, type Scope, selectCluster } from "./scope.ts";
 import { withTwinServers } from "./servers.ts";
 import { TwinSources } from "./sources.ts";
 import { Stage, type StageOptions } from "./stage.ts";
 import { readStoredCluster, type StoredCluster } from "./stored-cluster.ts";
 import { judgeRehearsal } from "./verdict.ts";
+import type { ChangeRehearsal } from "../documents.ts";
 
 interface ChangeOptions {
   /** The roots of both trees. */

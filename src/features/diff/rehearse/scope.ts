@@ -6,8 +6,8 @@ import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { getList } from "../../../spec/config-tree.ts";
 import { listMovedImages } from "./images.ts";
 import { findSource, isFluxObject, OwnerGraph, readText } from "./owners.ts";
-import type { RehearsalNote } from "./result.ts";
 import { isCustomGroup, parseGroup, type StoredCluster } from "./stored-cluster.ts";
+import type { RehearsalNote } from "../documents.ts";
 
 export interface AffectedCluster extends ClusterChange {
   readonly name: string;

@@ -1,6 +1,6 @@
 import type { Check, Checks } from "./checks.ts";
-import type { ChangeRehearsal, RehearsalNote, RehearsalStage } from "./result.ts";
 import type { Scope } from "./scope.ts";
+import type { ChangeRehearsal, RehearsalNote, RehearsalStage } from "../documents.ts";
 
 interface ClaimState {
   readonly uid: string;

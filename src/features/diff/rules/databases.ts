@@ -8,7 +8,6 @@ import {
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import type { Fields } from "../../../manifests/read/repository/objects.ts";
 import { type ClusterChange, formatObject, identify, type Owner, pairObjects } from "../owner.ts";
-import type { Problem } from "../report.ts";
 import {
   classifyStep,
   type EngineVersion,
@@ -20,6 +19,7 @@ import { type ImageUse, listInlineImages, pairUnrendered, readPodSpec } from "./
 import { isSkipped } from "../data/policies.ts";
 import { asText } from "../../../spec/config-tree.ts";
 import { splitReference } from "../../../clients/registry/image-name.ts";
+import type { Problem } from "../documents.ts";
 
 interface Database extends EngineVersion {
   readonly object: Manifest;

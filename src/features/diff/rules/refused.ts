@@ -10,11 +10,11 @@ import {
   type Owner,
   pairObjects,
 } from "../owner.ts";
-import type { Problem } from "../report.ts";
 import { findFrozenFields } from "./definitions.ts";
 import { compareField, isUnknown, qualifyKind, readAnnotation, readPath } from "./fields.ts";
 import { findImmutableChanges, isForced, measureGrowth, SIZE } from "./immutable.ts";
 import { explainProtection, explainReinstall, isSkipped, readSyncOption } from "../data/policies.ts";
+import type { Problem } from "../documents.ts";
 
 const CLASS = "spec.storageClassName";
 /** Flux and Argo CD create an expired Job again, so one with a longer lifetime nearly always exists. */

@@ -3,7 +3,6 @@ import { isTrue, selectMap, selectString } from "../../../manifests/read/objects
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { listReferences, type Reference } from "../../../manifests/read/objects/pod-references.ts";
 import { type ClusterChange, formatObject, type ObjectPair, pairObjects } from "../owner.ts";
-import type { ImageChange, Restart } from "../report.ts";
 import { readOperatorVersion } from "./databases.ts";
 import {
   compareField,
@@ -17,6 +16,7 @@ import { listImages, listInlineImages, pairUnrendered, readPodSpec } from "./ima
 import { findImmutableChanges, isForced } from "./immutable.ts";
 import { isSkipped } from "../data/policies.ts";
 import { asText } from "../../../spec/config-tree.ts";
+import type { ImageChange, Restart } from "../documents.ts";
 
 const MAX_REASONS = 5;
 
