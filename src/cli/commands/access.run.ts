@@ -3,6 +3,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { AccessRequest } from "../../features/access/issue-access.ts";
 import type { Context } from "../context.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { runAccess } from "../../features/access/run-access.ts";
@@ -61,7 +62,7 @@ async function printIssued(context: Context, { file, dryRun }: AccessFlags<strin
   const { file: credential, role, user, lan } = request;
   const { issued, expires, warnings } = await runAccess(castleContext, request, dryRun);
   const castle = castleContext.castle.name;
-  return {
+  return createResult({
     kind: "CredentialIssued" as const,
     data: {
       castle,
@@ -77,5 +78,5 @@ async function printIssued(context: Context, { file, dryRun }: AccessFlags<strin
     text:
       issued?.content.reveal() ??
       `This would issue a ${credential} of cluster ${castle} for ${user}, with the role ${role}, until ${expires}`,
-  };
+  });
 }

@@ -1,6 +1,7 @@
 import { dirname, join } from "node:path";
 import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { listAdopted } from "../../spec/adoption.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { type InitFlags, parseEndpoint, readTrust } from "./init-flags.ts";
 import { type AdoptOutcome, runAdopt } from "../../features/adopt/run-adopt.ts";
@@ -52,7 +53,7 @@ function formatAdoption(
     obstacles.length > 0
       ? "Nothing was changed."
       : "Nothing was changed. Next: the same command without --dry-run";
-  return {
+  return createResult({
     kind: "CastleAdopted",
     data: {
       castle: castle.name,
@@ -80,7 +81,7 @@ function formatAdoption(
     ].join("\n"),
     omitsPlan: plan !== undefined,
     exit: obstacles.length > 0 ? 3 : 0,
-  };
+  });
 }
 
 export function formatClaims(claims: readonly ClaimState[] = []): readonly string[] {

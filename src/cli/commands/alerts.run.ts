@@ -3,6 +3,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { hasPassed, planTests, testAlerts } from "../../features/alerts/test-alerts.ts";
 import { buildBackupRules } from "../../manifests/platform/monitoring/rules.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -21,12 +22,12 @@ export const runTests = createCommand(async (context, { file, dryRun, timeout }:
   const passed = results.every(hasPassed);
   const rows = results.map(({ name, state, message }) => [name, state, message]);
   const hints = results.flatMap(({ name, hint }) => (hint === undefined ? [] : `${name}: ${hint}`));
-  return {
+  return createResult({
     kind: "AlertTest",
     data: { castle: castle.name, dryRun, passed, results: [...results] },
     text: [formatTable([["TEST", "RESULT", ""], ...rows]), ...(passed ? [] : [""]), ...hints].join("\n"),
     exit: passed ? 0 : 3,
-  };
+  });
 });
 
 export const printRules = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
@@ -38,9 +39,9 @@ export const printRules = createCommand(async (context, { file }: FileFlags & Ou
     });
   }
   const rules = buildBackupRules(castle);
-  return {
+  return createResult({
     kind: "AlertRules",
     data: { castle: castle.name, ...rules },
     text: stringify(rules, { aliasDuplicateObjects: false, lineWidth: 0 }).trimEnd(),
-  };
+  });
 });

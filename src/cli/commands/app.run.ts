@@ -11,6 +11,7 @@ import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { formatElapsed } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import type { OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -20,14 +21,14 @@ export const add = createCommand(
     const { dryRun } = flags;
     const { castle, folder, added } = await addApplication(context, name, flags);
     const milliseconds = Math.round(performance.now() - start);
-    return {
+    return createResult({
       kind: "AppAdded",
       data: { castle: castle.name, name, folder, dryRun, ...added, milliseconds },
       text: dryRun
         ? formatFiles(folder, added.files)
         : formatAdded({ castle, name, folder }, added, formatElapsed(milliseconds)),
       omitsPlan: true,
-    };
+    });
   },
 );
 
@@ -73,11 +74,11 @@ export const remove = createCommand(async (context, flags: AppOptions & OutputFl
     volumes.push(
       "\n  Data on the data disks is reused if you add the application again. To delete it: castle volumes delete NAME",
     );
-  return {
+  return createResult({
     kind: "AppRemoved",
     data: { castle: castle.name, name, folder, dryRun, ...removed, milliseconds },
     text: dryRun
       ? `This would ${describeRemoval(folder, removed)}`
       : `${name} was removed in ${formatElapsed(milliseconds)}${volumes.join("")}`,
-  };
+  });
 });

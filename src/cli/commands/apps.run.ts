@@ -1,6 +1,7 @@
 import type { App } from "../../cluster/platform/apps/app.ts";
 import { readApps } from "../../features/apps/apps.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -9,7 +10,7 @@ export const showApps = createCommand(async (context, { file }: FileFlags & Outp
   const castleContext = await loadCastle(context, file);
   const { name } = castleContext.castle;
   const apps = await readApps(castleContext);
-  return {
+  return createResult({
     kind: "CastleApps",
     data: { castle: name, apps },
     text:
@@ -17,7 +18,7 @@ export const showApps = createCommand(async (context, { file }: FileFlags & Outp
         ? `Flux is not running anything in ${name}. Add gitops to castle.yaml, then run castle up`
         : formatApps(apps),
     exit: apps.some(isBroken) ? 3 : 0,
-  };
+  });
 });
 
 function isBroken({ state }: App): boolean {

@@ -3,6 +3,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { setPinned } from "../../features/backup/pin-backup.ts";
 import { pruneBackups, type PruneOptions } from "../../features/backup/prune-backups.ts";
 import { confirm } from "../confirm.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatKept, toKeptData } from "./backup-output.ts";
@@ -40,7 +41,7 @@ export const runPrune = createCommand(async (context, flags: PruneOptions & File
     kept: plan.kept.map(toKeptData),
     snapshots,
   };
-  return { kind: "BackupsPruned", data, text: text.join("\n") };
+  return createResult({ kind: "BackupsPruned", data, text: text.join("\n") });
 });
 
 function createPinCommand(isPinned: boolean) {
@@ -49,13 +50,13 @@ function createPinCommand(isPinned: boolean) {
       const loaded = await loadCastle(context, file);
       const castle = loaded.castle.name;
       const { storage, name } = await setPinned(loaded, wanted, { from, isPinned });
-      return {
+      return createResult({
         kind: "BackupPinned",
         data: { castle, place: storage.description, name, pinned: isPinned },
         text: isPinned
           ? `${name} and its volumes are kept until you run: castle backup unpin ${name}`
           : `${name} expires like any other backup`,
-      };
+      });
     },
   );
 }

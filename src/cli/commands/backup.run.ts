@@ -14,6 +14,7 @@ import { isVerified, type Verification } from "../../features/backup/verify/veri
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -97,7 +98,7 @@ async function createBackup(
   const next = isComplete
     ? `Next: castle backup verify${flags.to === undefined ? "" : ` ${storage.description}/${name}`}`
     : `The backup is incomplete${verifies ? " and was not verified" : ""}. Fix the cause, then run the command again`;
-  return { kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: isComplete ? 0 : 3 };
+  return createResult({ kind: "CastleBackup", data, text: `${summary}\n${next}`, exit: isComplete ? 0 : 3 });
 }
 
 async function verifyExisting(
@@ -110,25 +111,25 @@ async function verifyExisting(
   const [name, place] = [location.name, location.storage.description];
   const data = { castle: context.castle.name, place, name, dryRun: flags.dryRun, removed: [] };
   return verification === undefined
-    ? { kind: "CastleBackup", data, text: `This would verify ${name} in ${place}` }
+    ? createResult({ kind: "CastleBackup", data, text: `This would verify ${name} in ${place}` })
     : addVerification({ data, text: `Backup ${name} in ${place}` }, verification);
 }
 
 function addVerification({ data, text }: Pick<Result, "data" | "text">, verification: Verification): Result {
   const { claims, objects } = verification;
-  return {
+  return createResult({
     kind: "CastleBackup",
     data: { ...data, objects, claims, proof: toVerificationData(verification) },
     text: [text, ...formatClaims(claims), ...formatVerification(verification)].join("\n"),
     exit: isVerified(verification) ? 0 : 3,
-  };
+  });
 }
 
 function formatPreview(
   { castle }: CastleContext,
   { storage, name, removed, claims }: Awaited<ReturnType<typeof previewBackup>>,
 ): Result {
-  return {
+  return createResult({
     kind: "CastleBackup",
     data: { castle: castle.name, place: storage.description, name, dryRun: true, removed, claims },
     text: [
@@ -139,7 +140,7 @@ function formatPreview(
       ...formatClaims(claims ?? [], { dryRun: true }),
       ...removed.map((old) => `  - ${old} would be deleted`),
     ].join("\n"),
-  };
+  });
 }
 
 interface BackupsFlags extends FileFlags, OutputFlags {
@@ -174,7 +175,7 @@ export const showBackups = createCommand(async (context, { file, from }: Backups
     ...(hasPins ? [backup.origin?.isPinned ? "yes" : "no"] : []),
   ]);
   const claims = formatClaims(newest.claims, newest);
-  return {
+  return createResult({
     kind: "CastleBackups",
     data: {
       castle,
@@ -202,5 +203,5 @@ export const showBackups = createCommand(async (context, { file, from }: Backups
             ...formatKept(kept),
             ...formatWarnings(losses),
           ].join("\n"),
-  };
+  });
 });

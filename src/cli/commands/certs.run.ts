@@ -1,6 +1,7 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { CertificateState } from "../../cluster/platform/certificates/certificate-state.ts";
 import { listCertificates } from "../../features/status/certificates.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -9,7 +10,7 @@ export const showCertificates = createCommand(async (context, { file }: FileFlag
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
   const { sites: certificates, own } = await listCertificates(castleContext);
-  return {
+  return createResult({
     kind: "CastleCertificates",
     data: { castle: castle.name, certificates, own },
     text:
@@ -21,7 +22,7 @@ export const showCertificates = createCommand(async (context, { file }: FileFlag
             ...own.map((one) => toRow(one.hosts.join(", ") || one.secret, one)),
           ]),
     exit: [...certificates, ...own].some(({ state }) => state === "failed") ? 3 : 0,
-  };
+  });
 });
 
 function toRow(

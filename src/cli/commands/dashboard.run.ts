@@ -3,6 +3,7 @@ import { openWatchers, startDashboard } from "../../features/dashboard/dashboard
 import { DashboardWatcher } from "../../features/dashboard/watcher.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { Context } from "../context.ts";
+import { createResult } from "../create-result.ts";
 import { fileFlag, type FileFlags, type OutputFlags } from "../flags.ts";
 import { openBrowser } from "../open-browser.ts";
 import { createCommand } from "../output.ts";
@@ -18,7 +19,7 @@ export const showDashboard = createCommand(
     const watchers = await openWatchers(context, specs.length === 0 ? [file] : specs, fileFlag.file.default);
     if (output === "json") {
       const documents = await Promise.all(watchers.map((watcher) => watcher.look(signal)));
-      return { kind: "Dashboard", data: { castles: documents }, text: "" };
+      return createResult({ kind: "Dashboard", data: { castles: documents }, text: "" });
     }
     await serveUntilInterrupted(context, { watchers, port, open });
     return { kind: "Passed" };

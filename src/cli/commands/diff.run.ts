@@ -1,6 +1,7 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
 import { type DiffOptions, diffRepository } from "../../features/diff/diff.ts";
+import { createResult } from "../create-result.ts";
 import type { OutputFormat } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatMarkdown } from "./diff-markdown.ts";
@@ -25,5 +26,5 @@ export const runDiff = createCommand(async (context, flags: DiffFlags, base?: st
     flags.output === "markdown"
       ? formatMarkdown(outline)
       : formatText(outline, context.process.stdout.columns);
-  return { kind: "RepositoryDiff", data, text, exit: outline.fails ? 3 : 0 };
+  return createResult({ kind: "RepositoryDiff", data, text, exit: outline.fails ? 3 : 0 });
 });

@@ -2,6 +2,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { describeDisks, type DownOutcome, runDown } from "../../features/reset/run-down.ts";
@@ -18,7 +19,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   const outcome = await runDown(castleContext, flags);
   const { state, machines, extraDisks, keptDisks, deletedDisks } = outcome;
   const keptMachines = listPhysical(castle).map(({ name }) => name);
-  return {
+  return createResult({
     kind: "CastleGone",
     data: {
       castle: castle.name,
@@ -30,7 +31,7 @@ export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
       ...(flags.dryRun && state !== "already-down" && { dryRun: true }),
     },
     text: formatOutcome(castle, outcome, keptMachines),
-  };
+  });
 });
 
 function formatOutcome(castle: Castle, outcome: DownOutcome, keptMachines: readonly string[]): string {

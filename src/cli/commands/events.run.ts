@@ -1,4 +1,5 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../output.ts";
 import { type PastEvents, runEvents } from "../../features/status/run-events.ts";
@@ -20,11 +21,11 @@ export const listEvents = createCommand(async (context, { file, output, follow, 
   };
   const past = await runEvents(castleContext, { tail, ...(follow && { follower }) });
   if (past === undefined) return { kind: "Passed" };
-  return {
+  return createResult({
     kind: "CastleEvents",
     data: { castle: castleContext.castle.name, silent: past.unreachable, events: past.events },
     text: formatPast(past),
-  };
+  });
 });
 
 function formatEvent({ at, from, text }: CastleEvent): string {

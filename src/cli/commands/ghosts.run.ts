@@ -10,6 +10,7 @@ import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.
 import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { type GhostsOutcome, runGhosts } from "../../features/ghosts/run-ghosts.ts";
@@ -34,7 +35,7 @@ export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {
 function toGhostsResult(castle: Castle, scan: GhostScan): ResultOf<"Ghosts"> {
   const { report, ghosts, quorum, waysOut, milliseconds } = scan;
   const { state, status } = quorum;
-  return {
+  return createResult({
     kind: "Ghosts",
     data: {
       castle: castle.name,
@@ -50,7 +51,7 @@ function toGhostsResult(castle: Castle, scan: GhostScan): ResultOf<"Ghosts"> {
     },
     text: formatGhosts(scan),
     exit: exitCodeFor(scan),
-  };
+  });
 }
 
 /** Exit code 4 if etcd did not respond, because finding no ghosts is then inconclusive. */
@@ -66,7 +67,7 @@ function toCureResult(
 ): ResultOf<"GhostsCured"> {
   const { cured, left, waiting } = cure;
   const milliseconds = { verdict: scan.milliseconds, cure: cure.milliseconds };
-  return {
+  return createResult({
     kind: "GhostsCured",
     data: {
       castle: castle.name,
@@ -81,7 +82,7 @@ function toCureResult(
     },
     text: formatCureSummary(castle.name, { cured, left, waiting }, milliseconds.cure),
     exit: left.length + waiting.length === 0 ? 0 : 3,
-  };
+  });
 }
 
 type GhostData = ResultOf<"Ghosts">["data"]["ghosts"][number];

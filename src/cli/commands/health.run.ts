@@ -4,6 +4,7 @@ import { type CheckResult, type Health, MAINTENANCE_CHECK } from "../../features
 import { checkHealth, runChecks } from "../../features/health/check-health.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import type { Context } from "../context.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
 
@@ -22,7 +23,7 @@ export const showHealth = createCommand(async (context, { file, output, watch }:
   const start = performance.now();
   const { castle, health, claims, warnings } = await checkHealth(await loadCastle(context, file));
   const milliseconds = Math.round(performance.now() - start);
-  return {
+  return createResult({
     kind: "CastleHealth",
     data: { castle, milliseconds, ...health, claims, warnings },
     text: [
@@ -31,7 +32,7 @@ export const showHealth = createCommand(async (context, { file, output, watch }:
       ...formatWarnings(warnings),
     ].join("\n"),
     exit: health.healthy ? 0 : 3,
-  };
+  });
 });
 
 /** Prints all checks once, then each check again when its text changes. */

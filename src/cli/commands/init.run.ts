@@ -1,5 +1,6 @@
 import { init, type ProxmoxOptions } from "../../features/init/init.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand } from "../output.ts";
 import { type InitFlags, parseEndpoint, parseGateway, readTrust } from "./init-flags.ts";
 
@@ -8,14 +9,14 @@ export const writeSpec = createCommand(async (context, flags: InitFlags) => {
   const { file, endpoint } = flags;
   const readProxmox = () => readProxmoxOptions(context.cwd, flags);
   const { path, summary } = await init(context, { ...flags, readProxmox });
-  return {
+  return createResult({
     kind: "SpecWritten",
     data: { file: path },
     text: [
       ...summary,
       `Wrote ${file}. Next: castle ${endpoint === undefined ? "validate" : "plan"}, castle up`,
     ].join("\n"),
-  };
+  });
 });
 
 async function readProxmoxOptions(cwd: string, flags: InitFlags): Promise<ProxmoxOptions | undefined> {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { canAsk } from "../confirm.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { runLeave } from "../../features/adopt/run-leave.ts";
@@ -18,7 +19,7 @@ export const leaveCluster = createCommand(async (context, { file, to, dryRun, ye
   const request = { to, dryRun, yes: yes || !canAsk(context) };
   const { folder, files, machines, notes } = await runLeave(castleContext, request);
   const tags = machines.length === 0 ? "" : ` castle's tags from ${machines.join(", ")}`;
-  return {
+  return createResult({
     kind: "CastleLeft",
     data: { castle: castle.name, done: !dryRun, folder, files, machines, notes },
     text: [
@@ -32,5 +33,5 @@ export const leaveCluster = createCommand(async (context, { file, to, dryRun, ye
             `Next: talosctl --talosconfig ${join(to, "talosconfig")} health. Keep ${castle.name}.secrets.age as long as you keep castle's backups.`,
           ]),
     ].join("\n"),
-  };
+  });
 });

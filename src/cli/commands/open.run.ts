@@ -1,5 +1,6 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { findUrl } from "../../features/apps/find-url.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { openBrowser } from "../open-browser.ts";
 import { createCommand } from "../output.ts";
@@ -11,5 +12,5 @@ interface OpenFlags extends FileFlags, OutputFlags {
 export const openSite = createCommand(async (context, { file, browser }: OpenFlags, name?: string) => {
   const data = await findUrl(await loadCastle(context, file), name);
   if (browser) await openBrowser(data.url, context.signal);
-  return { kind: "SiteOpened", data, text: data.url };
+  return createResult({ kind: "SiteOpened", data, text: data.url });
 });

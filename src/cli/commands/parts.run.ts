@@ -12,6 +12,7 @@ import {
 } from "../../features/parts/parts.ts";
 import { formatBytes } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
+import { createResult } from "../create-result.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -38,33 +39,37 @@ export const runPull = createCommand(async (context, flags: ListFlags) => {
     parts.length === 0
       ? "All downloadable parts are already present"
       : `Pulled ${parts.join(", ")}. Next: castle up`;
-  return { kind: "PartsPulled", data: { parts }, text };
+  return createResult({ kind: "PartsPulled", data: { parts }, text });
 });
 
 export const runExport = createCommand(async (context, flags: ListFlags, archive: string) => {
   const data = await exportArchive(context, flags, archive);
-  return {
+  return createResult({
     kind: "PartsExported",
     data,
     text: `Wrote ${archive}, ${formatBytes(data.bytes)}. On the other machine: castle parts import ${archive}`,
-  };
+  });
 });
 
 export const runImport = createCommand(async (context, _flags: OutputFlags, archive: string) => {
   const data = await importArchive(context, archive);
-  return { kind: "PartsImported", data, text: `${data.parts.length} parts are in the store` };
+  return createResult({ kind: "PartsImported", data, text: `${data.parts.length} parts are in the store` });
 });
 
 export const runPrune = createCommand(
   async (context, { yes, dryRun }: OutputFlags & YesFlags & { readonly dryRun: boolean }) => {
     const { what, ...data } = await pruneParts(context, dryRun, (change) => confirm(context, yes, change));
     if (what !== undefined)
-      return { kind: "PartsPruned", data: { ...data, dryRun: true }, text: `This would ${what}` };
+      return createResult({
+        kind: "PartsPruned",
+        data: { ...data, dryRun: true },
+        text: `This would ${what}`,
+      });
     const text =
       data.objects === 0
         ? `${data.store} has no parts from other versions`
         : `Removed ${data.objects} objects from ${data.store}, ${formatBytes(data.bytes)}`;
-    return { kind: "PartsPruned", data, text };
+    return createResult({ kind: "PartsPruned", data, text });
   },
 );
 
@@ -98,11 +103,11 @@ function formatParts({ store, sets, names, statuses }: PartsListing): ResultOf<"
     missing.length === 0
       ? `All parts for ${joinWords(sets)} are in ${store.objects.root}`
       : `${counted} missing or broken in ${store.objects.root}. Next: castle parts pull, or castle parts build`;
-  return {
+  return createResult({
     kind: "Parts",
     data: { store: store.objects.root, sets, parts },
     text: `${formatTable([["PART", "VERSION", "SET", "STATE", "ORIGIN", "PURPOSE"], ...rows])}\n\n${verdict}`,
-  };
+  });
 }
 
 function joinWords(words: readonly string[]): string {

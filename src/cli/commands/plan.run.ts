@@ -5,6 +5,7 @@ import { describeChange, type PlanSummary, type ResourceChange } from "../../cli
 import { getLab } from "../../spec/lab.ts";
 import type { SpecWarning } from "../../spec/warnings.ts";
 import type { Context } from "../context.ts";
+import { createResult } from "../create-result.ts";
 import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
@@ -33,7 +34,7 @@ export async function describePlan(
     flags.dryRun === true
       ? []
       : [...formatShownPlan({ effects: volumes, refusals: [], notes: [] }), ...formatShownPlan(values)];
-  return {
+  return createResult({
     kind: "CastlePlan",
     data: {
       castle: castle.name,
@@ -78,7 +79,7 @@ export async function describePlan(
       ...standIns.map((standIn) => `  · ${standIn}`),
     ].join("\n"),
     exit: differs ? 3 : 0,
-  };
+  });
 }
 
 function toResourceData({ address, title, attributes, values, restarts }: ResourceChange) {

@@ -10,6 +10,7 @@ import {
 } from "../../features/publish/site-commands.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes, formatElapsed } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -62,7 +63,7 @@ export const showReleases = createCommand(async (context, flags: TargetFlags, na
     at ?? "never committed",
     registry,
   ]);
-  return {
+  return createResult({
     kind: "SiteReleases",
     data: {
       site: site.name,
@@ -77,7 +78,7 @@ export const showReleases = createCommand(async (context, flags: TargetFlags, na
       rows.length === 0
         ? `${site.name} has no release yet`
         : formatTable([["", "TAG", "DIGEST", "WHEN", "REGISTRY"], ...rows]),
-  };
+  });
 });
 
 function formatLock({
@@ -86,29 +87,29 @@ function formatLock({
   lock,
   same,
 }: Awaited<ReturnType<typeof lockSite>>): ResultOf<"SiteLocked"> {
-  return {
+  return createResult({
     kind: "SiteLocked",
     data: { site: site.name, file: path, base: lock.base, changed: !same },
     text: same
       ? `${path} is up to date`
       : `Wrote ${path}\nNext: git add castle.lock && git commit -m "Pin base and Hugo" && git push`,
-  };
+  });
 }
 
 function formatDockerFiles({
   site,
   files,
 }: Awaited<ReturnType<typeof writeDockerFiles>>): ResultOf<"DockerfileWritten"> {
-  return {
+  return createResult({
     kind: "DockerfileWritten",
     data: { site: site.name, files },
     text: files.map(({ path, changed }) => `${changed ? "Wrote" : "Up to date:"} ${path}`).join("\n"),
-  };
+  });
 }
 
 function formatReceipt({ receipt, url }: Released, now: Date): ResultOf<"Released"> {
   const { manifests, registry, public: publicProof, ...rest } = receipt;
-  return {
+  return createResult({
     kind: "Released",
     data: {
       ...rest,
@@ -129,7 +130,7 @@ function formatReceipt({ receipt, url }: Released, now: Date): ResultOf<"Release
       })),
     },
     text: summarizeReceipt(receipt, url).join("\n"),
-  };
+  });
 }
 
 function summarizeReceipt(receipt: Receipt, url: string | undefined): readonly string[] {
@@ -153,7 +154,7 @@ const MAX_SHOWN_PATHS = 10;
 
 function formatPublishPlan(plan: PublishPlan): ResultOf<"PublishPlan"> {
   const { tag, live, added, changed, gone, push, same, pages, bytes, unlisted } = plan;
-  return {
+  return createResult({
     kind: "PublishPlan",
     data: { ...plan, ...(live === undefined ? {} : { live }) },
     text: [
@@ -165,7 +166,7 @@ function formatPublishPlan(plan: PublishPlan): ResultOf<"PublishPlan"> {
       ...formatPaths("-", gone),
     ].join("\n"),
     exit: same ? 0 : 3,
-  };
+  });
 }
 
 function formatPaths(mark: string, paths: readonly string[]): readonly string[] {

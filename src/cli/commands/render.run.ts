@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { render } from "../../features/up/render.ts";
 import { describeValues } from "../../spec/values.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -14,12 +15,12 @@ export const renderCastle = createCommand(async (context, { file, to }: RenderFl
   const { castle } = castleContext;
   const { folder, files } = await render(castleContext, to);
   const values = describeValues(castle);
-  return {
+  return createResult({
     kind: "Rendered",
     data: { castle: castle.name, folder, files, ...values },
     text: [
       `Wrote ${files.length} files to ${to}, readable only by you because they contain the cluster's secrets. ${join(to, "README.md")} explains how to use them`,
       ...values.notes.map((note) => `· ${note}`),
     ].join("\n"),
-  };
+  });
 });

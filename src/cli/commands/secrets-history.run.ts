@@ -9,6 +9,7 @@ import {
 } from "../../features/secrets/history.ts";
 import type { RecoverOptions } from "../../features/secrets/recover.ts";
 import { confirm } from "../confirm.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -24,7 +25,7 @@ export const showHistory = createCommand(async (host, { file, from }: HistoryFla
     state,
     changed.filter((name) => !name.startsWith("former-")).join(", "),
   ]);
-  return {
+  return createResult({
     kind: "SecretsHistory",
     data: { castle: context.castle.name, versions },
     text:
@@ -34,7 +35,7 @@ export const showHistory = createCommand(async (host, { file, from }: HistoryFla
             ...new Set(versions.flatMap(({ places }) => places)),
             formatTable([["VERSION", "STORED", "STATE", "CHANGED"], ...rows]),
           ].join("\n"),
-  };
+  });
 });
 
 export const runRecover = createCommand(
@@ -64,9 +65,9 @@ function formatUpdate({ castle }: CastleContext, result: StoreUpdate): ResultOf<
       ? []
       : [`Next: git add ${basename(store)}, and commit it`]),
   ];
-  return {
+  return createResult({
     kind: "SecretsUpdated",
     data: { castle: castle.name, ...result },
     text: result.changed ? lines.join("\n") : `${store} needs no change`,
-  };
+  });
 }

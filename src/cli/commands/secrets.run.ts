@@ -1,6 +1,7 @@
 import type { KeptSecret } from "../../clients/secrets/store.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { listSecrets, syncSecrets } from "../../features/secrets/secrets.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -8,7 +9,7 @@ import { formatTable } from "../table.ts";
 export const showSecrets = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
   const { store, secrets, recipient, own, inCluster, unreachable } = await listSecrets(castleContext);
-  return {
+  return createResult({
     kind: "CastleSecrets",
     data: {
       castle: castleContext.castle.name,
@@ -38,7 +39,7 @@ export const showSecrets = createCommand(async (context, { file }: FileFlags & O
           ]),
     ].join("\n"),
     exit: secrets.some(({ pending }) => pending) ? 3 : 0,
-  };
+  });
 });
 
 function toRow({ name, kept, pending }: KeptSecret): string[] {
@@ -48,9 +49,9 @@ function toRow({ name, kept, pending }: KeptSecret): string[] {
 export const runSync = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const castleContext = await loadCastle(context, file);
   const { store, written } = await syncSecrets(castleContext);
-  return {
+  return createResult({
     kind: "SecretsSynced",
     data: { castle: castleContext.castle.name, store, written },
     text: written.length === 0 ? `${store} is up to date` : `Written to ${store}: ${written.join(", ")}`,
-  };
+  });
 });

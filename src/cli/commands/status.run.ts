@@ -1,5 +1,6 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -9,12 +10,12 @@ import type { PlatformStatus } from "../../cluster/platform/documents.ts";
 
 export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
   const status = await runStatus(await loadCastle(context, file));
-  return {
+  return createResult({
     kind: "CastleStatus",
     data: { ...status },
     text: statusText(status),
     exit: status.healthy ? 0 : 3,
-  };
+  });
 });
 
 const HEADER = [

@@ -5,6 +5,7 @@ import { BUILT_IN_POOLS } from "../../spec/edit/pool-section.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { describeUntested, getVersions } from "../../spec/untested.ts";
 import { describeValues } from "../../spec/values.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -12,14 +13,14 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
   const publication = await readSiteFile(context, file);
   if (publication !== undefined) {
     const sites = publication.sites.map(({ name, host, image }) => ({ name, host, image }));
-    return {
+    return createResult({
       kind: "Validation",
       data: { nodes: [], sites, faults: [], warnings: [] },
       text: [
         `${file} is valid: sites to publish, without a cluster`,
         ...sites.map(({ name, host, image }) => `  ${name}  ${host}  ${image}`),
       ].join("\n"),
-    };
+    });
   }
   const castleContext = await loadCastle(context, file);
   const { castle } = castleContext;
@@ -39,7 +40,7 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
     untested === undefined ? specWarnings : [{ id: "untested-version", ...untested }, ...specWarnings];
   const values = describeValues(castle);
   const physical = new Set(listPhysical(castle).map(({ name }) => name));
-  return {
+  return createResult({
     kind: "Validation",
     data: { castle: castle.name, nodes, faults: [], warnings: all, ...values },
     text: [
@@ -51,5 +52,5 @@ export const validate = createCommand(async (context, { file }: FileFlags & Outp
       ...values.notes.map((note) => `· ${note}`),
       ...specWarnings.map(({ message, hint }) => `! ${message}${hint === undefined ? "" : `\n  ${hint}`}`),
     ].join("\n"),
-  };
+  });
 });

@@ -2,6 +2,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { describeProtection } from "../../cluster/volumes/claim-text.ts";
 import { reportVolumes } from "../../features/volumes/volume-report.ts";
 import { formatBytes } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import type { DocumentData } from "../documents.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, formatWarnings } from "../output.ts";
@@ -15,7 +16,7 @@ export const showVolumes = createCommand(async (context, { file }: FileFlags & O
   const { hasFindings, ...report } = await reportVolumes(castleContext);
   const data = { castle: castleContext.castle.name, ...report };
   const text = [formatListing(data, context.now()), ...formatWarnings(data.warnings)].join("\n");
-  return { kind: "CastleVolumes", data, text, exit: hasFindings ? 3 : 0 };
+  return createResult({ kind: "CastleVolumes", data, text, exit: hasFindings ? 3 : 0 });
 });
 
 function formatProtection({ protection, reason, ...row }: Row, now: Date): string {

@@ -2,6 +2,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { deleteVolume } from "../../features/volumes/delete-volume.ts";
 import { moveVolume } from "../../features/volumes/move-volume.ts";
 import { formatBytes } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -14,11 +15,11 @@ export const remove = createCommand(
     const { file, dryRun } = flags;
     const castleContext = await loadCastle(context, file);
     const { claim, bytes, nodes, what, keepsCopy } = await deleteVolume(castleContext, name, flags);
-    return {
+    return createResult({
       kind: "VolumeDeleted",
       data: { castle: castleContext.castle.name, claim, dryRun, bytes, nodes },
       text: dryRun ? `This would delete ${what}` : `Deleted ${what}${keepsCopy ? "\nNext: castle up" : ""}`,
-    };
+    });
   },
 );
 
@@ -27,10 +28,10 @@ export const move = createCommand(
     const { file, dryRun } = flags;
     const castleContext = await loadCastle(context, file);
     const { claim, bytes, from, to, pods, route, question } = await moveVolume(castleContext, name, flags);
-    return {
+    return createResult({
       kind: "VolumeMoved",
       data: { castle: castleContext.castle.name, claim, dryRun, bytes, from, to, pods },
       text: dryRun ? `This would ${question ?? route}` : `${claim} (${formatBytes(bytes)}) is on ${to}`,
-    };
+    });
   },
 );

@@ -1,6 +1,7 @@
 import { type LabDownOptions, takeLabDown } from "../../../features/lab/down.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { confirm } from "../../confirm.ts";
+import { createResult } from "../../create-result.ts";
 import type { OutputFlags, YesFlags } from "../../flags.ts";
 import { createCommand } from "../../output.ts";
 
@@ -18,9 +19,10 @@ export const removeLab = createCommand(async (context, flags: DownFlags, name?: 
     confirm(context, yes, change),
   );
   const { lab, keptVolumes } = data;
-  if (what === undefined) return { kind: "LabDown", data, text: `Lab ${lab} is already down` };
-  if (flags.dryRun) return { kind: "LabDown", data: { ...data, dryRun: true }, text: `This would ${what}` };
+  if (what === undefined) return createResult({ kind: "LabDown", data, text: `Lab ${lab} is already down` });
+  if (flags.dryRun)
+    return createResult({ kind: "LabDown", data: { ...data, dryRun: true }, text: `This would ${what}` });
   const volumes = keptVolumes ? `; castle lab down ${lab} --delete-volumes deletes its data disks` : "";
   const next = keepDisks ? `; castle lab up ${lab} starts the machines that were running` : volumes;
-  return { kind: "LabDown", data, text: `Lab ${lab} is down${next}` };
+  return createResult({ kind: "LabDown", data, text: `Lab ${lab} is down${next}` });
 });

@@ -1,6 +1,7 @@
 import { readLabStatus, type StoppedLab } from "../../../features/lab/status.ts";
 import { bringLabUp, type LabUpOptions } from "../../../features/lab/up.ts";
 import { formatBytes } from "../../../support/format.ts";
+import { createResult } from "../../create-result.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand, type ResultOf } from "../../output.ts";
 import { formatTable } from "../../table.ts";
@@ -9,7 +10,7 @@ export const startLabByName = createCommand(
   async (context, flags: LabUpOptions & OutputFlags, name?: string) => {
     const data = await bringLabUp(context, name, flags);
     const { lab, endpoint, environment, machines } = data;
-    return {
+    return createResult({
       kind: "LabUp",
       data,
       text: [
@@ -18,7 +19,7 @@ export const startLabByName = createCommand(
         "It sets PROXMOX_VE_ENDPOINT, PROXMOX_VE_API_TOKEN and SSL_CERT_FILE; only root can read it.",
         "Next: castle up, castle lab status",
       ].join("\n"),
-    };
+    });
   },
 );
 
@@ -36,7 +37,7 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
     machine.addresses.join(", "),
     { none: "container", kvm: "qemu (KVM)", tcg: "qemu (emulated)" }[machine.accelerator ?? "none"],
   ]);
-  return {
+  return createResult({
     kind: "LabStatus",
     data: {
       ...data,
@@ -57,7 +58,7 @@ export const showLab = createCommand(async (context, { file }: FileFlags & Outpu
       "",
       formatTable([["MACHINE", "VMID", "HOST", "STATE", "ADDRESS", "DRIVER"], ...rows]),
     ].join("\n"),
-  };
+  });
 });
 
 function formatStoppedLab({ lab, folder, keptMachines, remains }: StoppedLab): ResultOf<"LabStatus"> {
@@ -70,10 +71,10 @@ function formatStoppedLab({ lab, folder, keptMachines, remains }: StoppedLab): R
     keptMachines > 0
       ? `; the disks of ${keptMachines} machines are kept. Next: castle lab up ${lab}`
       : left[remains];
-  return {
+  return createResult({
     kind: "LabStatus",
     data: { lab, up: false, hosts: [], machines: [], memory: 0, forwards: [] },
     text: `Lab ${lab} is not up${state}`,
     exit: 3,
-  };
+  });
 }

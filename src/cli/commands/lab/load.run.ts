@@ -1,4 +1,5 @@
 import { loadArchive, type LoadOptions } from "../../../features/lab/load.ts";
+import { createResult } from "../../create-result.ts";
 import type { OutputFlags } from "../../flags.ts";
 import { createCommand } from "../../output.ts";
 import { formatTable } from "../../table.ts";
@@ -6,7 +7,7 @@ import type { LoadedImage } from "../../../lab/documents.ts";
 
 export const runLoad = createCommand(async (context, flags: LoadOptions & OutputFlags, archive: string) => {
   const data = await loadArchive(context, archive, flags, context.process.stdin);
-  return { kind: "LabLoad", data, text: formatImages(data.images, flags.dryRun) };
+  return createResult({ kind: "LabLoad", data, text: formatImages(data.images, flags.dryRun) });
 });
 
 function formatImages(images: readonly LoadedImage[], dryRun: boolean): string {

@@ -6,6 +6,7 @@ import { type PowerAction, prepareExec, readConsole, setPower } from "../../../f
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { poll } from "../../../support/poll.ts";
 import type { Context } from "../../context.ts";
+import { createResult } from "../../create-result.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../../output.ts";
 
@@ -21,7 +22,7 @@ export const printConsole = createCommand(
   async (context, { file, output, follow }: LogFlags, node: string) => {
     if (follow) assertNoJsonWithFollow(output);
     const { lab, path, text } = await readConsole(context, file, node);
-    if (!follow) return { kind: "LabLog", data: { lab, machine: node, text }, text };
+    if (!follow) return createResult({ kind: "LabLog", data: { lab, machine: node, text }, text });
     context.process.stdout.write(text);
     await followFile(context, path);
     return { kind: "Passed" };
@@ -79,6 +80,6 @@ export const cutPower = switchPower("cut");
 function switchPower(action: PowerAction) {
   return createCommand(async (context, { file }: FileFlags & OutputFlags, node: string) => {
     const data = await setPower(context, file, node, action);
-    return { kind: "LabPower", data, text: `${data.machine} ${POWER_RESULTS[action]}` };
+    return createResult({ kind: "LabPower", data, text: `${data.machine} ${POWER_RESULTS[action]}` });
   });
 }
