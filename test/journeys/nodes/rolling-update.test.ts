@@ -15,6 +15,9 @@ describe.skipIf(!canRunLab)("a change that restarts the nodes", () => {
   const castle = useCluster(bare);
   let nodes: readonly Node[];
   let proxmox: ProxmoxClient;
+  /** Without the VM that owns the data disks, which never runs. */
+  const listMachines = async () =>
+    (await proxmox.machines()).filter(({ vmid }) => nodes.some((node) => node.vmid === vmid));
 
   beforeAll(async () => {
     nodes = await nodesOf(castle);
@@ -26,7 +29,7 @@ describe.skipIf(!canRunLab)("a change that restarts the nodes", () => {
 
   it("leaves serial ports that were added by hand, and restarts nothing for them", async () => {
     const boots = await bootsOf(castle, nodes);
-    for (const machine of await proxmox.machines())
+    for (const machine of await listMachines())
       await proxmox.changeMachine(machine, { action: "config", form: { serial0: "socket" } });
     expect(await castle.run("plan")).toContain("serial0");
     await castle.run("up");
@@ -40,7 +43,7 @@ describe.skipIf(!canRunLab)("a change that restarts the nodes", () => {
     await castle.editSpec(["talos", "patches"], [file]);
     await castle.editSpec(["nodes", "workers", "disk"], "12GiB");
     expect((await castle.try("plan")).stdout).toMatch(/→ 12G/);
-    const machines = await proxmox.machines();
+    const machines = await listMachines();
     const stops: string[] = [];
     let [last, isDone] = ["", false];
     const record = async () => {
