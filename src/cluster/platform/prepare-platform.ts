@@ -84,8 +84,8 @@ export async function preparePlatform(run: PlatformRun, inputs: PlatformInputs):
 }
 
 /**
- * Asks the questions of `preparePlatform` before an outdated checkout restarts nodes. Its other failures are left to it,
- * because the change of the nodes may be their fix.
+ * Asks the questions of `preparePlatform` before an outdated checkout restarts nodes. Other errors are ignored here,
+ * because the change to the nodes may fix them.
  * @throws CastleError lifecycle/needs-yes
  */
 export async function confirmLossesEarly(run: PlatformRun): Promise<void> {

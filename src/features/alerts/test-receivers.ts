@@ -117,7 +117,7 @@ async function watchManaged({ castle }: TestRun, watch: Baseline, alertname: str
   return Promise.all(listReceiverNames(castle).map(test));
 }
 
-/** Either side may be the newer one. */
+/** The result if the cluster and this checkout have different settings. Either may be the outdated one. */
 export function describeMismatch(name: string): TestResult {
   return {
     name,

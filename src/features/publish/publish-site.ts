@@ -34,7 +34,7 @@ export interface PublishHost {
   readonly cache: string;
   /** Hosts of registries that use plain HTTP. */
   readonly insecure: readonly string[];
-  /** The nodes that run the site; undefined without a castle. */
+  /** The nodes that run the site; undefined if castle does not manage the cluster. */
   readonly nodes: { readonly architecture: Architecture; readonly isLab: boolean } | undefined;
   /** Path of castle's own Hugo, which is downloaded if it is missing. */
   readonly provideHugo: () => Promise<string>;

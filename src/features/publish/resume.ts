@@ -7,7 +7,7 @@ import { readReleaseHistory } from "./history.ts";
 import type { Receipt } from "./documents.ts";
 
 /**
- * Proves the release that the manifests name, and changes nothing.
+ * Verifies that the cluster serves the release that the manifests name. Changes nothing.
  * @throws CastleError as a publication does from its rollout on
  */
 export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> {

@@ -69,7 +69,7 @@ function judgeCopies(
   return { reason: "its newest snapshot is missing", finding: { message, hint } };
 }
 
-/** Unless castle has given the claim its data, its application may have started empty. */
+/** Assesses a claim that was created again since this copy. Unless castle has checked it, it may have started empty. */
 function judgeRecreated({ claim, request }: Subject, copy: StoredCopy) {
   const reason = "the backups have only an earlier claim of this name";
   if (copy.files === 0 || copy.decision === "released" || request === undefined || isChecked(request))

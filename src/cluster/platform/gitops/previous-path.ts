@@ -29,7 +29,10 @@ export function readFollowedPath(
   return path?.endsWith(end) === true ? path.slice(0, -end.length).replace(/^\.\//, "") : undefined;
 }
 
-/** Asks the repository if Flux names no folder: the cluster may be down, and the checkout outdated. */
+/**
+ * Returns the cluster's former gitops.path, if it has changed: the one that Flux follows, or else one from Git's
+ * history.
+ */
 export async function findPreviousPath(
   { name, gitops }: Castle,
   repository: Repository,
