@@ -1,10 +1,10 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { COMMANDS_PAGE, renderCommandsPage } from "../src/cli/commands-page.ts";
-import { documentKinds, renderDocumentSchema, schemaFile } from "../src/cli/document-schemas.ts";
+import { COMMANDS_PAGE, renderCommandsPage } from "./generate/commands-page.ts";
+import { documentKinds, renderDocumentSchema, schemaFile } from "./generate/document-schemas.ts";
 import { renderJsonSchema, SCHEMA_FILE } from "../src/spec/json-schema.ts";
-import { REFERENCE_PAGE, renderReferencePage } from "../src/spec/reference-page.ts";
+import { REFERENCE_PAGE, renderReferencePage } from "./generate/reference-page.ts";
 
 // The generated files. Unit tests fail if one is out of date.
 const files = new Map([

@@ -9,7 +9,7 @@ import { TalosClient } from "../../src/clients/talos/client.ts";
 import { renderConfigs } from "../../src/clients/talos/config.ts";
 import { labEnvironment } from "../../src/clients/talos/node-environment.ts";
 import { applyConfig } from "../../src/clients/talos/machine.ts";
-import { waitForMaintenance } from "../../src/clients/talos/maintenance.ts";
+import { waitForMaintenance } from "../fixtures/talos/maintenance.ts";
 import { generateSecrets } from "../../src/clients/talos/secrets.ts";
 import { part } from "../fixtures/parts.ts";
 import type { CastleCommand } from "./castle-command.ts";

@@ -4,8 +4,6 @@ import { startHangingServer } from "../../../test/fixtures/hanging-server.ts";
 import { type CastleName, type FakeNode, credentials, fakeNode } from "../../../test/fixtures/talos/node.ts";
 import { TalosClient } from "./client.ts";
 import { bootstrap, getVersion } from "./machine.ts";
-import { waitForMaintenance } from "./maintenance.ts";
-import { machineState } from "./stage.ts";
 
 type Unary = (call: ServerUnaryCall<object, object>, reply: sendUnaryData<object>) => void;
 
@@ -43,14 +41,6 @@ const refuse =
   (code: status, details: string): Unary =>
   (_call, reply) =>
     reply({ code, details });
-
-const stage =
-  (...stages: string[]): Unary =>
-  (_call, reply) => {
-    const now = stages.length > 1 ? stages.shift() : stages[0];
-    const yamlSpec = `stage: ${now}\nstatus:\n    ready: true\n    unmetConditions: []\n`;
-    reply(null, { resource: { metadata: { id: "machine", version: "1" }, spec: { yamlSpec } } });
-  };
 
 describe("calls", () => {
   it("are answered over mTLS", async () => {
@@ -151,31 +141,5 @@ describe("errors", () => {
   it("have the code talos/not-in-maintenance for a configured node without credentials", async () => {
     const { port } = await node({ machine: { Version } });
     await expect(getVersion(client(port))).rejects.toMatchObject({ code: "talos/not-in-maintenance" });
-  });
-});
-
-describe("waiting for maintenance mode", () => {
-  it("continues through the boot stages", async () => {
-    const { port } = await node(
-      { resources: { Get: stage("booting", "booting", "maintenance") } },
-      { castle: "stranger", maintenance: true },
-    );
-    await waitForMaintenance(client(port), { timeout: 5_000 });
-    expect(await machineState(client(port))).toEqual({ stage: "maintenance", ready: true, unmet: [] });
-  });
-
-  it("times out with the last observed stage", async () => {
-    const { port } = await node({ resources: { Get: stage("installing") } }, { maintenance: true });
-    await expect(waitForMaintenance(client(port), { timeout: 300 })).rejects.toMatchObject({
-      code: "talos/unreachable",
-      message: "fortress-cp-1 did not reach maintenance mode within 300 ms: its stage is installing",
-    });
-  });
-
-  it("fails on a node that already has a configuration", async () => {
-    const { port } = await node({ resources: { Get: stage("running") } });
-    await expect(waitForMaintenance(client(port), { timeout: 5_000 })).rejects.toMatchObject({
-      code: "talos/not-in-maintenance",
-    });
   });
 });

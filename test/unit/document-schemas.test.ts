@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { documentKinds, renderDocumentSchema, schemaFile } from "./document-schemas.ts";
+import { documentKinds, renderDocumentSchema, schemaFile } from "../../scripts/generate/document-schemas.ts";
 
 const order = (left: string, right: string) => (left < right ? -1 : 1);
 const root = new URL("../../", import.meta.url);

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { app } from "./app.ts";
-import { visibleEntries } from "./command-line.ts";
-import { COMMANDS_PAGE, renderCommandsPage } from "./commands-page.ts";
+import { app } from "../../src/cli/app.ts";
+import { visibleEntries } from "../../src/cli/command-line.ts";
+import { COMMANDS_PAGE, renderCommandsPage } from "../../scripts/generate/commands-page.ts";
 
 const root = new URL("../../", import.meta.url);
 

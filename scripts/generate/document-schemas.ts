@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type DocumentKind, documents, documentShape } from "./documents.ts";
+import { type DocumentKind, documents, documentShape } from "../../src/cli/documents.ts";
 
 export const documentKinds = Object.keys(documents).filter((name): name is DocumentKind => name in documents);
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { specSchema } from "./schema.ts";
+import { specSchema } from "../../src/spec/schema.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
 

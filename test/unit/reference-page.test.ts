@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { REFERENCE_PAGE, renderReferencePage } from "./reference-page.ts";
+import { REFERENCE_PAGE, renderReferencePage } from "../../scripts/generate/reference-page.ts";
 
 test("the reference of castle.yaml is current; `npm run schemas` renews it", () => {
   expect(readFileSync(new URL(`../../${REFERENCE_PAGE}`, import.meta.url), "utf8")).toBe(

@@ -1,6 +1,6 @@
 import { type Application, type CommandContext, generateHelpTextForAllCommands } from "@stricli/core";
-import { app, COMMAND_GROUPS } from "./app.ts";
-import { listCommands, type Target } from "./command-line.ts";
+import { app, COMMAND_GROUPS } from "../../src/cli/app.ts";
+import { listCommands, type Target } from "../../src/cli/command-line.ts";
 
 /** Path from the repository's root. */
 export const COMMANDS_PAGE = "docs/commands.md";
