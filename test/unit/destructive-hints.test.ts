@@ -8,7 +8,7 @@ const DESTRUCTIVE =
 /** The lines of the program's texts that name such a command, without comments, help, and the descriptions of JSON. */
 function listHints(): readonly string[] {
   const files = readdirSync(SOURCE, { recursive: true, encoding: "utf8" }).filter(
-    (file) => /(?<!\.test)\.ts$/.test(file) && !/^(?:cli\/documents|errors\/catalogue)/.test(file),
+    (file) => /(?<!\.test)\.ts$/.test(file) && !file.endsWith("documents.ts"),
   );
   return files.sort().flatMap((file) =>
     readFileSync(new URL(file, SOURCE), "utf8")
