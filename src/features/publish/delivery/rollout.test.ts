@@ -78,6 +78,10 @@ function pod({ ready = true, of = "r2", waiting = undefined as string | undefine
     },
   };
 }
+function withStatus(status: object) {
+  const base = pod({ ready: false });
+  return { ...base, status: { ...base.status, ...status } };
+}
 
 function at<T>(answers: readonly T[], look: number): T {
   const answer = answers[Math.min(look, answers.length - 1)];
@@ -162,10 +166,6 @@ describe("a rollout", () => {
     ).rejects.toMatchObject({ details: { reason: "Unschedulable" } });
   });
 
-  const withStatus = (status: object, of = "r2") => {
-    const base = pod({ ready: false, of });
-    return { ...base, status: { ...base.status, ...status } };
-  };
   const replicasets = [replicaSet(2)];
 
   it.each([
@@ -190,7 +190,7 @@ describe("a rollout", () => {
     const evicted = { ...failed, metadata: { ...failed.metadata, uid: "evicted" } };
     const [rolled] = await watch({ deployments: [done], replicasets, pods: [[evicted, pod()]] });
     expect(rolled?.pods.map(({ metadata }) => metadata.uid)).toEqual(["p-r2"]);
-    await cluster?.close();
+    cluster?.close();
     const pods = [[evicted], [evicted, failed]];
     await expect(watch({ deployments: [deployment()], replicasets, pods })).rejects.toMatchObject({
       details: { reason: "Failed" },
