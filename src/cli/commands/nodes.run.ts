@@ -1,7 +1,7 @@
 import type { Reviewed } from "../../cluster/change/change.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { listDeletedDisks, nameVolume } from "../../cluster/infrastructure/effects.ts";
-import type { NodeChangePlan } from "../../features/nodes/change-plan.ts";
+import type { NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
@@ -14,8 +14,8 @@ import type { NodeChangeOutcome } from "../../features/nodes/change-nodes.ts";
 import { runReplace } from "../../features/nodes/run-replace.ts";
 import { runScale } from "../../features/nodes/run-scale.ts";
 import { runShift } from "../../features/nodes/run-shift.ts";
-import { runReset } from "../../features/nodes/run-reset.ts";
-import { runRebuild } from "../../features/nodes/run-rebuild.ts";
+import { runReset } from "../../features/reset/run-reset.ts";
+import { runRebuild } from "../../features/reset/run-rebuild.ts";
 
 interface NodeChangeFlags extends FileFlags, OutputFlags, RegistryFlags, YesFlags {
   readonly dryRun: boolean;

@@ -1,11 +1,10 @@
 import type { Reviewed } from "../../cluster/change/change.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { assertConfigsValid } from "../../cluster/context/validate-configs.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { selectAffected } from "../../cluster/infrastructure/effects.ts";
 import { assertMachinesListed } from "../../cluster/infrastructure/ledger/unlisted-machines.ts";
-import type { NodeChangePlan } from "./change-plan.ts";
+import { isReported, type NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
 import type { SpecEdit, SpecSource } from "../../cluster/node/spec-edit.ts";
 import type { UpResult } from "../up/up.ts";
 import { listWithEntries, withNewMachines } from "../../spec/adoption.ts";
@@ -29,11 +28,6 @@ interface NodeChange<Target> {
   readonly resolve: (run: CastleRun, source: SpecSource) => Promise<Target>;
   readonly plan: (run: CastleRun, target: Target) => Promise<NodeChangePlan>;
   readonly operation: (run: CastleRun, target: Target) => Promise<UpResult>;
-}
-
-/** A dry run lists refusals and exits with 3. An address that cannot be used is an error of the request instead. */
-export function isReported({ code }: CastleError): boolean {
-  return code !== "lifecycle/quarantined" && code !== "lifecycle/address-changed";
 }
 
 export async function changeNodes<Target extends CastleNode | SpecEdit>(

@@ -1,9 +1,9 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { type NodeChangePlan, planFullWipe, planReset } from "./change-plan.ts";
-import { reset, type ResetOutcome } from "../reset/reset.ts";
+import { isReported, type NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
+import { planFullWipe, planReset } from "./plan.ts";
+import { reset, type ResetOutcome } from "./reset.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import type { ChangeFlags, ChangeOutcome } from "../../cluster/change/change.ts";
-import { isReported } from "./change-nodes.ts";
 
 /** `castle reset`. */
 export function runReset(
