@@ -170,6 +170,26 @@ export const sitePositional = {
 export const aliases = { f: "file", o: "output" } as const;
 export const aliasesWithYes = { f: "file", o: "output", y: "yes" } as const;
 
+/**
+ * The values that a command receives for its flags. For example, `FlagValues<typeof fileFlag & typeof ignoreBudgetsFlag>`
+ * is `{ file: string; ignoreBudgets?: readonly string[] }`.
+ */
+export type FlagValues<Flags> = {
+  readonly [Name in Exclude<keyof Flags, OptionalNames<Flags>>]: FlagValue<Flags[Name]>;
+} & { readonly [Name in OptionalNames<Flags>]?: FlagValue<Flags[Name]> };
+
+type OptionalNames<Flags> = {
+  [Name in keyof Flags]: Flags[Name] extends { optional: true } ? Name : never;
+}[keyof Flags];
+
+type FlagValue<Flag> = Flag extends { variadic: string } ? readonly OneValue<Flag>[] : OneValue<Flag>;
+
+type OneValue<Flag> = Flag extends { parse: (text: string) => infer Value }
+  ? Value
+  : Flag extends { values: readonly (infer Choice)[] }
+    ? Choice
+    : boolean;
+
 export interface FileFlags {
   readonly file: string;
 }

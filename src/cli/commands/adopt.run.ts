@@ -3,18 +3,10 @@ import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { listAdopted } from "../../spec/adoption.ts";
 import { createResult } from "../create-result.ts";
 import { createCommand, type ResultOf } from "../output.ts";
-import { type InitFlags, parseEndpoint, readTrust } from "./init-flags.ts";
+import { parseEndpoint, readTrust } from "./init-flags.ts";
 import { type AdoptOutcome, runAdopt } from "../../features/adopt/run-adopt.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
-
-interface AdoptFlags extends Pick<InitFlags, "file" | "output" | "endpoint" | "ca" | "insecure"> {
-  readonly dryRun: boolean;
-  readonly installTools: boolean;
-  readonly talosconfig?: string;
-  readonly context?: string;
-  readonly node?: string;
-  readonly name?: string;
-}
+import type { AdoptFlags } from "./adopt.ts";
 
 /** @throws CastleError lifecycle/not-adoptable, spec/exists, command/usage, infra/… */
 export const adoptCluster = createCommand(async (context, flags: AdoptFlags) => {

@@ -7,12 +7,7 @@ import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
-
-interface TestFlags extends FileFlags, OutputFlags {
-  readonly dryRun: boolean;
-  /** Milliseconds. */
-  readonly timeout: number;
-}
+import type { TestFlags } from "./alerts.ts";
 
 /** @throws CastleError platform/no-receiver, lifecycle/not-raised, secrets/… */
 export const runTests = createCommand(async (context, { file, dryRun, timeout }: TestFlags) => {

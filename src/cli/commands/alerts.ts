@@ -1,5 +1,14 @@
 import { buildCommand, buildRouteMap } from "@stricli/core";
-import { aliases, dryRunFlag, fileFlag, outputFlag, timeoutFlag } from "../flags.ts";
+import { aliases, dryRunFlag, fileFlag, type FlagValues, outputFlag, timeoutFlag } from "../flags.ts";
+
+const testFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  ...dryRunFlag,
+  timeout: { ...timeoutFlag.timeout, brief: "Timeout for each receiver's response", default: "120" },
+} as const;
+
+export type TestFlags = FlagValues<typeof testFlags>;
 
 const testCommand = buildCommand({
   docs: {
@@ -7,15 +16,7 @@ const testCommand = buildCommand({
     fullDescription:
       "Sends an alert through Alertmanager, and waits for the response of each receiver. It also checks Prometheus, waits for the next heartbeat, and tests backup.ping without reporting a backup. With backup.metrics, it tests your own Prometheus and Alertmanager.\n\nExit codes: 0 all passed, 2 nothing is configured, 3 a test failed or its result is unknown.",
   },
-  parameters: {
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      ...dryRunFlag,
-      timeout: { ...timeoutFlag.timeout, brief: "Timeout for each receiver's response", default: "120" },
-    },
-    aliases,
-  },
+  parameters: { flags: testFlags, aliases },
   loader: async () => (await import("./alerts.run.ts")).runTests,
 });
 

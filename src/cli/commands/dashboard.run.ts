@@ -4,14 +4,10 @@ import { DashboardWatcher } from "../../features/dashboard/watcher.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
-import { fileFlag, type FileFlags, type OutputFlags } from "../flags.ts";
+import { fileFlag } from "../flags.ts";
 import { openBrowser } from "../open-browser.ts";
 import { createCommand } from "../output.ts";
-
-interface DashboardFlags extends FileFlags, OutputFlags {
-  readonly port: number;
-  readonly open: boolean;
-}
+import type { DashboardFlags } from "./dashboard.ts";
 
 export const showDashboard = createCommand(
   async (context, { file, output, port, open }: DashboardFlags, ...specs: readonly string[]) => {

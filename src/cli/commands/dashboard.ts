@@ -1,5 +1,20 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, parseWholeNumber } from "../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag, parseWholeNumber } from "../flags.ts";
+
+const dashboardFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  port: {
+    kind: "parsed",
+    parse: parseWholeNumber,
+    brief: "Port on 127.0.0.1 (default: any free port)",
+    placeholder: "PORT",
+    default: "0",
+  },
+  open: { kind: "boolean", brief: "Open the page in the browser", default: true },
+} as const;
+
+export type DashboardFlags = FlagValues<typeof dashboardFlags>;
 
 export const dashboardCommand = buildCommand({
   docs: {
@@ -8,18 +23,7 @@ export const dashboardCommand = buildCommand({
       "Serves a read-only dashboard on 127.0.0.1 and opens it. Press Ctrl-C to stop. It queries the hypervisor, each node's Talos API, etcd, Kubernetes, Git and castle's journal. Nothing is installed in the cluster, so it also works while the cluster is down.\n\nEach printed URL works once; after you use it, a new one is printed. Pass several configuration files, or a folder of them, to show several clusters on one page. -o json prints the dashboard's data.",
   },
   parameters: {
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      port: {
-        kind: "parsed",
-        parse: parseWholeNumber,
-        brief: "Port on 127.0.0.1 (default: any free port)",
-        placeholder: "PORT",
-        default: "0",
-      },
-      open: { kind: "boolean", brief: "Open the page in the browser", default: true },
-    },
+    flags: dashboardFlags,
     positional: {
       kind: "array",
       parameter: {

@@ -3,13 +3,8 @@ import { diagnoseCluster, diagnosePaths, type Findings } from "../../features/do
 import { diagnoseCastle } from "../../features/health/diagnose-castle.ts";
 import type { Context } from "../context.ts";
 import { formatFindings } from "../diagnosis-text.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-
-interface DoctorFlags extends FileFlags, OutputFlags {
-  readonly kubeconfig?: string;
-  readonly offline: boolean;
-}
+import type { DoctorFlags } from "./doctor.ts";
 
 export const runDoctor = createCommand(async (context, flags: DoctorFlags, ...paths: readonly string[]) => {
   const { read, diagnoses, unknown, blindSpots } = await collectFindings(context, flags, paths);

@@ -3,15 +3,10 @@ import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { describeDisks, type DownOutcome, runDown } from "../../features/reset/run-down.ts";
 import type { DownDisk } from "../../features/reset/documents.ts";
-
-interface DownFlags extends FileFlags, OutputFlags, YesFlags {
-  readonly deleteVolumes: boolean;
-  readonly dryRun: boolean;
-}
+import type { DownFlags } from "./down.ts";
 
 export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
   const castleContext = await loadCastle(context, flags.file);

@@ -1,14 +1,9 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../output.ts";
 import { type PastEvents, runEvents } from "../../features/status/run-events.ts";
 import type { CastleEvent } from "../../features/status/documents.ts";
-
-interface EventsFlags extends FileFlags, OutputFlags {
-  readonly follow: boolean;
-  readonly tail: number;
-}
+import type { EventsFlags } from "./events.ts";
 
 /** Prints past events; with `follow` also new ones, until castle is interrupted. */
 export const listEvents = createCommand(async (context, { file, output, follow, tail }: EventsFlags) => {

@@ -11,16 +11,9 @@ import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
-import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { type GhostsOutcome, runGhosts } from "../../features/ghosts/run-ghosts.ts";
-
-interface GhostsFlags extends FileFlags, OutputFlags, YesFlags, BudgetFlags {
-  readonly cure: boolean;
-  readonly dryRun: boolean;
-  /** Milliseconds. */
-  readonly timeout?: number;
-}
+import type { GhostsFlags } from "./ghosts.ts";
 
 export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {
   const castleContext = await loadCastle(context, flags.file);

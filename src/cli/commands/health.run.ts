@@ -5,15 +5,11 @@ import { checkHealth, runChecks } from "../../features/health/check-health.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { assertNoJsonWithFollow, createCommand, formatWarnings, type PrintedResult } from "../output.ts";
+import type { HealthFlags } from "./health.ts";
 
 /** Milliseconds between two examinations of `--watch`. */
 const WATCH_INTERVAL_MS = 3_000;
-
-interface HealthFlags extends FileFlags, OutputFlags {
-  readonly watch: boolean;
-}
 
 export const showHealth = createCommand(async (context, { file, output, watch }: HealthFlags) => {
   if (watch) {

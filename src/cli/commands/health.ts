@@ -1,5 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag, switchFlag } from "../flags.ts";
+
+const healthFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  watch: switchFlag("Repeat every few seconds and print changes, until interrupted"),
+} as const;
+
+export type HealthFlags = FlagValues<typeof healthFlags>;
 
 export const healthCommand = buildCommand({
   docs: {
@@ -7,13 +15,6 @@ export const healthCommand = buildCommand({
     fullDescription:
       "Checks the nodes, etcd, the VIP, Kubernetes, versions and certificates in parallel. Includes all checks of talosctl health. Exit code 3 if a check fails or gets no response.",
   },
-  parameters: {
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      watch: switchFlag("Repeat every few seconds and print changes, until interrupted"),
-    },
-    aliases,
-  },
+  parameters: { flags: healthFlags, aliases },
   loader: async () => (await import("./health.run.ts")).showHealth,
 });

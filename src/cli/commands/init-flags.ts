@@ -6,19 +6,9 @@ import type { EndpointTrust } from "../../clients/machines/providers.ts";
 import { type Cidr, isUsable, parseCidr } from "../../spec/address.ts";
 import { certificatesIn } from "../../spec/certificate.ts";
 import { endpointPattern } from "../../spec/schema-hypervisor.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
+import type { InitFlags } from "./init.ts";
 
 const MAX_CA_BYTES = 64 * 1024;
-
-export interface InitFlags extends FileFlags, OutputFlags {
-  readonly name: string;
-  readonly proxmox: boolean;
-  readonly endpoint?: string;
-  readonly ca?: string;
-  readonly insecure: boolean;
-  readonly bridge?: string;
-  readonly gateway?: string;
-}
 
 /**
  * Accepts a host, or a URL from a browser or from Terraform's configuration, and always uses HTTPS. The default port is

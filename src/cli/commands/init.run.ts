@@ -2,7 +2,8 @@ import { init, type ProxmoxOptions } from "../../features/init/init.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { createResult } from "../create-result.ts";
 import { createCommand } from "../output.ts";
-import { type InitFlags, parseEndpoint, parseGateway, readTrust } from "./init-flags.ts";
+import { parseEndpoint, parseGateway, readTrust } from "./init-flags.ts";
+import type { InitFlags } from "./init.ts";
 
 /** @throws CastleError spec/exists, spec/invalid, command/usage, infra/… */
 export const writeSpec = createCommand(async (context, flags: InitFlags) => {

@@ -2,14 +2,9 @@ import { join } from "node:path";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { canAsk } from "../confirm.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { runLeave } from "../../features/adopt/run-leave.ts";
-
-interface LeaveFlags extends FileFlags, OutputFlags, YesFlags {
-  readonly dryRun: boolean;
-  readonly to: string;
-}
+import type { LeaveFlags } from "./adopt.ts";
 
 /** @throws CastleError command/usage, lifecycle/not-raised, infra/host-offline */
 export const leaveCluster = createCommand(async (context, { file, to, dryRun, yes }: LeaveFlags) => {

@@ -2,17 +2,12 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
-import type { BudgetFlags, FileFlags, OutputFlags, YesFlags } from "../flags.ts";
+import type { BudgetFlags } from "../flags.ts";
 import { createCommand, formatWarnings } from "../output.ts";
 import { runMaintenanceEnd, runMaintenanceStart } from "../../features/maintenance/run-maintenance.ts";
 import { runReboot } from "../../features/maintenance/run-reboot.ts";
 import { runStart } from "../../features/maintenance/run-start.ts";
-
-export interface OperateFlags extends FileFlags, OutputFlags, YesFlags {
-  readonly dryRun: boolean;
-  /** Milliseconds. */
-  readonly timeout?: number;
-}
+import type { OperateFlags } from "./maintenance.ts";
 
 export function listNames(nodes: readonly Pick<CastleNode, "name">[]): string[] {
   return nodes.map(({ name }) => name);

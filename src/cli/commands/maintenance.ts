@@ -4,6 +4,7 @@ import {
   aliasesWithYes,
   dryRunFlag,
   fileFlag,
+  type FlagValues,
   ignoreBudgetsFlag,
   machineTimeoutFlag,
   outputFlag,
@@ -11,6 +12,9 @@ import {
 } from "../flags.ts";
 
 const commonFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag } as const;
+
+export type OperateFlags = FlagValues<typeof commonFlags>;
+
 const host = {
   kind: "tuple",
   parameters: [{ brief: "A Proxmox host, or a physical node", parse: String, placeholder: "HOST" }],
@@ -67,25 +71,26 @@ function parseDeadline(text: string): number {
   throw new SyntaxError(`specify ${DEADLINE.min} to ${DEADLINE.max} seconds, such as 180 or 3m`);
 }
 
+const stopFlags = {
+  ...commonFlags,
+  deadline: {
+    kind: "parsed",
+    parse: parseDeadline,
+    brief: "Time within which all machines are off",
+    placeholder: "SECONDS",
+    optional: true,
+  },
+} as const;
+
+export type StopFlags = FlagValues<typeof stopFlags>;
+
 export const stopCommand = buildCommand({
   docs: {
     brief: "Shut down the whole cluster cleanly, keeping all data",
     fullDescription:
       "Stops the applications, then the workers with their storage, then the control planes. castle start brings the cluster back, and so do hosts that start its machines when they boot.\n\nWith --deadline, as in a UPS hook, it asks no question, does not wait for another command's lock, and cuts the power of the machines that are not off in time. If the cluster refuses its credentials, or the secret store cannot be read, it shuts the VMs down through Proxmox. --dry-run tests each credential.\n\nExit code 3 if it has cut the power of a machine, or if the dry run cannot confirm that every credential works.",
   },
-  parameters: {
-    flags: {
-      ...commonFlags,
-      deadline: {
-        kind: "parsed",
-        parse: parseDeadline,
-        brief: "Time within which all machines are off",
-        placeholder: "SECONDS",
-        optional: true,
-      },
-    },
-    aliases: aliasesWithYes,
-  },
+  parameters: { flags: stopFlags, aliases: aliasesWithYes },
   loader: async () => (await import("./stop.run.ts")).stopCastle,
 });
 

@@ -5,49 +5,21 @@ import type { NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
-import { readScaleRequest, type ScaleRequestFlags } from "./scale-request.ts";
+import { readScaleRequest } from "./scale-request.ts";
 import { formatUpResult } from "./up.run.ts";
-import type { KeyLossFlags } from "../../features/rotate/durable.ts";
 import type { NodeChangeOutcome } from "../../features/nodes/change-nodes.ts";
 import { runReplace } from "../../features/nodes/run-replace.ts";
 import { runScale } from "../../features/nodes/run-scale.ts";
 import { runShift } from "../../features/nodes/run-shift.ts";
 import { runReset } from "../../features/reset/run-reset.ts";
 import { runRebuild } from "../../features/reset/run-rebuild.ts";
+import type { RebuildFlags, ReplaceFlags, ResetFlags, ScaleFlags, ShiftFlags } from "./nodes.ts";
 
-interface NodeChangeFlags extends FileFlags, OutputFlags, RegistryFlags, YesFlags {
-  readonly dryRun: boolean;
-  readonly overwrite: boolean;
-  readonly installTools: boolean;
-  /** Milliseconds. */
-  readonly timeout?: number;
-}
-
-interface ScaleFlags extends NodeChangeFlags, ScaleRequestFlags, BudgetFlags {
-  readonly prune: boolean;
-}
-
-interface ShiftFlags extends NodeChangeFlags {
-  readonly to: string;
-  readonly addressRange?: string;
-  readonly pool?: string;
-}
-
-interface RebuildFlags extends NodeChangeFlags, KeyLossFlags {
-  readonly newClusterSecrets: boolean;
-  readonly newIdentity: boolean;
-}
-
-type ResetFlags = Pick<NodeChangeFlags, "file" | "output" | "yes" | "dryRun" | "timeout">;
-
-export const replaceOneNode = createCommand(
-  async (context, flags: NodeChangeFlags & BudgetFlags, name: string) => {
-    const castleContext = await loadCastle(context, flags.file);
-    return formatOutcome(castleContext.castle, "replace", await runReplace(castleContext, flags, name));
-  },
-);
+export const replaceOneNode = createCommand(async (context, flags: ReplaceFlags, name: string) => {
+  const castleContext = await loadCastle(context, flags.file);
+  return formatOutcome(castleContext.castle, "replace", await runReplace(castleContext, flags, name));
+});
 
 export const scale = createCommand(async (context, flags: ScaleFlags, count?: number) => {
   const wanted = readScaleRequest(flags, count);

@@ -3,6 +3,7 @@ import {
   ignoreBudgetsFlag,
   aliasesWithYes,
   dryRunFlag,
+  type FlagValues,
   fileFlag,
   formerFlag,
   formerSwitch,
@@ -22,6 +23,51 @@ function parseNodeName(text: string): string {
   throw new Error(`${text} is not a name of up to 63 letters, digits and hyphens, with an optional domain`);
 }
 
+const scaleFlags = {
+  ...nodeChangeFlags,
+  ...ignoreBudgetsFlag,
+  controlPlanes: {
+    kind: "parsed",
+    parse: parseWholeNumber,
+    brief: "Number of control planes (default: unchanged)",
+    placeholder: "N",
+    optional: true,
+  },
+  workers: {
+    kind: "parsed",
+    parse: parseWholeNumber,
+    brief: "Number of workers (default: unchanged)",
+    placeholder: "N",
+    optional: true,
+  },
+  pool: {
+    kind: "parsed",
+    parse: String,
+    brief: "A pool and its number of nodes; can be repeated",
+    placeholder: "NAME=N",
+    variadic: ",",
+    optional: true,
+  },
+  count: {
+    kind: "parsed",
+    parse: parseWholeNumber,
+    brief: "Number of nodes for --pool NAME",
+    placeholder: "N",
+    optional: true,
+  },
+  names: {
+    kind: "parsed",
+    parse: parseNodeName,
+    brief: "Names for new nodes, after the pool's spare names",
+    placeholder: "NAME",
+    variadic: ",",
+    optional: true,
+  },
+  prune: switchFlag("Remove the nodes that were deleted, renamed or moved in castle.yaml"),
+} as const;
+
+export type ScaleFlags = FlagValues<typeof scaleFlags>;
+
 export const scaleCommand = buildCommand({
   docs: {
     brief: "Change the number of nodes",
@@ -35,52 +81,29 @@ export const scaleCommand = buildCommand({
         { brief: "The same as --count", parse: parseWholeNumber, placeholder: "N", optional: true },
       ],
     },
-    flags: {
-      ...nodeChangeFlags,
-      ...ignoreBudgetsFlag,
-      controlPlanes: {
-        kind: "parsed",
-        parse: parseWholeNumber,
-        brief: "Number of control planes (default: unchanged)",
-        placeholder: "N",
-        optional: true,
-      },
-      workers: {
-        kind: "parsed",
-        parse: parseWholeNumber,
-        brief: "Number of workers (default: unchanged)",
-        placeholder: "N",
-        optional: true,
-      },
-      pool: {
-        kind: "parsed",
-        parse: String,
-        brief: "A pool and its number of nodes; can be repeated",
-        placeholder: "NAME=N",
-        variadic: ",",
-        optional: true,
-      },
-      count: {
-        kind: "parsed",
-        parse: parseWholeNumber,
-        brief: "Number of nodes for --pool NAME",
-        placeholder: "N",
-        optional: true,
-      },
-      names: {
-        kind: "parsed",
-        parse: parseNodeName,
-        brief: "Names for new nodes, after the pool's spare names",
-        placeholder: "NAME",
-        variadic: ",",
-        optional: true,
-      },
-      prune: switchFlag("Remove the nodes that were deleted, renamed or moved in castle.yaml"),
-    },
+    flags: scaleFlags,
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./nodes.run.ts")).scale,
 });
+
+const shiftFlags = {
+  ...nodeChangeFlags,
+  to: {
+    kind: "parsed",
+    parse: String,
+    brief: "The new address of the first control plane",
+    placeholder: "ADDRESS",
+  },
+  addressRange: {
+    ...optionalText,
+    brief: "The load balancer's new addresses (default: the old ones, moved by the same offset)",
+    placeholder: "FIRST-LAST",
+  },
+  pool: formerFlag(optionalText, "--address-range"),
+} as const;
+
+export type ShiftFlags = FlagValues<typeof shiftFlags>;
 
 export const shiftCommand = buildCommand({
   docs: {
@@ -88,26 +111,13 @@ export const shiftCommand = buildCommand({
     fullDescription:
       "The first control plane gets the given address; the VIP, all other nodes and the load balancer's addresses move by the same offset. Checks first that the new addresses are free, and lists the persistent volumes that will be lost. Then every node is wiped and recreated at its new address, with the same secrets and certificates. Everything in Git is restored.",
   },
-  parameters: {
-    flags: {
-      ...nodeChangeFlags,
-      to: {
-        kind: "parsed",
-        parse: String,
-        brief: "The new address of the first control plane",
-        placeholder: "ADDRESS",
-      },
-      addressRange: {
-        ...optionalText,
-        brief: "The load balancer's new addresses (default: the old ones, moved by the same offset)",
-        placeholder: "FIRST-LAST",
-      },
-      pool: formerFlag(optionalText, "--address-range"),
-    },
-    aliases: aliasesWithYes,
-  },
+  parameters: { flags: shiftFlags, aliases: aliasesWithYes },
   loader: async () => (await import("./nodes.run.ts")).shift,
 });
+
+const replaceFlags = { ...nodeChangeFlags, ...ignoreBudgetsFlag } as const;
+
+export type ReplaceFlags = FlagValues<typeof replaceFlags>;
 
 export const replaceCommand = buildCommand({
   docs: {
@@ -120,11 +130,22 @@ export const replaceCommand = buildCommand({
       kind: "tuple",
       parameters: [{ brief: "The node's name", parse: String, placeholder: "NODE" }],
     },
-    flags: { ...nodeChangeFlags, ...ignoreBudgetsFlag },
+    flags: replaceFlags,
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./nodes.run.ts")).replaceOneNode,
 });
+
+const resetFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  ...yesFlag,
+  ...dryRunFlag,
+  ...machineTimeoutFlag,
+  ...untestedFlag,
+} as const;
+
+export type ResetFlags = FlagValues<typeof resetFlags>;
 
 export const resetCommand = buildCommand({
   docs: {
@@ -132,12 +153,20 @@ export const resetCommand = buildCommand({
     fullDescription:
       "Wipes the system disks of all nodes and returns them to maintenance mode. Machines and secrets are kept, so the next castle up recreates the same cluster on empty disks. Data in etcd and on the system disks is lost. The data disks keep their volumes.",
   },
-  parameters: {
-    flags: { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag, ...untestedFlag },
-    aliases: aliasesWithYes,
-  },
+  parameters: { flags: resetFlags, aliases: aliasesWithYes },
   loader: async () => (await import("./nodes.run.ts")).resetNodes,
 });
+
+const rebuildFlags = {
+  ...nodeChangeFlags,
+  newClusterSecrets: switchFlag(
+    "Create new certificate authorities, tokens and keys; the store keeps the old ones",
+  ),
+  newIdentity: formerSwitch("--new-cluster-secrets"),
+  ...keyLossFlag,
+} as const;
+
+export type RebuildFlags = FlagValues<typeof rebuildFlags>;
 
 export const rebuildCommand = buildCommand({
   docs: {
@@ -145,16 +174,6 @@ export const rebuildCommand = buildCommand({
     fullDescription:
       "Wipes every node and recreates the cluster with the secrets and certificates from its store. --new-cluster-secrets creates new secrets and keeps the old ones in the store under another name: every existing kubeconfig and talosconfig stops working. Data in etcd and on the system disks is lost. The data disks keep their volumes, and everything in Git is restored. To replace a certificate authority without a wipe, use castle rotate.",
   },
-  parameters: {
-    flags: {
-      ...nodeChangeFlags,
-      newClusterSecrets: switchFlag(
-        "Create new certificate authorities, tokens and keys; the store keeps the old ones",
-      ),
-      newIdentity: formerSwitch("--new-cluster-secrets"),
-      ...keyLossFlag,
-    },
-    aliases: aliasesWithYes,
-  },
+  parameters: { flags: rebuildFlags, aliases: aliasesWithYes },
   loader: async () => (await import("./nodes.run.ts")).rebuildCastle,
 });

@@ -1,13 +1,9 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { findUrl } from "../../features/apps/find-url.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { openBrowser } from "../open-browser.ts";
 import { createCommand } from "../output.ts";
-
-interface OpenFlags extends FileFlags, OutputFlags {
-  readonly browser: boolean;
-}
+import type { OpenFlags } from "./open.ts";
 
 export const openSite = createCommand(async (context, { file, browser }: OpenFlags, name?: string) => {
   const data = await findUrl(await loadCastle(context, file), name);

@@ -1,5 +1,13 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, switchFlag } from "../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag, switchFlag } from "../flags.ts";
+
+const openFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  browser: switchFlag("Also open it in the default browser"),
+} as const;
+
+export type OpenFlags = FlagValues<typeof openFlags>;
 
 export const openCommand = buildCommand({
   docs: {
@@ -8,11 +16,7 @@ export const openCommand = buildCommand({
       "On Proxmox, prints the regular URL. In a lab, prints http://NAME.localhost:PORT/, which browsers on this machine resolve without /etc/hosts; castle proxies the requests and verifies the certificate.",
   },
   parameters: {
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      browser: switchFlag("Also open it in the default browser"),
-    },
+    flags: openFlags,
     aliases,
     positional: {
       kind: "tuple",

@@ -6,15 +6,12 @@ import { getLab } from "../../spec/lab.ts";
 import type { SpecWarning } from "../../spec/warnings.ts";
 import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
-import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags } from "../flags.ts";
+import type { BudgetFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
 import type { PlatformPlan } from "../../cluster/platform/documents.ts";
 import type { NodePlan } from "../../features/up/documents.ts";
-
-interface PlanFlags extends FileFlags, OutputFlags, RegistryFlags {
-  readonly installTools: boolean;
-}
+import type { PlanFlags } from "./plan.ts";
 
 export const showPlan = createCommand((context, flags: PlanFlags) => describePlan(context, flags));
 

@@ -11,25 +11,10 @@ import {
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes, formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
 import type { PublishPlan, Receipt } from "../../features/publish/documents.ts";
-
-interface TargetFlags extends FileFlags, OutputFlags {
-  /** Milliseconds. */
-  readonly timeout: number;
-}
-
-interface PublishFlags extends TargetFlags {
-  readonly dryRun: boolean;
-  readonly plan: boolean;
-  readonly resume: boolean;
-  readonly lock: boolean;
-  readonly dockerfile: boolean;
-  readonly autoRollback: boolean;
-  readonly allowFewerPages: boolean;
-}
+import type { PublishFlags, TargetFlags } from "./publish.ts";
 
 export const publish = createCommand(async (context, flags: PublishFlags, name?: string) => {
   if (flags.dryRun && (flags.lock || flags.dockerfile)) {

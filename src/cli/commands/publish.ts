@@ -2,6 +2,7 @@ import { buildCommand } from "@stricli/core";
 import {
   aliases,
   fileFlag,
+  type FlagValues,
   formerSwitch,
   insecureRegistryFlag,
   outputFlag,
@@ -17,6 +18,21 @@ const targetFlags = {
   ...insecureRegistryFlag,
 } as const;
 
+export type TargetFlags = FlagValues<typeof targetFlags>;
+
+const publishFlags = {
+  ...targetFlags,
+  dryRun: switchFlag("Only build the site and compare it with the live release"),
+  plan: formerSwitch("--dry-run"),
+  resume: switchFlag("Only verify the release in the GitOps repository"),
+  lock: switchFlag("Only pin the base image and Hugo in the site's castle.lock"),
+  dockerfile: switchFlag("Only write a Dockerfile and .dockerignore for the site"),
+  autoRollback: switchFlag("If the rollout fails, roll back to the previous release"),
+  allowFewerPages: switchFlag("Allow a release that removes half of the pages or more"),
+} as const;
+
+export type PublishFlags = FlagValues<typeof publishFlags>;
+
 export const publishCommand = buildCommand({
   docs: {
     brief: "Publish a site from its commit and verify it in every pod",
@@ -25,16 +41,7 @@ export const publishCommand = buildCommand({
   },
   parameters: {
     positional: { kind: "tuple", parameters: [sitePositional] },
-    flags: {
-      ...targetFlags,
-      dryRun: switchFlag("Only build the site and compare it with the live release"),
-      plan: formerSwitch("--dry-run"),
-      resume: switchFlag("Only verify the release in the GitOps repository"),
-      lock: switchFlag("Only pin the base image and Hugo in the site's castle.lock"),
-      dockerfile: switchFlag("Only write a Dockerfile and .dockerignore for the site"),
-      autoRollback: switchFlag("If the rollout fails, roll back to the previous release"),
-      allowFewerPages: switchFlag("Allow a release that removes half of the pages or more"),
-    },
+    flags: publishFlags,
     aliases,
   },
   loader: async () => (await import("./publish.run.ts")).publish,

@@ -2,14 +2,9 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { Reconciled } from "../../cluster/platform/flux/reconcile.ts";
 import { reconcilePushed } from "../../features/up/reconcile-pushed.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
 import { createCommand, formatWarnings } from "../output.ts";
-
-interface ReconcileFlags extends FileFlags, OutputFlags {
-  /** Milliseconds. */
-  readonly timeout: number;
-}
+import type { ReconcileFlags } from "./reconcile.ts";
 
 /** @throws CastleError platform/not-installed, lifecycle/not-raised, kubernetes/… */
 export const reconcileCastle = createCommand(async (context, { file, timeout }: ReconcileFlags) => {

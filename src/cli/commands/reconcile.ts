@@ -1,5 +1,9 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, timeoutFlag } from "../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag, timeoutFlag } from "../flags.ts";
+
+const reconcileFlags = { ...fileFlag, ...outputFlag, ...timeoutFlag } as const;
+
+export type ReconcileFlags = FlagValues<typeof reconcileFlags>;
 
 export const reconcileCommand = buildCommand({
   docs: {
@@ -7,6 +11,6 @@ export const reconcileCommand = buildCommand({
     fullDescription:
       "Flux fetches the repository every 20 seconds. This command triggers a fetch now for the components that the push affects, and reapplies the others, which reverts manual changes in the cluster. It waits until the affected components are healthy, or all of them if nothing was pushed. If a push only changes applications, it waits for those and their HelmReleases, and reports other broken applications as warnings.\n\nExit codes: 0 applied, 1 failed, 4 timed out.",
   },
-  parameters: { flags: { ...fileFlag, ...outputFlag, ...timeoutFlag }, aliases },
+  parameters: { flags: reconcileFlags, aliases },
   loader: async () => (await import("./reconcile.run.ts")).reconcileCastle,
 });

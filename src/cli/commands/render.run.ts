@@ -3,12 +3,8 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { render } from "../../features/up/render.ts";
 import { describeValues } from "../../spec/values.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
-
-interface RenderFlags extends FileFlags, OutputFlags {
-  readonly to: string;
-}
+import type { RenderFlags } from "./render.ts";
 
 export const renderCastle = createCommand(async (context, { file, to }: RenderFlags) => {
   const castleContext = await loadCastle(context, file);

@@ -1,5 +1,19 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag } from "../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag } from "../flags.ts";
+
+const renderFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  to: {
+    kind: "parsed",
+    parse: String,
+    brief: "Folder to write to",
+    placeholder: "DIR",
+    default: "rendered",
+  },
+} as const;
+
+export type RenderFlags = FlagValues<typeof renderFlags>;
 
 export const renderCommand = buildCommand({
   docs: {
@@ -7,19 +21,6 @@ export const renderCommand = buildCommand({
     fullDescription:
       "Writes main.tf.json, a machine configuration for every node, talosconfig, the manifests (with gitops) and a README to a folder with mode 0700. The configurations contain the cluster's secrets. If there are no secrets yet, they are generated, and castle up uses them later.\n\nDoes not create machines or read the cluster or the repository, so the manifests do not account for Flux controllers that you installed or an earlier use of PATH/apps.",
   },
-  parameters: {
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      to: {
-        kind: "parsed",
-        parse: String,
-        brief: "Folder to write to",
-        placeholder: "DIR",
-        default: "rendered",
-      },
-    },
-    aliases,
-  },
+  parameters: { flags: renderFlags, aliases },
   loader: async () => (await import("./render.run.ts")).renderCastle,
 });

@@ -1,14 +1,8 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { findRotation } from "../../features/rotate/rotations.ts";
-import type { FileFlags, OutputFlags, YesFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { runRotate } from "../../features/rotate/run-rotate.ts";
-
-interface RotateFlags extends FileFlags, OutputFlags, YesFlags {
-  readonly acceptKeyLoss: boolean;
-  readonly dryRun: boolean;
-  readonly timeout?: number;
-}
+import type { RotateFlags } from "./rotate.ts";
 
 /** @throws CastleError command/usage, lifecycle/needs-yes */
 export const rotateCredential = createCommand(async (context, flags: RotateFlags, credential: string) => {

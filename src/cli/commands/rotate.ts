@@ -3,12 +3,25 @@ import {
   aliasesWithYes,
   dryRunFlag,
   fileFlag,
+  type FlagValues,
   keyLossFlag,
   machineTimeoutFlag,
   outputFlag,
   yesFlag,
   untestedFlag,
 } from "../flags.ts";
+
+const rotateFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  ...yesFlag,
+  ...dryRunFlag,
+  ...keyLossFlag,
+  ...machineTimeoutFlag,
+  ...untestedFlag,
+} as const;
+
+export type RotateFlags = FlagValues<typeof rotateFlags>;
 
 export const rotateCommand = buildCommand({
   docs: {
@@ -27,15 +40,7 @@ export const rotateCommand = buildCommand({
         },
       ],
     },
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      ...yesFlag,
-      ...dryRunFlag,
-      ...keyLossFlag,
-      ...machineTimeoutFlag,
-      ...untestedFlag,
-    },
+    flags: rotateFlags,
     aliases: aliasesWithYes,
   },
   loader: async () => (await import("./rotate.run.ts")).rotateCredential,

@@ -2,27 +2,26 @@ import type { NodeShutdown } from "../../features/maintenance/shut-down-node.ts"
 import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
-import { formatList, listNames, type OperateFlags } from "./maintenance.run.ts";
+import { formatList, listNames } from "./maintenance.run.ts";
 import { runStop } from "../../features/maintenance/run-stop.ts";
 import { CREDENTIAL_TITLES, toCredentialWarning } from "../../features/maintenance/stop-credentials.ts";
+import type { StopFlags } from "./maintenance.ts";
 
-export const stopCastle = createCommand(
-  async (context, flags: OperateFlags & { readonly deadline?: number }) => {
-    const { castle, order, question, credentials, nodes } = await runStop(context, flags);
-    if (nodes !== undefined) return formatShutdown(castle, nodes);
-    const lines = credentials.flatMap((check) =>
-      check.status === "ok"
-        ? `✓ ${CREDENTIAL_TITLES[check.name]} works`
-        : formatWarnings([toCredentialWarning(check)]),
-    );
-    return {
-      kind: "CastleStopped",
-      data: { castle: castle.name, done: false, nodes: order.map((name) => ({ name })), credentials },
-      text: [`This would ${question}`, ...lines].join("\n"),
-      exit: credentials.every(({ status }) => status === "ok") ? 0 : 3,
-    };
-  },
-);
+export const stopCastle = createCommand(async (context, flags: StopFlags) => {
+  const { castle, order, question, credentials, nodes } = await runStop(context, flags);
+  if (nodes !== undefined) return formatShutdown(castle, nodes);
+  const lines = credentials.flatMap((check) =>
+    check.status === "ok"
+      ? `✓ ${CREDENTIAL_TITLES[check.name]} works`
+      : formatWarnings([toCredentialWarning(check)]),
+  );
+  return {
+    kind: "CastleStopped",
+    data: { castle: castle.name, done: false, nodes: order.map((name) => ({ name })), credentials },
+    text: [`This would ${question}`, ...lines].join("\n"),
+    exit: credentials.every(({ status }) => status === "ok") ? 0 : 3,
+  };
+});
 
 function formatShutdown(castle: Castle, nodes: readonly NodeShutdown[]): ResultOf<"CastleStopped"> {
   const physical = listNames(listPhysical(castle));

@@ -3,17 +3,10 @@ import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { BudgetFlags, FileFlags, OutputFlags, RegistryFlags, YesFlags } from "../flags.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { type CreatedCastle, runUp } from "../../features/up/run-up.ts";
 import type { Castle } from "../../spec/castle.ts";
-
-interface UpFlags extends FileFlags, OutputFlags, RegistryFlags, YesFlags, BudgetFlags {
-  readonly dryRun: boolean;
-  readonly installTools: boolean;
-  /** Milliseconds. */
-  readonly timeout?: number;
-}
+import type { UpFlags } from "./up.ts";
 
 export const createCastle = createCommand(async (context, flags: UpFlags) => {
   if (flags.dryRun) return (await import("./plan.run.ts")).describePlan(context, flags);

@@ -4,7 +4,6 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehearse.ts";
 import { withVersions } from "../../spec/versions.ts";
 import { formatElapsed } from "../../support/format.ts";
-import type { BudgetFlags, FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import {
@@ -25,25 +24,7 @@ import {
 import { known } from "../../spec/known.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { runUpgradeRehearsal } from "../../features/rehearsal/run-upgrade-rehearsal.ts";
-
-interface UpgradeFlags extends BudgetFlags, FileFlags, OutputFlags {
-  readonly dryRun: boolean;
-  readonly talos?: string;
-  readonly kubernetes?: string;
-  readonly pinned: boolean;
-  readonly until?: string;
-  readonly surge: boolean;
-  readonly surgePool?: string;
-  readonly pause: boolean;
-  readonly undo: boolean;
-  readonly rehearse: boolean;
-  readonly volumes?: readonly string[];
-  readonly yes: boolean;
-  readonly noVerify: boolean;
-  readonly noProve: boolean;
-  /** Milliseconds. */
-  readonly timeout?: number;
-}
+import type { UpgradeFlags } from "./upgrade.ts";
 
 export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) => {
   const flags = { ...given, noVerify: given.noVerify || given.noProve };

@@ -1,6 +1,14 @@
 import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
-import { aliases, aliasesWithYes, dryRunFlag, fileFlag, outputFlag, yesFlag } from "../flags.ts";
+import {
+  aliases,
+  aliasesWithYes,
+  dryRunFlag,
+  fileFlag,
+  type FlagValues,
+  outputFlag,
+  yesFlag,
+} from "../flags.ts";
 import { resticCommand } from "./tools.ts";
 import { volumesRestoreCommand } from "./volumes-restore.ts";
 
@@ -22,18 +30,29 @@ const listCommand = buildCommand({
   loader: async () => (await import("./volumes-list.run.ts")).showVolumes,
 });
 
+const deleteFlags = {
+  node: { ...node, brief: "Delete only the copy on this node", optional: true },
+  ...changeFlags,
+} as const;
+
+export type DeleteFlags = FlagValues<typeof deleteFlags>;
+
 const deleteCommand = buildCommand({
   docs: {
     brief: "Delete a volume's data and its claim",
     fullDescription: "Asks for confirmation, and fails if a pod is using the data. Backups are not affected.",
   },
   parameters: {
-    flags: { node: { ...node, brief: "Delete only the copy on this node", optional: true }, ...changeFlags },
+    flags: deleteFlags,
     aliases: aliasesWithYes,
     positional: { kind: "tuple", parameters: [name] },
   },
   loader: async () => (await import("./volumes.run.ts")).remove,
 });
+
+const moveFlags = { to: { ...node, brief: "A node with a data disk" }, ...changeFlags } as const;
+
+export type MoveFlags = FlagValues<typeof moveFlags>;
 
 const moveCommand = buildCommand({
   docs: {
@@ -42,7 +61,7 @@ const moveCommand = buildCommand({
       "Stops the volume's pods, copies the data through this machine, verifies it, and starts the pods on the other node. Run the command again to continue after an interruption.",
   },
   parameters: {
-    flags: { to: { ...node, brief: "A node with a data disk" }, ...changeFlags },
+    flags: moveFlags,
     aliases: aliasesWithYes,
     positional: { kind: "tuple", parameters: [name] },
   },

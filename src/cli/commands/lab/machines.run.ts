@@ -9,14 +9,7 @@ import type { Context } from "../../context.ts";
 import { createResult } from "../../create-result.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../../output.ts";
-
-interface LogFlags extends FileFlags, OutputFlags {
-  readonly follow: boolean;
-}
-
-interface ExecFlags extends FileFlags {
-  readonly network: boolean;
-}
+import type { ExecFlags, LogFlags } from "./machines.ts";
 
 export const printConsole = createCommand(
   async (context, { file, output, follow }: LogFlags, node: string) => {

@@ -1,9 +1,17 @@
 import { buildCommand, buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../../context.ts";
-import { aliases, fileFlag, outputFlag, switchFlag } from "../../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag, switchFlag } from "../../flags.ts";
 
 const node = { parse: String, brief: "A machine's name or VM ID", placeholder: "NODE" } as const;
 const nodeParameter = { kind: "tuple", parameters: [node] } as const;
+
+const logFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  follow: switchFlag("Print new output until interrupted"),
+} as const;
+
+export type LogFlags = FlagValues<typeof logFlags>;
 
 export const labLogsCommand = buildCommand({
   docs: {
@@ -11,16 +19,19 @@ export const labLogsCommand = buildCommand({
     fullDescription: "Also works for a machine that is off, and for a lab that is down with its disks kept.",
   },
   parameters: {
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      follow: switchFlag("Print new output until interrupted"),
-    },
+    flags: logFlags,
     aliases,
     positional: nodeParameter,
   },
   loader: async () => (await import("./machines.run.ts")).printConsole,
 });
+
+const execFlags = {
+  ...fileFlag,
+  network: switchFlag("Run a program from this host in the machine's network"),
+} as const;
+
+export type ExecFlags = FlagValues<typeof execFlags>;
 
 export const labExecCommand = buildCommand({
   docs: {
@@ -29,10 +40,7 @@ export const labExecCommand = buildCommand({
       "A Talos node has no shell, only its own programs. With --network, a program from this host runs in the machine's network: castle lab exec --network NODE -- ip address. castle exits with the program's exit code.",
   },
   parameters: {
-    flags: {
-      ...fileFlag,
-      network: switchFlag("Run a program from this host in the machine's network"),
-    },
+    flags: execFlags,
     aliases: { f: "file" },
     positional: {
       kind: "array",

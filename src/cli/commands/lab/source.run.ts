@@ -1,12 +1,8 @@
 import { loadCastle } from "../../../cluster/context/spec-file.ts";
 import { createSource } from "../../../features/lab/repositories.ts";
 import { createResult } from "../../create-result.ts";
-import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand } from "../../output.ts";
-
-interface SourceFlags extends FileFlags, OutputFlags {
-  readonly from: string;
-}
+import type { SourceFlags } from "./source.ts";
 
 export const runSource = createCommand(async (context, flags: SourceFlags, name?: string) => {
   const data = await createSource(await loadCastle(context, flags.file), name, flags);

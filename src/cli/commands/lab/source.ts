@@ -1,5 +1,18 @@
 import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, outputFlag, sitePositional } from "../../flags.ts";
+import { aliases, fileFlag, type FlagValues, outputFlag, sitePositional } from "../../flags.ts";
+
+const sourceFlags = {
+  ...fileFlag,
+  ...outputFlag,
+  from: {
+    kind: "parsed",
+    parse: String,
+    brief: "Folder with the initial content of the repository",
+    placeholder: "FOLDER",
+  },
+} as const;
+
+export type SourceFlags = FlagValues<typeof sourceFlags>;
 
 export const labSourceCommand = buildCommand({
   docs: {
@@ -12,16 +25,7 @@ export const labSourceCommand = buildCommand({
       kind: "tuple",
       parameters: [sitePositional],
     },
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      from: {
-        kind: "parsed",
-        parse: String,
-        brief: "Folder with the initial content of the repository",
-        placeholder: "FOLDER",
-      },
-    },
+    flags: sourceFlags,
     aliases,
   },
   loader: async () => (await import("./source.run.ts")).runSource,
