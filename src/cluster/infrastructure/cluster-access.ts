@@ -35,6 +35,11 @@ export async function withClusterAccess<T>(
   }
 }
 
+/** @throws CastleError lifecycle/not-raised */
+export function withClusterApi<T>(run: CastleRun, work: (api: KubernetesApi) => Promise<T>): Promise<T> {
+  return withClusterAccess(run, ({ api }) => work(requireApi(run.castle.name, api)));
+}
+
 /** The caller closes them. @throws CastleError lifecycle/not-raised */
 export async function openNodeClients(run: CastleRun): Promise<NodeClients> {
   return new NodeClients(run, readCredentials(await requireSecret(run, "talosconfig")));

@@ -17,8 +17,12 @@ import {
   readSavedProtection,
 } from "../../cluster/backup/protection.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { queryRunningCluster, withApiRetry } from "../../cluster/infrastructure/cluster-access.ts";
-import { readProgress, runPhase, withApi } from "./progress.ts";
+import {
+  queryRunningCluster,
+  withApiRetry,
+  withClusterApi,
+} from "../../cluster/infrastructure/cluster-access.ts";
+import { readProgress, runPhase } from "./progress.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
 import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
 import { backsUpVolumes } from "../../cluster/backup/volumes/claims/copies.ts";
@@ -68,7 +72,7 @@ export async function assertBackupsReady(
 
 async function readSchedule(run: CastleRun): Promise<Protection | undefined> {
   const read = (api: KubernetesApi, signal = run.signal) => readProtection(run.store, api, signal);
-  if (run.castle.backup?.schedule !== undefined) return withApi(run, read);
+  if (run.castle.backup?.schedule !== undefined) return withClusterApi(run, read);
   // This checkout may be from before the schedule.
   return (await queryRunningCluster(run, read)) ?? readSavedProtection(run.store);
 }
@@ -113,7 +117,7 @@ export async function updateSchedule(
   const access = changes.access ?? (await readStoredAccess(store));
   if (castle.backup?.schedule === undefined || access === undefined) return;
   await runPhase(report, "backup-schedule", "Backup schedule", () =>
-    withApi(run, async (api) => {
+    withClusterApi(run, async (api) => {
       const installed = await withApiRetry(run, () => readProtection(store, api, signal));
       if (installed === undefined) return;
       const volumesKey = backsUpVolumes(castle) ? await store.get("volumes-key") : undefined;

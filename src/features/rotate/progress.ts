@@ -1,11 +1,8 @@
 import type { z } from "zod";
 import { type Report, runStep } from "../../support/journal/step.ts";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { PROGRESS_PREFIX, type SecretStore, type SecretValues } from "../../clients/secrets/store.ts";
 import { readRecord, unreadableRecordError } from "../../clients/secrets/record.ts";
 import { Secret } from "../../support/secret.ts";
-import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { requireApi, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 type Store = Pick<SecretStore, "get" | "put" | "sync">;
 
 /**
@@ -46,9 +43,4 @@ export async function runPhase(
   work: () => Promise<unknown>,
 ): Promise<void> {
   await runStep(report, { id, title }, () => work().then(() => undefined));
-}
-
-/** @throws CastleError lifecycle/not-raised */
-export function withApi<T>(run: CastleRun, work: (api: KubernetesApi) => Promise<T>): Promise<T> {
-  return withClusterAccess(run, ({ api }) => work(requireApi(run.castle.name, api)));
 }

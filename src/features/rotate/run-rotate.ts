@@ -6,8 +6,8 @@ import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.t
 import { runChange } from "../../cluster/change/run-change.ts";
 import { assertDurable, createRotationStore, type KeyLossFlags } from "./durable.ts";
 import { readServerVersion } from "../../clients/kubernetes/model/read.ts";
-import { withApi } from "./progress.ts";
 import { findRotation } from "./rotations.ts";
+import { withClusterApi } from "../../cluster/infrastructure/cluster-access.ts";
 
 /** `castle rotate`. @throws CastleError command/usage, lifecycle/needs-yes */
 export function runRotate(context: CastleContext, flags: ChangeFlags & KeyLossFlags, credential: string) {
@@ -18,7 +18,7 @@ export function runRotate(context: CastleContext, flags: ChangeFlags & KeyLossFl
     const { steps, resumes, notes: advice, warnings: notes = [] } = await rotation.plan(context, run);
     if (steps.length > 0) await assertDurable(context, flags, credential);
     if (steps.length > 0 && run !== undefined && rotation.needsApi)
-      await withApi(run, (api) => readServerVersion(api, { signal: run.signal }));
+      await withClusterApi(run, (api) => readServerVersion(api, { signal: run.signal }));
     const what = `${resumes ? "finish the rotation of" : "rotate"} ${credential} of cluster ${context.castle.name}`;
     const effects: readonly Effect[] = steps.length === 0 ? [] : [{ kind: "rotate" }];
     const question = steps.length === 0 ? undefined : `${what} (${steps.join("; ")})`;

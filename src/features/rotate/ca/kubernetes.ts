@@ -1,5 +1,5 @@
 import { setClientAuthority } from "../../../clients/kubernetes/api-clients.ts";
-import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { withClientCertificate, withServer } from "../../../clients/kubernetes/kubeconfig.ts";
 import { Leases } from "../../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
@@ -79,10 +79,11 @@ async function changeNode(
 async function probeApiServer(run: CastleRun, node: CastleNode, rotation: CaRotation) {
   const { host, port } = await run.infrastructure.reach(node.address, API_PORT);
   const kubeconfig = withServer(await requireSecret(run, "kubeconfig"), `https://${host}:${port}`);
-  return probePhase(rotation, { node, now: run.now() }, (credentials) => {
-    const api = new KubernetesApi(withClientCertificate(kubeconfig, "admin", credentials));
-    return api.call({ path: "/api", signal: run.signal }).finally(() => api.close());
-  });
+  return probePhase(rotation, { node, now: run.now() }, (credentials) =>
+    withApi(withClientCertificate(kubeconfig, "admin", credentials), (api) =>
+      api.call({ path: "/api", signal: run.signal }),
+    ),
+  );
 }
 
 /** The API server loads new certificates before Talos restarts it, so its response does not show that it is done. */

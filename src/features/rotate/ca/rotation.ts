@@ -7,13 +7,13 @@ import { adviseRestarts } from "./kubernetes-clients.ts";
 import { AUTHORITY_TITLES, type AuthorityName } from "../../../clients/talos/authorities.ts";
 import { updateScheduleAfter } from "../../../cluster/change/backup-schedule.ts";
 import { remindToCommit, type Rotation } from "../rotation.ts";
-import { withApi } from "../progress.ts";
 import { openSecretStore } from "../../../cluster/context/secret-store.ts";
 import { findRemainingWorkers, finishWithoutCluster } from "./without-cluster.ts";
 import { labNotRunningError, listMachinesOnDisk } from "../../../cluster/context/lab.ts";
 import { labFoldersFor } from "../../../cluster/context/context.ts";
 import { known } from "../../../spec/known.ts";
 import { getLab } from "../../../spec/lab.ts";
+import { withClusterApi } from "../../../cluster/infrastructure/cluster-access.ts";
 
 const NOT_REVOKED =
   "An administrator could also read keys and tokens that a rotation does not revoke; SECURITY.md lists them";
@@ -95,7 +95,7 @@ async function listNotes(run: CastleRun, name: AuthorityName): Promise<readonly 
 
 /** The user's workloads that may not read the new CA until they restart. */
 async function listRestarts(run: CastleRun): Promise<readonly string[]> {
-  const advice = await withApi(run, (api) => adviseRestarts(run, api)).catch(ignoreFailure);
+  const advice = await withClusterApi(run, (api) => adviseRestarts(run, api)).catch(ignoreFailure);
   return advice ?? ["Your pods that use the Kubernetes API need a restart to read the new CA: castle reboot"];
 }
 

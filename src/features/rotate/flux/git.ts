@@ -13,11 +13,12 @@ import {
   readGitAccess,
 } from "../../../cluster/platform/gitops/git-access.ts";
 import { switchFluxLogin } from "./git-secrets.ts";
-import { readProgress, runPhase, saveProgress, withApi } from "../progress.ts";
+import { readProgress, runPhase, saveProgress } from "../progress.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { CastleContext } from "../../../cluster/context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "../backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation, type RotationPlan } from "../rotation.ts";
+import { withClusterApi } from "../../../cluster/infrastructure/cluster-access.ts";
 
 const NAME = "git";
 const ENTRIES = ["gitops-credentials", "gitops-read-token"] as const;
@@ -157,7 +158,7 @@ async function planOwnServer(git: GitRun): Promise<RotationPlan> {
 function switchFlux({ run, endpoints }: GitRun, old: readonly GitAccess[], { secret = {} }: GitAccess) {
   const change = { url: endpoints.repository.inside, old: old.map((access) => access.secret), next: secret };
   return runStep(run.report, { id: "flux", title: "Repository fetched by Flux" }, async () => ({
-    notes: await withApi(run, (api) => switchFluxLogin({ ...run, api }, change)),
+    notes: await withClusterApi(run, (api) => switchFluxLogin({ ...run, api }, change)),
     detail: change.url,
   }));
 }

@@ -7,7 +7,7 @@ import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { openRepository, readGitAccess } from "../../../cluster/platform/gitops/git-access.ts";
 import { saveClusterKeys, saveOwnKeys } from "../../../cluster/platform/sops-secret.ts";
 import type { FluxRun } from "./objects.ts";
-import { readProgress, runPhase, saveProgress, withApi } from "../progress.ts";
+import { readProgress, runPhase, saveProgress } from "../progress.ts";
 import { findSopsFiles, reencryptRepository, type Replacement } from "./sops-files.ts";
 import { dropKeys, fetchBranch, type KeyChange, trustKeys, tryDecryption } from "./sops-secrets.ts";
 import { deriveRecipient, generateKey } from "../../../clients/secrets/age.ts";
@@ -25,6 +25,7 @@ import { Secret } from "../../../support/secret.ts";
 import type { CastleContext } from "../../../cluster/context/context.ts";
 import { assertBackupsReady, recordSecrets, updateSchedule } from "../backups.ts";
 import { planNothing, remindToCommit, requireRun, type Rotation } from "../rotation.ts";
+import { withClusterApi } from "../../../cluster/infrastructure/cluster-access.ts";
 
 const NAME = "sops-key";
 const ENTRIES = [SOPS_KEY, OWN_KEYS, "former-sops-keys"] as const;
@@ -154,7 +155,7 @@ export const sopsKeyRotation: Rotation = {
   },
 
   apply: (context, run) =>
-    withApi(run, async (api) => {
+    withClusterApi(run, async (api) => {
       const { store, report } = run;
       const flux = { ...run, api };
       const current = await store.get(SOPS_KEY);
