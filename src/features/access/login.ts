@@ -1,4 +1,4 @@
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import { UPDATE_HINT } from "../../clients/talos/authorities.ts";
 import { prepareAccessFile } from "../../cluster/context/access.ts";
@@ -32,9 +32,8 @@ async function isApiReachable(
   kubeconfig: Secret,
   { description }: SecretStore,
 ): Promise<boolean> {
-  const api = new KubernetesApi(kubeconfig);
   try {
-    await api.call({ path: "/version", signal });
+    await withApi(kubeconfig, (api) => api.call({ path: "/version", signal }));
     return true;
   } catch (error) {
     if (!(error instanceof CastleError)) throw error;
@@ -45,7 +44,5 @@ async function isApiReachable(
     if (error.code !== "kubernetes/unreachable") throw error;
     report({ type: "warning", message: error.message, hint: "castle status" });
     return false;
-  } finally {
-    api.close();
   }
 }

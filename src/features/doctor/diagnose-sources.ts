@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { withApi } from "../../clients/kubernetes/api.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { withRenderTools } from "../../cluster/context/render-tools.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
@@ -28,9 +28,8 @@ export interface Findings {
 export async function diagnoseCluster(context: HostContext, kubeconfig: string): Promise<Findings> {
   const secret = new Secret(await readText(context, kubeconfig));
   const at = context.now();
-  const api = new KubernetesApi(secret);
-  const objects = await examineCluster(api, { at, thorough: true, signal: context.signal }).finally(() =>
-    api.close(),
+  const objects = await withApi(secret, (api) =>
+    examineCluster(api, { at, thorough: true, signal: context.signal }),
   );
   if (objects.silent === undefined) return diagnoseInput(createDoctorInput(objects, undefined, at));
   throw new CastleError("kubernetes/unreachable", {
