@@ -16,14 +16,14 @@ const ORDER = LAYOUT.flatMap(({ name, subfolders }) =>
   subfolders.length === 0 ? `src/${name}/` : subfolders.map((subfolder) => `src/${name}/${subfolder}/`),
 );
 /** They open a run on the cluster, while `cli` only parses flags and prints. */
-const CHANGE_RUNNERS = ["src/cluster/change/run-change.ts", "src/cluster/change/change-castle.ts"];
+const CHANGE_RUNNERS = new Set(["src/cluster/change/run-change.ts", "src/cluster/change/change-castle.ts"]);
 
 /** Why `file` must not import `target`; undefined: it may. Both are relative to the repository. */
 export function checkImport(file, target) {
   const provider = /^src\/clients\/machines\/[^/]+\//.exec(target)?.[0];
   if (provider !== undefined && !file.startsWith(provider) && file !== "src/clients/machines/providers.ts")
     return `Only src/clients/machines/providers.ts imports ${provider}; use MachineProvider`;
-  if (file.startsWith("src/cli/") && CHANGE_RUNNERS.includes(target))
+  if (file.startsWith("src/cli/") && CHANGE_RUNNERS.has(target))
     return `src/cli must not import ${target}; plan and run the command in its feature`;
   if (!target.startsWith("src/")) return undefined;
   const [from, to] = [file, target].map((path) => ORDER.findIndex((folder) => path.startsWith(folder)));
