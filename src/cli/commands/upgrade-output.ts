@@ -1,14 +1,14 @@
 import type { Finding } from "../../manifests/read/finding.ts";
-import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehearse.ts";
+import { describeCoverage } from "../../features/rehearsal/rehearse.ts";
 import { formatProduct } from "../../features/upgrade/path.ts";
 import type { PlannedStep, UpgradePlan } from "../../features/upgrade/plan.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { formatWarnings, type ResultOf } from "../output.ts";
 import type { Warning } from "../../support/journal/warnings.ts";
 import type { UpgradeOutcome } from "../../features/upgrade/run-upgrade.ts";
-import type { BackupSummary } from "../../features/upgrade/backup.ts";
 import { describeLack } from "../../cluster/backup/files/claims.ts";
 import { formatClaims } from "./backup-output.ts";
+import type { BackupSummary, Rehearsal } from "../../features/upgrade/documents.ts";
 
 export function formatVersions({ targets }: UpgradePlan): string {
   return `Talos ${targets.talos} and Kubernetes ${targets.kubernetes}`;

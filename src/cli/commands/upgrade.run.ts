@@ -1,7 +1,7 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { describeCoverage, type Rehearsal } from "../../features/rehearsal/rehearse.ts";
+import { describeCoverage } from "../../features/rehearsal/rehearse.ts";
 import { withVersions } from "../../spec/versions.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
@@ -25,6 +25,7 @@ import { known } from "../../spec/known.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { runUpgradeRehearsal } from "../../features/rehearsal/run-upgrade-rehearsal.ts";
 import type { UpgradeFlags } from "./upgrade.ts";
+import type { Rehearsal } from "../../features/upgrade/documents.ts";
 
 export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) => {
   const flags = { ...given, noVerify: given.noVerify || given.noProve };

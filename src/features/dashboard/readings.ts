@@ -1,4 +1,3 @@
-import type { CheckResult } from "../doctor/health.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Samples } from "./samples.ts";
 import type {
@@ -10,6 +9,7 @@ import type {
   SitePage,
 } from "./documents.ts";
 import type { CastleStatus } from "../status/documents.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 /** A machine as the hypervisor sees it. */
 export interface MachineReading {

@@ -11,10 +11,11 @@ import { decodeText } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
-import { diagnose, findUndiagnosed, listBlindSpots, type Undiagnosed } from "./diagnose.ts";
+import { diagnose, findUndiagnosed, listBlindSpots } from "./diagnose.ts";
 import type { DoctorInput } from "./disease.ts";
 import { createDoctorInput } from "./doctor-input.ts";
 import { examineCluster } from "./examine/examine.ts";
+import type { Undiagnosed } from "./documents.ts";
 
 export interface Findings {
   /** The number of objects read. */

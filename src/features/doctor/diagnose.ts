@@ -49,6 +49,7 @@ import { versionSkew } from "./diseases/version-skew.ts";
 import { explainMissingArp, isOffNetwork } from "./address-holders.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
 import { reduceToCauses } from "./root-causes.ts";
+import type { Undiagnosed } from "./documents.ts";
 
 /** Problems that stop an application from running. These rules need only the objects in its namespace. */
 export const applicationDiseases: readonly Disease[] = [
@@ -104,12 +105,6 @@ export const diseases: readonly Disease[] = [
   certificateExpiry,
   staticTag,
 ];
-
-/** A rule that could not be checked, and why. */
-export interface Undiagnosed {
-  readonly disease: string;
-  readonly reason: string;
-}
 
 /** All findings, ordered by rule and then by location. */
 export function diagnose(input: DoctorInput): readonly Diagnosis[] {

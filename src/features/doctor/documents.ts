@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { claimState } from "../../cluster/volumes/documents.ts";
 import { diagnosis, finding } from "../../manifests/read/documents.ts";
-import { milliseconds } from "../../support/documents.ts";
+import { type Infer, milliseconds } from "../../support/documents.ts";
 
 export const doctorDocuments = {
   CastleHealth: z
@@ -16,7 +16,10 @@ export const doctorDocuments = {
           verdict: z.enum(["healthy", "findings", "unknown"]),
           findings: z.array(finding),
           unknown: z.string().optional().describe("Why the result is unknown"),
-          skipped: z.string().optional().describe("Why the check does not apply"),
+          skipped: z
+            .string()
+            .optional()
+            .describe("Why the check does not apply. Its verdict is then healthy"),
           note: z.string().optional().describe("What the verdict does not cover"),
         }),
       ),
@@ -39,3 +42,8 @@ export const doctorDocuments = {
     })
     .describe("castle doctor; exit code 3 if something was found"),
 };
+
+export type CheckResult = Infer<typeof doctorDocuments.CastleHealth>["checks"][number];
+
+/** A rule that could not be checked, and why. */
+export type Undiagnosed = Infer<typeof doctorDocuments.Diagnoses>["unknown"][number];

@@ -31,6 +31,7 @@ import { workloads } from "./checks/workloads.ts";
 import { type Examination, reachableControlPlanes, reachableNodes } from "./examination.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
 import { explainByPower } from "./powered-off.ts";
+import type { CheckResult } from "./documents.ts";
 
 /** In startup order, so that causes are listed before their effects. */
 const checks: readonly Check[] = [
@@ -64,19 +65,6 @@ const checks: readonly Check[] = [
   volumeBackups,
   applications,
 ];
-
-export interface CheckResult {
-  readonly id: string;
-  readonly title: string;
-  readonly verdict: "healthy" | "findings" | "unknown";
-  readonly findings: readonly Finding[];
-  /** Why the check has no result. */
-  readonly unknown?: string;
-  /** Why the check does not apply. Its verdict is then healthy. */
-  readonly skipped?: string;
-  /** What the verdict does not cover. */
-  readonly note?: string;
-}
 
 export interface Health {
   /** Nothing was found and nothing is unknown. */

@@ -1,5 +1,5 @@
 import type { Diagnosis } from "../../manifests/read/finding.ts";
-import type { CheckResult } from "./health.ts";
+import type { CheckResult } from "./documents.ts";
 
 /** The health findings that no diagnosis explains, so that symptoms are not reported twice. */
 export function findUnexplained(

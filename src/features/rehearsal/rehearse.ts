@@ -9,10 +9,10 @@ import { runWithVersions } from "../upgrade/versions-edit.ts";
 import { type ClusterContent, findChangedObjects, readContent } from "./cluster-objects.ts";
 import { findRefused, findUnservedVersions, listDeadWebhooks } from "./refused-objects.ts";
 import type { Twin } from "./twin.ts";
-import type { TwinVolume } from "./twin-volumes.ts";
 import { dropUnmetBudgets } from "./unmet-budgets.ts";
 import { findBrokenWorkloads, restartPods, settleWorkloads, type Workload } from "./workloads.ts";
 import type { UpgradeTools } from "../upgrade/options.ts";
+import type { Rehearsal } from "../upgrade/documents.ts";
 
 export interface RehearsalOptions {
   /** Names of the real cluster's workloads. */
@@ -21,19 +21,6 @@ export interface RehearsalOptions {
   /** The last step to take; undefined: all. */
   readonly until: string | undefined;
   readonly tools: UpgradeTools;
-}
-
-export interface Rehearsal {
-  /** The problems that the real cluster would have too. */
-  readonly findings: readonly Finding[];
-  /** What could not be tried on the twin, with its reason. */
-  readonly untried: readonly string[];
-  readonly objects: number;
-  readonly volumes: readonly (Pick<TwinVolume, "claim" | "bytes" | "reason"> & {
-    readonly restored: boolean;
-  })[];
-  /** A workload is tested if it was ready on the twin before the upgrade. */
-  readonly workloads: { readonly tested: number; readonly total: number };
 }
 
 export function describeCoverage({ workloads: { tested, total } }: Rehearsal): string {

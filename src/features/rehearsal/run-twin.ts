@@ -8,7 +8,7 @@ import { asSubsteps, type Report, runStep } from "../../support/journal/step.ts"
 import { assertBootable } from "../../lab/host-kernel.ts";
 import { findReleases } from "../../parts/releases.ts";
 import { requireApi, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
-import { describeCoverage, type Rehearsal, rehearseUpgrade } from "./rehearse.ts";
+import { describeCoverage, rehearseUpgrade } from "./rehearse.ts";
 import { listImages } from "./supply-images.ts";
 import { ALL_CLAIMS, matches, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import type { Api } from "../../clients/kubernetes/model/read.ts";
@@ -23,6 +23,7 @@ import { assertTwinFits, measurePodMemory } from "./twin-memory.ts";
 import { readWorkloads } from "./workloads.ts";
 import { isUntested } from "../../spec/untested.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import type { Rehearsal } from "../upgrade/documents.ts";
 
 interface RehearsalOptions {
   readonly plan: Pick<UpgradePlan, "running" | "targets">;

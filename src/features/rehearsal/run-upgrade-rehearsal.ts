@@ -1,7 +1,7 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
-import type { Rehearsal } from "./rehearse.ts";
 import { rehearseOnTwin } from "./run-twin.ts";
 import { runUpgrade, type UpgradeOutcome, type UpgradeRequest } from "../upgrade/run-upgrade.ts";
+import type { Rehearsal } from "../upgrade/documents.ts";
 
 export interface UpgradeRehearsalRequest extends UpgradeRequest {
   /** The claims that get their data; undefined: all, if that is possible. */

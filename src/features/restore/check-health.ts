@@ -2,7 +2,7 @@ import { withKubernetesApi } from "../../cluster/context/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { examineCastle } from "../status/examination.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { type CheckResult, judgeHealth } from "../doctor/health.ts";
+import { judgeHealth } from "../doctor/health.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { waitForWorkloads } from "../../clients/kubernetes/unready-workloads.ts";
 import { findMissingWorkloads } from "./missing-workloads.ts";
@@ -15,6 +15,7 @@ import type { VolumeLocation } from "../../manifests/platform/storage/layout.ts"
 import { selectByClaim } from "../../cluster/volumes/persistent-volumes.ts";
 import { waitForDatabases } from "./wait-for-databases.ts";
 import type { MissingWorkload } from "./documents.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 /** Milliseconds for each wait. Remaining problems are reported, but the restore has succeeded. */
 const SETTLE_TIMEOUT_MS = 120_000;

@@ -4,7 +4,7 @@ import { tryPoll } from "../../support/poll.ts";
 import { type MachineState, ignoreStaticPods, machineState } from "../../clients/talos/stage.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
-import { type CheckResult, judgeHealth, splitByApplication } from "../doctor/health.ts";
+import { judgeHealth, splitByApplication } from "../doctor/health.ts";
 import { omitAbsent } from "../../cluster/infrastructure/physical/absent-nodes.ts";
 import { waitForVoters } from "../../cluster/node/etcd-voters.ts";
 import { type ExaminationSources, examineCastle } from "../doctor/examine-castle.ts";
@@ -12,6 +12,7 @@ import { waitForChecks } from "../../cluster/node/node-health.ts";
 import { hasExternalIngress } from "../../manifests/platform/pool.ts";
 import { NO_ADDRESS } from "../doctor/checks/load-balancers.ts";
 import type { UpRun } from "./up-run.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 /**
  * Waits until every node is healthy and stays so: its machine is ready, and on a control plane the API responds on the

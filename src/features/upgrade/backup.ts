@@ -1,4 +1,4 @@
-import { type BackupClaim, describeLack, listClaims } from "../../cluster/backup/files/claims.ts";
+import { describeLack, listClaims } from "../../cluster/backup/files/claims.ts";
 import type { BackupLocation } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { findRestic } from "../../cluster/context/programs.ts";
@@ -17,15 +17,7 @@ import {
 } from "../backup/verify/verify-backup.ts";
 import { takeBackup } from "../backup/take-backup.ts";
 import type { BackupTools } from "./options.ts";
-
-export interface BackupSummary {
-  readonly proved: boolean;
-  readonly level?: Verification["level"];
-  /** Why it is not verified, or only its data. */
-  readonly reason?: string | undefined;
-  /** Undefined if unknown. */
-  readonly claims?: readonly BackupClaim[] | undefined;
-}
+import type { BackupSummary } from "./documents.ts";
 
 /** Creates and verifies the pre-upgrade backup. `summarize` describes it, or in a dry run predicts it. */
 export function createBackupTools(

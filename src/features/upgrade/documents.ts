@@ -2,7 +2,7 @@ import { z } from "zod";
 import { claimShape } from "../../cluster/backup/files/claims.ts";
 import { verificationLevel } from "../backup/documents.ts";
 import { finding } from "../../manifests/read/documents.ts";
-import { warnings } from "../../support/documents.ts";
+import { type Infer, warnings } from "../../support/documents.ts";
 
 export const upgradeDocuments = {
   CastleUpgradePaused: z
@@ -16,9 +16,18 @@ export const upgradeDocuments = {
         .array(
           z.object({
             name: z.string(),
-            from: z.string(),
+            from: z
+              .string()
+              .describe(
+                "The running version; equal to `to` if an interrupted run or Talos has already rolled it back",
+              ),
             to: z.string(),
-            extensions: z.literal(true).optional().describe("The node's previous extensions are restored"),
+            extensions: z
+              .literal(true)
+              .optional()
+              .describe(
+                "The node's previous extensions are restored, so it restarts even if the version stays",
+              ),
           }),
         )
         .describe("The nodes to roll back, in order, with their Talos versions before and after"),
@@ -80,3 +89,13 @@ export const upgradeDocuments = {
     })
     .describe("castle upgrade"),
 };
+
+type Upgrade = Infer<typeof upgradeDocuments.CastleUpgrade>;
+export type BackupSummary = NonNullable<Upgrade["backup"]>;
+export type Rehearsal = NonNullable<Upgrade["rehearsal"]>;
+
+/** Names of the nodes that need the guest agent's device before the installation, and of those that lose it afterward. */
+export type DeviceChanges = Upgrade["agentDevices"];
+
+/** A node that is rolled back to the Talos version in its other boot slot. */
+export type UndoneNode = Infer<typeof upgradeDocuments.CastleUpgradeUndone>["nodes"][number];

@@ -5,6 +5,7 @@ import { runsGuestAgent, waitsForAgentDevice } from "../../clients/talos/guest-a
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import type { UpgradeStep } from "./path.ts";
+import type { DeviceChanges } from "./documents.ts";
 
 type Run = Pick<CastleRun, "castle" | "signal">;
 
@@ -16,12 +17,6 @@ export async function listNodesWithoutDevice(
   const isWaiting = async (node: CastleNode) => waitsForAgentDevice(await clients.trusted(node), { signal });
   const waiting = await Promise.all(castle.nodes.map((node) => isWaiting(node).catch(ignoreFailure)));
   return castle.nodes.filter((_, index) => waiting[index] === true);
-}
-
-/** Names of the nodes that need the guest agent's device before the installation, and of those that lose it afterward. */
-export interface DeviceChanges {
-  readonly add: readonly string[];
-  readonly remove: readonly string[];
 }
 
 export async function planDeviceChanges(

@@ -1,5 +1,5 @@
 import type { Finding } from "../../manifests/read/finding.ts";
-import { type CheckResult, judgeHealth, splitByApplication } from "../doctor/health.ts";
+import { judgeHealth, splitByApplication } from "../doctor/health.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
@@ -9,6 +9,7 @@ import { examineCastle } from "../doctor/examine-castle.ts";
 import { SELF_HEALING_CHECKS } from "../up/health.ts";
 import { listNodesWithoutDevice } from "./guest-agent.ts";
 import { findFailingUserChecks } from "../../cluster/node/drain/user-checks.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 /** The ID under which the checks from castle.yaml are listed with those of `castle health`. */
 const USER_CHECKS = "upgrade-checks";

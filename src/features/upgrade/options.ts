@@ -1,5 +1,4 @@
 import type { ChangeRun } from "../../cluster/change/change.ts";
-import type { CheckResult } from "../doctor/health.ts";
 import type { Versions } from "../../spec/versions.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
@@ -7,6 +6,7 @@ import type { SpecSource } from "../../cluster/node/spec-edit.ts";
 import type { BuildSystem } from "./lab-installer.ts";
 import type { NodeImages } from "./rendered-images.ts";
 import type { SpareContext } from "./spare-worker.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 export interface UpgradeOptions {
   readonly wanted: Partial<Versions>;

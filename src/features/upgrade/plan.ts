@@ -6,13 +6,14 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { ClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
 import { findKnownBreakages } from "./breakages.ts";
 import type { RunningNode } from "./components.ts";
-import { type DeviceChanges, planDeviceChanges } from "./guest-agent.ts";
+import { planDeviceChanges } from "./guest-agent.ts";
 import { createEmptyStep, kubernetesVersions, solvePath, type UpgradeStep } from "./path.ts";
 import { newestRelease, releasesFor } from "./releases.ts";
 import { readRunningNodes } from "./running-versions.ts";
 import { addReinstallation, findOtherSchematics } from "./schematics.ts";
 import { isOlder } from "../../support/version.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import type { DeviceChanges } from "./documents.ts";
 
 export interface UpgradePlan {
   /** The oldest versions that run now. */

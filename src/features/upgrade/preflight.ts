@@ -1,6 +1,5 @@
 import type { DrainingRun } from "../../cluster/node/drain/draining-run.ts";
 import type { Finding } from "../../manifests/read/finding.ts";
-import type { CheckResult } from "../doctor/health.ts";
 import { assessStep } from "../../cluster/infrastructure/quorum/plan.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isContainer } from "../../spec/driver.ts";
@@ -36,6 +35,7 @@ import { findEtcdChange, pinsEtcd, readEtcdVersions } from "../../cluster/infras
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { isOlder } from "../../support/version.ts";
 import { releasesFor } from "./releases.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 /** Required free space in /var: one version's unpacked images, in addition to the current ones. */
 const MIN_FREE_BYTES = 2 * 1024 ** 3;

@@ -1,5 +1,4 @@
 import type { Finding } from "../../manifests/read/finding.ts";
-import type { CheckResult } from "../doctor/health.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -22,6 +21,7 @@ import type { ChangePlan } from "../../cluster/change/change-plan.ts";
 import { listCreations } from "../up/effects.ts";
 import type { Effect } from "../../cluster/infrastructure/effects.ts";
 import type { UpgradeOptions } from "./options.ts";
+import type { CheckResult } from "../doctor/documents.ts";
 
 /** An upgrade with its effects and obstacles. The dry run and the real run both work from it. */
 export interface UpgradeReview extends ChangePlan {

@@ -6,7 +6,7 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { getLab } from "../../spec/lab.ts";
 import { withVersions } from "../../spec/versions.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
-import { type BackupSummary, createBackupTools } from "./backup.ts";
+import { createBackupTools } from "./backup.ts";
 import type { UpgradeOptions } from "./options.ts";
 import type { UpgradePlan } from "./plan.ts";
 import { reviewUpgrade, type UpgradeReview } from "./review.ts";
@@ -18,6 +18,7 @@ import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { requestPause } from "./pause.ts";
+import type { BackupSummary } from "./documents.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
   readonly noVerify: boolean;

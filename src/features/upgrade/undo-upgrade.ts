@@ -39,16 +39,7 @@ import { blockedError } from "./preflight.ts";
 import { assertAccepted } from "./review.ts";
 import { findTupprUpgrades } from "./tuppr.ts";
 import type { UpgradeTools } from "./options.ts";
-
-/** A node that is rolled back to the Talos version in its other boot slot. */
-export interface UndoneNode {
-  readonly name: string;
-  /** The running version; equal to `to` if an interrupted run or Talos itself has already rolled it back. */
-  readonly from: string;
-  readonly to: string;
-  /** It gets its earlier extensions back, and so restarts even if the version stays. */
-  readonly extensions?: true;
-}
+import type { UndoneNode } from "./documents.ts";
 
 /**
  * The nodes that the last Talos step changed, in rollback order. Changes nothing.
