@@ -7,11 +7,12 @@ import type { ResultOf } from "./output.ts";
  * literal, and not in a variable or a spread.
  */
 export function createResult<K extends DocumentKind, Data extends DocumentData<K>>(
-  result: Omit<ResultOf<K>, "kind" | "data"> & { readonly kind: K; readonly data: Data } & NoInfer<
-      Reject<UnknownFields<Data, DocumentData<K>>>
-    >,
+  result: Omit<ResultOf<K>, "kind" | "data" | "isChecked"> & {
+    readonly kind: K;
+    readonly data: Data;
+  } & NoInfer<Reject<UnknownFields<Data, DocumentData<K>>>>,
 ): ResultOf<K> {
-  return result;
+  return { ...result, isChecked: true };
 }
 
 type Reject<Paths> = [Paths] extends [never] ? unknown : { readonly missingInSchema: Paths };

@@ -24,6 +24,8 @@ export interface ResultOf<K extends DocumentKind> {
   readonly omitsPlan?: boolean;
   /** 0 by default. */
   readonly exit?: ExitCode;
+  /** Set by `createResult`, so that no command can skip its check. */
+  readonly isChecked: true;
 }
 
 /** The command has printed everything and set the exit code itself. */

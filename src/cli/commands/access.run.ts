@@ -54,7 +54,7 @@ async function printAdmin(context: Context, file: keyof typeof KINDS, flags: Acc
     });
   }
   const { path, content } = await prepareAccessFile(await loadCastle(context, flags.file), file, { lan });
-  return { kind: KINDS[file], data: { file: path, lan }, text: content.reveal() };
+  return createResult({ kind: KINDS[file], data: { file: path, lan }, text: content.reveal() });
 }
 
 async function printIssued(context: Context, { file, dryRun }: AccessFlags<string>, request: AccessRequest) {

@@ -2,6 +2,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { diagnoseCluster, diagnosePaths, type Findings } from "../../features/doctor/diagnose-sources.ts";
 import { diagnoseCastle } from "../../features/health/diagnose-castle.ts";
 import type { Context } from "../context.ts";
+import { createResult } from "../create-result.ts";
 import { formatFindings } from "../diagnosis-text.ts";
 import { createCommand } from "../output.ts";
 import type { DoctorFlags } from "./doctor.ts";
@@ -9,12 +10,12 @@ import type { DoctorFlags } from "./doctor.ts";
 export const runDoctor = createCommand(async (context, flags: DoctorFlags, ...paths: readonly string[]) => {
   const { read, diagnoses, unknown, blindSpots } = await collectFindings(context, flags, paths);
   const count = diagnoses.length;
-  return {
+  return createResult({
     kind: "Diagnoses",
     data: { objects: read, diagnoses: [...diagnoses], unknown: [...unknown], blindSpots },
     text: formatFindings({ read, diagnoses, unknown, blindSpots }),
     exit: count === 0 && unknown.length === 0 ? 0 : 3,
-  };
+  });
 });
 
 async function collectFindings(

@@ -1,5 +1,6 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { login } from "../../features/access/login.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 
@@ -11,9 +12,9 @@ export const runLogin = createCommand(async (context, { file }: FileFlags & Outp
   const summary = answers
     ? `Logged in to cluster ${name} with the credentials from ${store}`
     : `Wrote the credentials from ${store}. They are untested, because cluster ${name} does not respond`;
-  return {
+  return createResult({
     kind: "CastleLogin",
     data: { castle: name, ...result },
     text: `${summary}\n  export KUBECONFIG=${kubeconfig}\n  export TALOSCONFIG=${talosconfig}`,
-  };
+  });
 });

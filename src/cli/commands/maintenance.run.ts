@@ -2,6 +2,7 @@ import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
+import { createResult } from "../create-result.ts";
 import type { BudgetFlags } from "../flags.ts";
 import { createCommand, formatWarnings } from "../output.ts";
 import { runMaintenanceEnd, runMaintenanceStart } from "../../features/maintenance/run-maintenance.ts";
@@ -31,12 +32,12 @@ export const startHostMaintenance = createCommand(
       outages.length === 0 ? "No application depends on this host" : `Stopped until it is back:${stopping}`,
       ...(done ? [`Next: work on the host, then run castle maintenance end ${host}`] : []),
     ];
-    return {
+    return createResult({
       kind: "MaintenanceStarted",
       data: { castle: castleContext.castle.name, host, done, nodes, quorum, outages },
       text:
         nodes.length === 0 ? `${host} has no node of cluster ${castleContext.castle.name}` : lines.join("\n"),
-    };
+    });
   },
 );
 
@@ -47,14 +48,14 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
   const outcome = flags.dryRun
     ? `This would start and uncordon ${nodes.join(", ")} on ${host}`
     : `${host} is in service: ${nodes.join(", ")} Ready`;
-  return {
+  return createResult({
     kind: "MaintenanceEnded",
     data: { castle, host, done, nodes, warnings },
     text: [
       nodes.length === 0 ? `${host} has no node of cluster ${castle}` : outcome,
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
+  });
 });
 
 export const rebootCastle = createCommand(
@@ -62,13 +63,13 @@ export const rebootCastle = createCommand(
     const castleContext = await loadCastle(context, flags.file);
     const { nodes: restarted, notes } = await runReboot(castleContext, flags, names);
     const nodes = listNames(restarted);
-    return {
+    return createResult({
       kind: "NodesRebooted",
       data: { castle: castleContext.castle.name, done: !flags.dryRun, nodes, notes },
       text: flags.dryRun
         ? `This would drain and restart, one at a time: ${nodes.join(", ")}`
         : `Restarted ${nodes.join(", ")}`,
-    };
+    });
   },
 );
 
@@ -77,7 +78,7 @@ export const startCastle = createCommand(async (context, flags: OperateFlags) =>
   const castle = castleContext.castle.name;
   const { nodes: started, maintenance, warnings } = await runStart(castleContext, flags);
   const nodes = listNames(started);
-  return {
+  return createResult({
     kind: "CastleStarted",
     data: { castle, done: !flags.dryRun, nodes, maintenance, warnings },
     text: [
@@ -89,5 +90,5 @@ export const startCastle = createCommand(async (context, flags: OperateFlags) =>
         : [`${describeMaintenance(maintenance)}. Next: ${adviseEndingMaintenance(maintenance)}`]),
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
+  });
 });

@@ -5,6 +5,7 @@ import type { NodeChangePlan } from "../../cluster/change/node-change-plan.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { readScaleRequest } from "./scale-request.ts";
 import { formatUpResult } from "./up.run.ts";
@@ -39,11 +40,11 @@ export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
   const { result: outcomes, ...reviewed } = await runReset(castleContext, flags);
   if (outcomes === undefined) return formatNodeChange(castle, "reset", reviewed);
   const nodes = Object.entries(outcomes).map(([name, outcome]) => ({ name, outcome }));
-  return {
+  return createResult({
     kind: "CastleReset",
     data: { castle: castle.name, nodes },
     text: `Cluster ${castle.name} is empty: ${nodes.map(({ name, outcome }) => `${name} ${outcome}`).join(", ")}.\nNext: castle up`,
-  };
+  });
 });
 
 export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) => {
@@ -71,7 +72,11 @@ function formatOutcome(
   });
   const summary =
     absent.length === 0 ? text : text.replace("all nodes", `all nodes but ${absent.join(", ")}`);
-  return { kind, data: { ...data, warnings }, text: [summary, ...formatWarnings(warnings)].join("\n") };
+  return createResult({
+    kind,
+    data: { ...data, warnings },
+    text: [summary, ...formatWarnings(warnings)].join("\n"),
+  });
 }
 
 function formatNodeChange(
@@ -84,7 +89,7 @@ function formatNodeChange(
   const allowed = refusals.length === 0;
   const done = milliseconds !== undefined;
   const nothing = edit.length === 0 && machines.every(({ change }) => change === "empty already");
-  return {
+  return createResult({
     kind: "CastleMove",
     data: {
       castle: castle.name,
@@ -122,7 +127,7 @@ function formatNodeChange(
           ...planLines(plan),
         ].join("\n"),
     exit: done || (nothing && allowed) ? 0 : 3,
-  };
+  });
 }
 
 /** Changes that only the user can make, because castle does not manage the name server. */

@@ -3,6 +3,7 @@ import type { Reconciled } from "../../cluster/platform/flux/reconcile.ts";
 import { reconcilePushed } from "../../features/up/reconcile-pushed.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand, formatWarnings } from "../output.ts";
 import type { ReconcileFlags } from "./reconcile.ts";
 
@@ -15,7 +16,7 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
   const reconciled = await reconcilePushed({ ...castleContext, report }, timeout);
   const { revision, components, unaffected, applied, suspended, removed } = reconciled;
   const milliseconds = Math.round(performance.now() - start);
-  return {
+  return createResult({
     kind: "Reconciled",
     data: {
       castle: name,
@@ -32,7 +33,7 @@ export const reconcileCastle = createCommand(async (context, { file, timeout }: 
       formatReconciled({ name, ...reconciled }, formatElapsed(milliseconds)),
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
+  });
 });
 
 function formatReconciled(

@@ -4,6 +4,7 @@ import { type RestoreRequest, runRestore } from "../../features/restore/run-rest
 import type { VolumesToRestore } from "../../features/restore/restore-disks.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { VolumeRestore } from "../../cluster/backup/volumes/restore-plan.ts";
+import { createResult } from "../create-result.ts";
 import type { OutputFlags } from "../flags.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
 import { createCommand, formatWarnings } from "../output.ts";
@@ -35,7 +36,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     ...(files.length === 0 ? {} : { files }),
   };
   if (result === undefined) {
-    return {
+    return createResult({
       kind: "CastleRestored",
       data: {
         ...common,
@@ -43,12 +44,12 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
         volumes: source.volumes?.held.map(({ claim, bytes }) => ({ claim, bytes })),
       },
       text: `${location.name} is intact and belongs to cluster ${castle.name}. It has ${etcd.objects} objects from ${taken}.`,
-    };
+    });
   }
   const { healthy, workloads, volumes } = result;
   const milliseconds = Math.round(performance.now() - start);
   const isComplete = emptyClaims.length === 0;
-  return {
+  return createResult({
     kind: "CastleRestored",
     data: {
       ...common,
@@ -76,7 +77,7 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
       ]),
     ].join("\n"),
     exit: healthy && isComplete ? 0 : 3,
-  };
+  });
 });
 
 function formatVolumeResults(

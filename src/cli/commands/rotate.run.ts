@@ -1,5 +1,6 @@
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { findRotation } from "../../features/rotate/rotations.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand } from "../output.ts";
 import { runRotate } from "../../features/rotate/run-rotate.ts";
 import type { RotateFlags } from "./rotate.ts";
@@ -15,12 +16,12 @@ export const rotateCredential = createCommand(async (context, flags: RotateFlags
   const notes = result ?? plan.advice;
   const list = steps.map((step, index) => `\n  ${index + 1}. ${step}`).join("");
   const planned = steps.length === 0 ? "Nothing to rotate" : `This would ${what}:${list}`;
-  return {
+  return createResult({
     kind: "CredentialRotated",
     data: { castle, credential, done, resumes, steps, notes },
     text: [
       done ? `Rotated ${credential} of cluster ${castle}` : planned,
       ...notes.map((note) => `  - ${note}`),
     ].join("\n"),
-  };
+  });
 });

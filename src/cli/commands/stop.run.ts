@@ -1,6 +1,7 @@
 import type { NodeShutdown } from "../../features/maintenance/shut-down-node.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listPhysical } from "../../spec/metal.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { formatList, listNames } from "./maintenance.run.ts";
 import { runStop } from "../../features/maintenance/run-stop.ts";
@@ -15,12 +16,12 @@ export const stopCastle = createCommand(async (context, flags: StopFlags) => {
       ? `✓ ${CREDENTIAL_TITLES[check.name]} works`
       : formatWarnings([toCredentialWarning(check)]),
   );
-  return {
+  return createResult({
     kind: "CastleStopped",
     data: { castle: castle.name, done: false, nodes: order.map((name) => ({ name })), credentials },
     text: [`This would ${question}`, ...lines].join("\n"),
     exit: credentials.every(({ status }) => status === "ok") ? 0 : 3,
-  };
+  });
 });
 
 function formatShutdown(castle: Castle, nodes: readonly NodeShutdown[]): ResultOf<"CastleStopped"> {
@@ -34,10 +35,10 @@ function formatShutdown(castle: Castle, nodes: readonly NodeShutdown[]): ResultO
     notes.push(
       `castle cut the power of ${forced.join(", ")}, which did not shut down in time. Recent writes may be lost`,
     );
-  return {
+  return createResult({
     kind: "CastleStopped",
     data: { castle: castle.name, done: true, nodes },
     text: `Cluster ${castle.name} ${isConfirmed ? "is stopped" : "was shut down, but castle could not confirm that every machine is off"}${formatList(notes)}\nNext: castle start`,
     exit: forced.length === 0 ? 0 : 3,
-  };
+  });
 }

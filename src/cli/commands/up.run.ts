@@ -3,6 +3,7 @@ import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { formatElapsed } from "../../support/format.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { type CreatedCastle, runUp } from "../../features/up/run-up.ts";
 import type { Castle } from "../../spec/castle.ts";
@@ -25,7 +26,7 @@ export function formatUpResult(
   const ingress = platform === undefined ? undefined : ingressAddress(castle);
   const ready = nodes.length - absent.length;
   const urls = platform?.urls ?? [];
-  return {
+  return createResult({
     kind: "CastleRaised",
     data: {
       castle: name,
@@ -59,5 +60,5 @@ export function formatUpResult(
       "Next: castle status, castle kubectl -- get nodes",
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
+  });
 }

@@ -3,6 +3,7 @@ import { describeCoverage } from "../../features/rehearsal/rehearse.ts";
 import { formatProduct } from "../../features/upgrade/path.ts";
 import type { PlannedStep, UpgradePlan } from "../../features/upgrade/plan.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { createResult } from "../create-result.ts";
 import { formatWarnings, type ResultOf } from "../output.ts";
 import type { Warning } from "../../support/journal/warnings.ts";
 import type { UpgradeOutcome } from "../../features/upgrade/run-upgrade.ts";
@@ -28,7 +29,7 @@ export function formatPlan(
 ): ResultOf<"CastleUpgrade"> {
   const { targets, steps, agentDevices } = plan;
   const minutes = steps.reduce((sum, step) => sum + step.minutes, 0);
-  return {
+  return createResult({
     kind: "CastleUpgrade",
     data: {
       castle,
@@ -69,7 +70,7 @@ export function formatPlan(
             ...obstacles.flatMap(obstacleLines),
           ].join("\n"),
     exit: steps.length === 0 ? 0 : 3,
-  };
+  });
 }
 
 /** A dry run, or a rehearsal that does not begin. @param castle with the requested versions */
@@ -141,7 +142,7 @@ export function formatRehearsal(
 ): ResultOf<"CastleUpgrade"> {
   const { findings, untried, objects, volumes } = rehearsal;
   const isClean = findings.length === 0;
-  return {
+  return createResult({
     kind: "CastleUpgrade",
     data: { ...formatPlan(castle, plan, preparation).data, ...describeRehearsal(rehearsal), warnings },
     text: [
@@ -165,5 +166,5 @@ export function formatRehearsal(
       ...formatWarnings(warnings),
     ].join("\n"),
     exit: isClean ? 0 : 3,
-  };
+  });
 }

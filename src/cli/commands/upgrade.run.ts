@@ -5,6 +5,7 @@ import { describeCoverage } from "../../features/rehearsal/rehearse.ts";
 import { withVersions } from "../../spec/versions.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { collectWarnings, type Warning } from "../../support/journal/warnings.ts";
+import { createResult } from "../create-result.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import {
   describeRehearsal,
@@ -77,7 +78,7 @@ function formatUpgrade(
 ): ResultOf<"CastleUpgrade"> {
   const plan = known(outcome.plan);
   const { data } = formatPlan(castle.name, plan, { obstacles: [], backup });
-  return {
+  return createResult({
     kind: "CastleUpgrade",
     data: { ...data, done: true, ...describeRehearsal(rehearsal), warnings },
     text: [
@@ -89,7 +90,7 @@ function formatUpgrade(
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
+  });
 }
 
 /** Undefined: all. @throws CastleError command/usage */
@@ -116,11 +117,11 @@ function selectVersions(
 async function pauseUpgrade(context: CastleContext): Promise<ResultOf<"CastleUpgradePaused">> {
   const { castle } = context;
   await runUpgradePause(context);
-  return {
+  return createResult({
     kind: "CastleUpgradePaused",
     data: { castle: castle.name },
     text: `The upgrade of cluster ${castle.name} will pause before the next node.\nNext: castle upgrade to resume`,
-  };
+  });
 }
 
 const EARLIER_EXTENSIONS = ", with its previous extensions";
@@ -134,7 +135,7 @@ async function undoLastStep(
   const { plan, result, done } = await runUpgradeUndo(context, request);
   const nodes = result ?? plan.nodes;
   if (!done) {
-    return {
+    return createResult({
       kind: "CastleUpgradeUndone",
       data: { castle: castle.name, done: false, nodes, warnings: [] },
       text: [
@@ -146,9 +147,9 @@ async function undoLastStep(
         "The Kubernetes version is unchanged.",
       ].join("\n"),
       exit: 3,
-    };
+    });
   }
-  return {
+  return createResult({
     kind: "CastleUpgradeUndone",
     data: { castle: castle.name, done: true, nodes, warnings },
     text: [
@@ -160,5 +161,5 @@ async function undoLastStep(
       "Next: castle health",
       ...formatWarnings(warnings),
     ].join("\n"),
-  };
+  });
 }

@@ -5,6 +5,7 @@ import {
   type VolumeRestoreOptions,
 } from "../../features/volumes/restore-volume.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
 import { createCommand, type ResultOf } from "../output.ts";
@@ -34,11 +35,11 @@ export const runVolumeRestore = createCommand(async (context, flags: RestoreFlag
     options,
   );
   const { bytes, backup, taken } = source;
-  return {
+  return createResult({
     kind: "VolumeRestored",
     data: { castle, claim, dryRun, bytes, node, backup, taken, replaced, pods, warnings },
     text: dryRun ? `This would ${what}` : `${claim} on ${node} was restored from ${state}`,
-  };
+  });
 });
 
 type Cancellation = ResultOf<"VolumeRestoreCanceled">;
@@ -53,11 +54,11 @@ function formatCancellation({
   const outcome = mayBeReplaced
     ? "It was interrupted in its last step, so the volume may already have the backup's data"
     : "The backup is not written to its volume";
-  return {
+  return createResult({
     kind: "VolumeRestoreCanceled",
     data: { castle, claim, dryRun, canceled, mayBeReplaced },
     text: canceled
       ? `${dryRun ? `This would cancel the restore of ${claim}` : `The restore of ${claim} is canceled`}. ${outcome}`
       : `${claim} has no unfinished restore`,
-  };
+  });
 }
