@@ -1,5 +1,5 @@
 import type { Findings } from "../features/doctor/diagnose-sources.ts";
-import { diseases } from "../features/doctor/diagnose.ts";
+import { rules } from "../features/doctor/diagnose.ts";
 import type { Diagnosis } from "../manifests/read/finding.ts";
 import { formatCount } from "../support/format.ts";
 
@@ -28,7 +28,7 @@ function formatDiagnoses(diagnoses: readonly Diagnosis[]): readonly string[] {
       return [heading, ...evidence.map(indent), ...advice, ...formatCommand(diagnosis)];
     }
     if (group[0] !== diagnosis) return [];
-    const title = diseases.find(({ id }) => id === disease)?.title;
+    const title = rules.find(({ id }) => id === disease)?.title;
     return [
       `✗ ${severity} (${group.length} findings)${title === undefined ? "" : `: ${title}`} [${disease}]`,
       ...group.flatMap(formatMember).map(indent),

@@ -19,9 +19,9 @@ const diagnosesShape = z.object({
 
 interface Drill {
   readonly inject: () => Promise<unknown>;
-  /** Disease and object; others may suffer from it beside. */
+  /** Rule and object; the rule may also report other objects. */
   readonly expected: string;
-  /** No other object suffers from that disease. */
+  /** The rule reports no other object. */
   readonly alone?: boolean;
   readonly heal: () => Promise<unknown>;
 }
@@ -47,7 +47,7 @@ describe.skipIf(!canRunLab)("the doctor detects one injected fault at a time", (
     const { stdout, stderr } = await castle.try("doctor", "-o", "json");
     if (stdout === "") throw new Error(stderr);
     const { diagnoses } = diagnosesShape.parse(JSON.parse(stdout));
-    return diagnoses.map(({ disease, object }) => `${disease}: ${object}`);
+    return diagnoses.map(({ disease: id, object }) => `${id}: ${object}`);
   }
 
   const isWell = () => until((names) => names.every(isSlowDisk));
@@ -197,8 +197,8 @@ describe.skipIf(!canRunLab)("the doctor detects one injected fault at a time", (
     await inject();
     try {
       const names = await until((all) => all.includes(expected));
-      const [disease = ""] = expected.split(":");
-      expect(alone ? names.filter((name) => name.startsWith(disease)) : [expected]).toEqual([expected]);
+      const [rule = ""] = expected.split(":");
+      expect(alone ? names.filter((name) => name.startsWith(rule)) : [expected]).toEqual([expected]);
     } finally {
       await heal();
     }

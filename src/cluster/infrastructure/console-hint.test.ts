@@ -16,7 +16,7 @@ const LAB_ONLY = [
   /^lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
   /^(?:cluster\/context\/lab|features\/rotate\/flux\/git)\.ts/,
-  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|diseases\/image-pull)\.ts/,
+  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|rules\/image-pull)\.ts/,
 ];
 
 it("no message that can appear on a rack suggests castle lab", () => {

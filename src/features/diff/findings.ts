@@ -1,5 +1,5 @@
-import { diagnoseAmong, diseases } from "../doctor/diagnose.ts";
-import type { Disease } from "../doctor/disease.ts";
+import { diagnoseAmong, rules } from "../doctor/diagnose.ts";
+import type { Rule } from "../doctor/rule.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { isCrd } from "../../manifests/read/schema/definitions.ts";
@@ -17,9 +17,9 @@ export function findNewFindings(
   const hasNewSchema = changes.some(({ object }) => object.startsWith("CustomResourceDefinition "));
   const isValidated = (object: Manifest) =>
     hasNewSchema || isCrd(object) || changed.has(formatObject(object));
-  const found = diagnoseOwners(after, diseases, isValidated);
-  const rules = diseases.filter(({ id }) => found.some(({ disease }) => disease === id));
-  const known = new Set(diagnoseOwners(before, rules, isValidated).map(identifyFinding));
+  const found = diagnoseOwners(after, rules, isValidated);
+  const violated = rules.filter(({ id }) => found.some(({ disease }) => disease === id));
+  const known = new Set(diagnoseOwners(before, violated, isValidated).map(identifyFinding));
   const all = found
     .filter((one) => !known.has(identifyFinding(one)))
     .map((one) => {
@@ -54,11 +54,11 @@ function identifyFinding({ disease, object, message }: Diagnosis): string {
 /** @param isValidated selects the objects for the schema check, which takes the longest */
 function diagnoseOwners(
   owners: readonly RenderedOwner[],
-  rules: readonly Disease[],
+  rules: readonly Rule[],
   isValidated: (object: Manifest) => boolean,
 ): readonly Diagnosis[] {
   const selection = rules.map(
-    (rule): Disease =>
+    (rule): Rule =>
       rule.id !== "refused-object"
         ? rule
         : {

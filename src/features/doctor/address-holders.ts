@@ -1,4 +1,4 @@
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import type { NeighborEntry } from "../../clients/talos/neighbors.ts";
 import { type Examination, reachableNodes } from "./examination.ts";
 import { services } from "../../manifests/read/objects/services.ts";

@@ -1,4 +1,4 @@
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 
 /** How long a new object may wait for something that is created along with it. */
 export const SETTLE_MS = 30_000;

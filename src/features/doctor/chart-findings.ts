@@ -1,5 +1,5 @@
 import { hideValues } from "../../clients/kubernetes/helm.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
 import { openCommand } from "../../manifests/read/remedy.ts";
 

@@ -1,6 +1,6 @@
 import { findLastExit, findWaitCause, type Termination } from "../../clients/kubernetes/container-state.ts";
 import { measureAge, measureSpan } from "./age.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import {
   type LiveContainer,
   type LivePod,

@@ -1,6 +1,6 @@
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import type { Castle } from "../../spec/castle.ts";
-import { applicationDiseases, diagnoseAmong } from "./diagnose.ts";
+import { applicationRules, diagnoseAmong } from "./diagnose.ts";
 import { type NamespaceScope, readNamespace } from "./examine/objects.ts";
 import { readPodDetails } from "./examine/pod-details.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
@@ -21,5 +21,5 @@ export async function diagnoseNamespace(
   const at = new Date();
   const { objects, unread } = await readNamespace(api, scope, signal);
   const input = { manifests: objects, others: [], unread, castle, at };
-  return diagnoseAmong(applicationDiseases, { ...input, details: await readPodDetails(api, input, signal) });
+  return diagnoseAmong(applicationRules, { ...input, details: await readPodDetails(api, input, signal) });
 }

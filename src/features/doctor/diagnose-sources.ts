@@ -12,7 +12,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { diagnose, findUndiagnosed, listBlindSpots } from "./diagnose.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import { createDoctorInput } from "./doctor-input.ts";
 import { examineCluster } from "./examine/examine.ts";
 import type { Undiagnosed } from "./documents.ts";

@@ -6,7 +6,7 @@ import { diagnose } from "./diagnose.ts";
 import { readYaml } from "../../manifests/read/objects/manifest.ts";
 import { readPath } from "../../manifests/read/repository/read.ts";
 
-/** What a doctor finds in that YAML: disease and object. */
+/** What a doctor finds in that YAML: rule and object. */
 function found(yaml: string): string[] {
   return diagnose(readYaml(yaml, "blog.yaml")).map(({ disease, object }) => `${disease}: ${object}`);
 }
@@ -79,7 +79,7 @@ describe("a correct manifest has no findings", () => {
   ])("%s", (_, yaml) => expect(found(yaml)).toEqual([]));
 });
 
-describe("a faulty manifest is reported with the right disease and object", () => {
+describe("a faulty manifest is reported with the right rule and object", () => {
   it.each([
     ["service-target-port: Service blog/hugo-blog", blog({ targetPort: 8000 })],
     ["service-target-port: Service blog/hugo-blog", blog({ targetPort: "web" })],

@@ -1,58 +1,58 @@
 import { traceToValues } from "./chart-findings.ts";
-import type { DoctorInput, Disease } from "./disease.ts";
-import { addressConflict } from "./diseases/address-conflict.ts";
-import { certificateExpiry } from "./diseases/certificate-expiry.ts";
-import { certificateName } from "./diseases/certificate-name.ts";
-import { certificateStuck } from "./diseases/certificate-stuck.ts";
-import { clusterDns } from "./diseases/cluster-dns.ts";
-import { crashLoop } from "./diseases/crash-loop.ts";
-import { databaseVolume } from "./diseases/database-volume.ts";
-import { entryPointPort } from "./diseases/entry-point-port.ts";
-import { etcdAlarm } from "./diseases/etcd-alarm.ts";
-import { etcdSlowDisk } from "./diseases/etcd-slow-disk.ts";
-import { etcdStuck } from "./diseases/etcd-stuck.ts";
-import { flux } from "./diseases/flux.ts";
-import { fluxReference } from "./diseases/flux-reference.ts";
-import { fluxVariable } from "./diseases/flux-variable.ts";
-import { helmRelease } from "./diseases/helm-release.ts";
-import { imagePull } from "./diseases/image-pull.ts";
-import { ingressPort } from "./diseases/ingress-port.ts";
-import { kubeletEnded } from "./diseases/kubelet-ended.ts";
-import { loadBalancerAddress } from "./diseases/load-balancer-address.ts";
-import { loadBalancerSilent } from "./diseases/load-balancer-silent.ts";
-import { missingConfig } from "./diseases/missing-config.ts";
-import { missingExtension } from "./diseases/missing-extension.ts";
-import { missingIssuer } from "./diseases/missing-issuer.ts";
-import { missingNamespace } from "./diseases/missing-namespace.ts";
-import { outOfMemory } from "./diseases/out-of-memory.ts";
-import { podNetwork } from "./diseases/pod-network.ts";
-import { podPending } from "./diseases/pod-pending.ts";
-import { podSecurity } from "./diseases/pod-security.ts";
-import { poolClash } from "./diseases/pool-clash.ts";
-import { poolReference } from "./diseases/pool-reference.ts";
-import { privilegedPort } from "./diseases/privileged-port.ts";
-import { refusedObject } from "./diseases/refused-object.ts";
-import { rollingVolume } from "./diseases/rolling-volume.ts";
-import { rootImage } from "./diseases/root-image.ts";
-import { routeParent } from "./diseases/route-parent.ts";
-import { secretsOutOfStep } from "./diseases/secrets-out-of-step.ts";
-import { servicePods } from "./diseases/service-pods.ts";
-import { serviceRules } from "./diseases/service-rules.ts";
-import { serviceTargetPort } from "./diseases/service-target-port.ts";
-import { siteName } from "./diseases/site-name.ts";
-import { staleNeighbour } from "./diseases/stale-neighbour.ts";
-import { staticTag } from "./diseases/static-tag.ts";
-import { timeSkew } from "./diseases/time-skew.ts";
-import { traefikMiddleware } from "./diseases/traefik-middleware.ts";
-import { unboundClaim } from "./diseases/unbound-claim.ts";
-import { versionSkew } from "./diseases/version-skew.ts";
+import type { DoctorInput, Rule } from "./rule.ts";
+import { addressConflict } from "./rules/address-conflict.ts";
+import { certificateExpiry } from "./rules/certificate-expiry.ts";
+import { certificateName } from "./rules/certificate-name.ts";
+import { certificateStuck } from "./rules/certificate-stuck.ts";
+import { clusterDns } from "./rules/cluster-dns.ts";
+import { crashLoop } from "./rules/crash-loop.ts";
+import { databaseVolume } from "./rules/database-volume.ts";
+import { entryPointPort } from "./rules/entry-point-port.ts";
+import { etcdAlarm } from "./rules/etcd-alarm.ts";
+import { etcdSlowDisk } from "./rules/etcd-slow-disk.ts";
+import { etcdStuck } from "./rules/etcd-stuck.ts";
+import { flux } from "./rules/flux.ts";
+import { fluxReference } from "./rules/flux-reference.ts";
+import { fluxVariable } from "./rules/flux-variable.ts";
+import { helmRelease } from "./rules/helm-release.ts";
+import { imagePull } from "./rules/image-pull.ts";
+import { ingressPort } from "./rules/ingress-port.ts";
+import { kubeletEnded } from "./rules/kubelet-ended.ts";
+import { loadBalancerAddress } from "./rules/load-balancer-address.ts";
+import { loadBalancerSilent } from "./rules/load-balancer-silent.ts";
+import { missingConfig } from "./rules/missing-config.ts";
+import { missingExtension } from "./rules/missing-extension.ts";
+import { missingIssuer } from "./rules/missing-issuer.ts";
+import { missingNamespace } from "./rules/missing-namespace.ts";
+import { outOfMemory } from "./rules/out-of-memory.ts";
+import { podNetwork } from "./rules/pod-network.ts";
+import { podPending } from "./rules/pod-pending.ts";
+import { podSecurity } from "./rules/pod-security.ts";
+import { poolClash } from "./rules/pool-clash.ts";
+import { poolReference } from "./rules/pool-reference.ts";
+import { privilegedPort } from "./rules/privileged-port.ts";
+import { refusedObject } from "./rules/refused-object.ts";
+import { rollingVolume } from "./rules/rolling-volume.ts";
+import { rootImage } from "./rules/root-image.ts";
+import { routeParent } from "./rules/route-parent.ts";
+import { secretsOutOfStep } from "./rules/secrets-out-of-step.ts";
+import { servicePods } from "./rules/service-pods.ts";
+import { serviceRules } from "./rules/service-rules.ts";
+import { serviceTargetPort } from "./rules/service-target-port.ts";
+import { siteName } from "./rules/site-name.ts";
+import { staleNeighbour } from "./rules/stale-neighbour.ts";
+import { staticTag } from "./rules/static-tag.ts";
+import { timeSkew } from "./rules/time-skew.ts";
+import { traefikMiddleware } from "./rules/traefik-middleware.ts";
+import { unboundClaim } from "./rules/unbound-claim.ts";
+import { versionSkew } from "./rules/version-skew.ts";
 import { explainMissingArp, isOffNetwork } from "./address-holders.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
 import { reduceToCauses } from "./root-causes.ts";
 import type { Undiagnosed } from "./documents.ts";
 
 /** Problems that stop an application from running. These rules need only the objects in its namespace. */
-export const applicationDiseases: readonly Disease[] = [
+export const applicationRules: readonly Rule[] = [
   flux,
   helmRelease,
   refusedObject,
@@ -67,7 +67,7 @@ export const applicationDiseases: readonly Disease[] = [
 ];
 
 /** Lower layers first, so that a cause is listed before its effects. */
-export const diseases: readonly Disease[] = [
+export const rules: readonly Rule[] = [
   timeSkew,
   addressConflict,
   staleNeighbour,
@@ -83,7 +83,7 @@ export const diseases: readonly Disease[] = [
   fluxVariable,
   missingNamespace,
   missingExtension,
-  ...applicationDiseases,
+  ...applicationRules,
   databaseVolume,
   rollingVolume,
   poolClash,
@@ -108,15 +108,15 @@ export const diseases: readonly Disease[] = [
 
 /** All findings, ordered by rule and then by location. */
 export function diagnose(input: DoctorInput): readonly Diagnosis[] {
-  return traceToValues(input, diagnoseAmong(diseases, input));
+  return traceToValues(input, diagnoseAmong(rules, input));
 }
 
-export function diagnoseAmong(selection: readonly Disease[], input: DoctorInput): readonly Diagnosis[] {
+export function diagnoseAmong(selection: readonly Rule[], input: DoctorInput): readonly Diagnosis[] {
   const candidates = selection
-    .filter((disease) => explainUndiagnosed(disease, input) === undefined)
-    .flatMap((disease) =>
-      disease.diagnose(input).map((diagnosis) => ({
-        disease: disease.id,
+    .filter((rule) => explainUndiagnosed(rule, input) === undefined)
+    .flatMap((rule) =>
+      rule.diagnose(input).map((diagnosis) => ({
+        disease: rule.id,
         ...diagnosis,
         ...(input.isLeftOver === true ? { severity: "warning" as const } : {}),
       })),
@@ -128,25 +128,22 @@ export function diagnoseAmong(selection: readonly Disease[], input: DoctorInput)
 export function findUndiagnosed(input: DoctorInput): readonly Undiagnosed[] {
   const { examination } = input;
   const arpError = examination === undefined ? undefined : explainMissingArp(examination);
-  return diseases.flatMap((disease) => {
-    const reason = explainUndiagnosed(disease, input) ?? (disease.byArp === true ? arpError : undefined);
-    return reason === undefined ? [] : [{ disease: disease.id, reason }];
+  return rules.flatMap((rule) => {
+    const reason = explainUndiagnosed(rule, input) ?? (rule.byArp === true ? arpError : undefined);
+    return reason === undefined ? [] : [{ disease: rule.id, reason }];
   });
 }
 
 /** Describes what cannot be checked from this machine, regardless of the cluster's state. */
 export function listBlindSpots({ examination }: DoctorInput): readonly string[] {
   if (examination === undefined || !isOffNetwork(examination)) return [];
-  const ids = diseases.flatMap(({ id, byArp }) => (byArp === true ? [id] : []));
+  const ids = rules.flatMap(({ id, byArp }) => (byArp === true ? [id] : []));
   return [
     `this machine is not on the cluster's network and cannot use ARP, so these checks are limited or skipped: ${ids.join(", ")}`,
   ];
 }
 
-function explainUndiagnosed(
-  { requiredKinds = [], unknown }: Disease,
-  input: DoctorInput,
-): string | undefined {
+function explainUndiagnosed({ requiredKinds = [], unknown }: Rule, input: DoctorInput): string | undefined {
   const kind = requiredKinds.find((one) => input.unread?.has(one) === true);
   if (kind !== undefined) return input.unread?.get(kind);
   return input.examination === undefined ? undefined : unknown?.(input.examination);

@@ -1,4 +1,4 @@
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import type { Examination } from "./examination.ts";
 import type { ClusterObjects } from "../../manifests/read/objects/cluster-objects.ts";
 

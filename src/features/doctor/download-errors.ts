@@ -1,5 +1,5 @@
 import { getLab } from "../../spec/lab.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 
 /** Messages from containerd, CRI-O, Flux and common registries. The first match wins. */
 const PATTERNS = [

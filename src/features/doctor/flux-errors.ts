@@ -1,5 +1,5 @@
-import type { DoctorInput } from "./disease.ts";
-import { POD_SECURITY_FIX } from "./diseases/pod-security.ts";
+import type { DoctorInput } from "./rule.ts";
+import { POD_SECURITY_FIX } from "./rules/pod-security.ts";
 import {
   type DownloadError,
   ENABLE_INTERNET,

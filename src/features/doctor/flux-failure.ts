@@ -1,7 +1,7 @@
 import { FETCH_TIMEOUT_MS, NO_ARTIFACT } from "../../clients/flux/readiness.ts";
 import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { SETTLE_MS, measureAge } from "./age.ts";
-import type { DiagnosisBody, DoctorInput } from "./disease.ts";
+import type { DiagnosisBody, DoctorInput } from "./rule.ts";
 import { MISSING_DEPENDENCY, MISSING_SOURCE, UNHEALTHY, suggestFluxFix } from "./flux-errors.ts";
 import { type FluxObject, findFluxOwner } from "../../manifests/read/objects/flux-objects.ts";
 import { listLivePods } from "../../manifests/read/objects/live-pods.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import { editCommand, openCommand } from "../../manifests/read/remedy.ts";
 
 /** The values of a chart, as they are written. */

@@ -1,5 +1,5 @@
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import { selectObjects } from "../../manifests/read/objects/live-objects.ts";
 import { isPortOpenInPods } from "./open-ports.ts";
 import {

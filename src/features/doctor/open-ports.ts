@@ -1,7 +1,7 @@
 import { hasLabels } from "../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { measureAge } from "./age.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import type { Examination } from "./examination.ts";
 import { type Endpoint, endpointsOf } from "../../manifests/read/objects/endpoints.ts";
 import { parseObject } from "../../manifests/read/objects/live-objects.ts";

@@ -5,7 +5,7 @@ import type { Network } from "../../spec/castle.ts";
 import { systemWorkloads } from "./checks/system-workloads.ts";
 import { workloads as allWorkloads } from "./checks/workloads.ts";
 import { diagnose } from "./diagnose.ts";
-import { putNetworkFirst } from "./diseases/pod-network.ts";
+import { putNetworkFirst } from "./rules/pod-network.ts";
 import { createDoctorInput } from "./doctor-input.ts";
 import type { Examination } from "./examination.ts";
 import { clusterState } from "./examine/cluster.ts";

@@ -1,5 +1,5 @@
 import { isPlatform, nameApplication } from "./checks/application-name.ts";
-import type { DiagnosisBody, DoctorInput } from "./disease.ts";
+import type { DiagnosisBody, DoctorInput } from "./rule.ts";
 import type { Diagnosis } from "../../manifests/read/finding.ts";
 import { objectName } from "../../manifests/read/objects/manifest.ts";
 import { quoteMessage } from "../../support/quote.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { APPS } from "../../manifests/platform/app-names.ts";
-import type { DoctorInput } from "./disease.ts";
+import type { DoctorInput } from "./rule.ts";
 import type { UnseenObjects } from "../../manifests/read/objects/input.ts";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { isVariable } from "../../manifests/read/objects/variables.ts";

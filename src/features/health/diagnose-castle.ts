@@ -2,7 +2,7 @@ import type { CastleContext } from "../../cluster/context/context.ts";
 import { warnIfOutdated } from "../../cluster/context/current-secrets.ts";
 import { findOldVerification } from "../doctor/checks/backup-age.ts";
 import { diagnoseInput, type Findings } from "../doctor/diagnose-sources.ts";
-import { putNetworkFirst } from "../doctor/diseases/pod-network.ts";
+import { putNetworkFirst } from "../doctor/rules/pod-network.ts";
 import { createDoctorInput } from "../doctor/doctor-input.ts";
 import { judgeHealth } from "../doctor/health.ts";
 import { findUnexplained } from "../doctor/unexplained.ts";

@@ -9,7 +9,7 @@ export const CHART_FOLDER = "charts/failing";
 export interface FailingApp {
   /** Objects, or the text of a file. */
   readonly manifests: readonly ({ readonly kind: string; readonly metadata: object } | string)[];
-  /** Matches DISEASE: MESSAGE → FIX of its only finding; undefined: it has none. */
+  /** Matches RULE: MESSAGE → FIX of its only finding; undefined: it has none. */
   readonly finding?: RegExp;
 }
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { beforeAll, expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
-import { diseases } from "../../../src/features/doctor/diagnose.ts";
+import { rules } from "../../../src/features/doctor/diagnose.ts";
 import { poll } from "../../../src/support/poll.ts";
 import { COMMAND_INTERVAL_MS, type CastleCommand } from "../castle-command.ts";
 import { breakCluster } from "./break-cluster.ts";
@@ -86,7 +86,7 @@ async function settled(
 
 /** @param getCastle a running castle with its platform */
 export function testDoctorOnHealthy(getCastle: () => CastleCommand): void {
-  it("finds nothing in a healthy cluster, and checks every disease", async () => {
+  it("finds nothing in a healthy cluster, and checks every rule", async () => {
     const found = await settled(getCastle(), []);
     expect(names(found)).toEqual([]);
   });
@@ -143,7 +143,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
     const found = await diagnoses(castle, "--kubeconfig", file);
     expect(found.diagnoses).toEqual([]);
     expect(found.unknown.map(({ disease }) => disease)).toEqual(
-      diseases.filter(({ requiredKinds }) => requiredKinds !== undefined).map(({ id }) => id),
+      rules.filter(({ requiredKinds }) => requiredKinds !== undefined).map(({ id }) => id),
     );
     for (const { reason } of found.unknown) expect(reason).toContain("forbidden");
   });

@@ -1,5 +1,5 @@
 import type { Check } from "../check.ts";
-import { describeWrongTarget } from "../diseases/site-name.ts";
+import { describeWrongTarget } from "../rules/site-name.ts";
 import { CLUSTER_DNS_SERVICE, findClusterDns, listReadyDnsPods, findWrongAnswers } from "../cluster-dns.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../../../manifests/read/finding.ts";

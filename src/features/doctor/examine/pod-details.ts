@@ -6,8 +6,8 @@ import type { Api } from "../../../clients/kubernetes/model/read.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
 import { type Crash, listCrashes } from "../crashes.ts";
-import type { DoctorInput } from "../disease.ts";
-import { listBlockedPods } from "../diseases/missing-config.ts";
+import type { DoctorInput } from "../rule.ts";
+import { listBlockedPods } from "../rules/missing-config.ts";
 import type { PodDetails } from "../../../manifests/read/objects/cluster-objects.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
 import {

@@ -1,5 +1,5 @@
 import { APPS } from "../../../manifests/platform/app-names.ts";
-import type { DiagnosisBody, DoctorInput } from "../disease.ts";
+import type { DiagnosisBody, DoctorInput } from "../rule.ts";
 import { isTrue, selectString, selectStrings } from "../../../manifests/read/objects/fields.ts";
 import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";

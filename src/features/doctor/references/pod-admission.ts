@@ -1,4 +1,4 @@
-import type { DoctorInput } from "../disease.ts";
+import type { DoctorInput } from "../rule.ts";
 import {
   selectMap,
   selectString,

@@ -1,4 +1,4 @@
-import type { DiagnosisBody } from "../disease.ts";
+import type { DiagnosisBody } from "../rule.ts";
 import { listStrings, selectString } from "../../../manifests/read/objects/fields.ts";
 import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
