@@ -2,70 +2,76 @@ import { createReadStream } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { parseSpec } from "../src/spec/parse.ts";
-import { BENCH_SPEC, type CastlePlace, type CastleRaise, removeCastle, raiseCastle } from "./castle-raise.ts";
+import {
+  BENCH_SPEC,
+  type CastlePlace,
+  type CastleTimes,
+  removeCastle,
+  createCastle,
+} from "./create-castle.ts";
 import { withCleanup } from "./ending.ts";
 import { type HandPlace, prepareHandPlace } from "./hand-place.ts";
-import { type HandRaise, raiseByHand } from "./hand-raise.ts";
+import { type HandTimes, createByHand } from "./create-by-hand.ts";
 import type { Bench } from "./section.ts";
 
-/** What both kinds of raise took, run by run. */
-export interface Raises {
-  readonly product: readonly CastleRaise[];
-  readonly byHand: readonly HandRaise[];
+/** The times of castle and of the script, run by run. */
+export interface AlternatingTimes {
+  readonly product: readonly CastleTimes[];
+  readonly byHand: readonly HandTimes[];
 }
 
-/** Raises a castle of this spec and five nodes by hand in turn, from the same parts, with the page cache warm. */
-export async function raiseAlternately(bench: Bench, spec: string): Promise<Raises> {
+/** Creates a castle of this spec and five nodes by hand in turn, from the same parts, with the page cache warm. */
+export async function createAlternately(bench: Bench, spec: string): Promise<AlternatingTimes> {
   const castle = castlePlace(bench);
   return withCleanup(
-    () => raiseInTurn(bench, castle, spec),
+    () => createInTurn(bench, castle, spec),
     async () => {
       await removeCastle(castle);
     },
   );
 }
 
-/** Raises one castle of this spec, and takes it away. */
-export async function raiseOnce(
+/** Creates one castle of this spec, and takes it away. */
+export async function createOnce(
   bench: Bench,
   spec: string,
   other: Partial<CastlePlace> = {},
-): Promise<CastleRaise> {
+): Promise<CastleTimes> {
   const castle = { ...castlePlace(bench), ...other };
   return withCleanup(
-    () => raiseCastle(castle, spec),
+    () => createCastle(castle, spec),
     async () => {
       await removeCastle(castle);
     },
   );
 }
 
-/** Where castle raises its own. */
+/** Where castle creates its own. */
 export function castlePlace({ folder, installation, signal }: Bench): CastlePlace {
   return { program: join(installation, "bin/castle.js"), folder: join(folder, "castle"), signal };
 }
 
-async function raiseInTurn(bench: Bench, castle: CastlePlace, text: string): Promise<Raises> {
+async function createInTurn(bench: Bench, castle: CastlePlace, text: string): Promise<AlternatingTimes> {
   const { folder, runs, signal, tell } = bench;
   const hand = await prepareByHand(bench);
-  const product: CastleRaise[] = [];
-  const byHand: HandRaise[] = [];
+  const product: CastleTimes[] = [];
+  const byHand: HandTimes[] = [];
   for (let count = 1; count <= runs; count += 1) {
     await warmPageCache(folder, signal);
-    byHand.push(await raiseByHand(hand));
+    byHand.push(await createByHand(hand));
     tell(`${count} of ${runs}: by hand: ${formatTimes(byHand.at(-1))}`);
     await warmPageCache(folder, signal);
-    product.push(await raiseCastle(castle, text));
+    product.push(await createCastle(castle, text));
     tell(`${count} of ${runs}: castle: ${formatTimes(product.at(-1))}`);
   }
   bench.readyByHand.push(...byHand.map(({ ready }) => ready));
   return { product, byHand };
 }
 
-export function formatTimes(raise: (HandRaise & { readonly pages?: number }) | undefined): string {
-  if (raise === undefined) return "";
-  const page = raise.pages === undefined ? "" : `, page ${raise.pages.toFixed(1)} s`;
-  return `API ${raise.api.toFixed(1)} s, Ready ${raise.ready.toFixed(1)} s${page}`;
+export function formatTimes(times: (HandTimes & { readonly pages?: number }) | undefined): string {
+  if (times === undefined) return "";
+  const page = times.pages === undefined ? "" : `, page ${times.pages.toFixed(1)} s`;
+  return `API ${times.api.toFixed(1)} s, Ready ${times.ready.toFixed(1)} s${page}`;
 }
 
 /** The scripts with the same five nodes. */
@@ -76,7 +82,7 @@ export async function prepareByHand({ installation, store, folder, signal }: Ben
   return prepareHandPlace({ store, castle: spec.castle, scripts, folder: join(folder, "hand"), signal });
 }
 
-/** Reads the root file system and the images, which both kinds of raise share by hard links. */
+/** Reads the root file system and the images, which castle and the script share by hard links. */
 export async function warmPageCache(root: string, signal: AbortSignal): Promise<void> {
   for (const name of ["hand/rootfs", "hand/registry"]) {
     const entries = await readdir(join(root, name), { recursive: true, withFileTypes: true });

@@ -24,7 +24,7 @@ export const appsSection: Section = {
     Object.assign(castle.env, upstreams.env);
     return withCleanup(
       async () => {
-        const blog = await BlogCastle.raise(castle);
+        const blog = await BlogCastle.create(castle);
         const manifests = await ManifestsClone.open(castle);
         const prepare = async (name: string) => {
           await upstreams.pushImage(`${name}:1`, { page: name });

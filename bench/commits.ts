@@ -75,7 +75,7 @@ async function measureCluster(
   castle.installation = installation;
   return withCleanup(
     async () => {
-      const blog = await BlogCastle.raise(castle, ONE_NODE);
+      const blog = await BlogCastle.create(castle, ONE_NODE);
       // The first release replaces the placeholder and uploads every layer, so it is not measured.
       await blog.publish();
       const manifests = await ManifestsClone.open(castle);

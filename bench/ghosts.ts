@@ -3,7 +3,7 @@ import { nodesOf, waitForStatus } from "../test/e2e/cluster.ts";
 import { GhostInjector } from "../test/e2e/ghost-injector.ts";
 import { prepareByHand, warmPageCache } from "./alternating.ts";
 import { withCleanup } from "./ending.ts";
-import { raiseByHand } from "./hand-raise.ts";
+import { createByHand } from "./create-by-hand.ts";
 import type { Section } from "./section.ts";
 import { curedShape, queryGhosts, waitForGhost } from "../test/e2e/ghosts.ts";
 
@@ -20,7 +20,7 @@ export const ghostsSection: Section = {
     const byHand: number[] = [];
     for (let run = 1; run <= runs; run += 1) {
       await warmPageCache(folder, signal);
-      byHand.push((await raiseByHand(hand)).ready);
+      byHand.push((await createByHand(hand)).ready);
     }
     const castle = await CastleCommand.prepare("bench-ghosts");
     return withCleanup(

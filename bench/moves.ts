@@ -6,16 +6,9 @@ import { poll } from "../src/support/poll.ts";
 import { COMMAND_INTERVAL_MS } from "../test/e2e/castle-command.ts";
 import { restartHost } from "../test/e2e/host-restart.ts";
 import { prepareByHand, castlePlace, warmPageCache } from "./alternating.ts";
-import {
-  BENCH,
-  BENCH_SPEC,
-  type CastlePlace,
-  castle,
-  removeCastle,
-  parseRaiseTimes,
-} from "./castle-raise.ts";
+import { BENCH, BENCH_SPEC, type CastlePlace, castle, removeCastle, parseUpTimes } from "./create-castle.ts";
 import { withCleanup } from "./ending.ts";
-import { raiseByHand } from "./hand-raise.ts";
+import { createByHand } from "./create-by-hand.ts";
 import type { Bench, Measurement, Section } from "./section.ts";
 
 interface Moves {
@@ -52,7 +45,7 @@ async function measured(bench: Bench, place: CastlePlace): Promise<readonly Meas
   const moves: Moves[] = [];
   for (let count = 1; count <= runs; count += 1) {
     await warmPageCache(folder, signal);
-    const ready = (byHand[count - 1] ??= (await raiseByHand(hand)).ready);
+    const ready = (byHand[count - 1] ??= (await createByHand(hand)).ready);
     const once = await movesOnce(place);
     moves.push(once);
     tell(
@@ -108,7 +101,7 @@ async function rebuild(place: CastlePlace): Promise<Pick<Moves, "rebuilt" | "reb
   const begin = performance.now();
   const { stdout } = await castle(place, ["rebuild", "--yes", "-o", "json"]);
   const rebuiltVoters = (performance.now() - begin) / 1000;
-  const { total, ready } = parseRaiseTimes(stdout);
+  const { total, ready } = parseUpTimes(stdout);
   return { rebuilt: rebuiltVoters - (total - ready) / 1000, rebuiltVoters };
 }
 

@@ -1,5 +1,5 @@
-import { raiseAlternately, raiseOnce } from "./alternating.ts";
-import { PLATFORM_SPEC, MONITORED_SPEC } from "./castle-raise.ts";
+import { createAlternately, createOnce } from "./alternating.ts";
+import { PLATFORM_SPEC, MONITORED_SPEC } from "./create-castle.ts";
 import { measureImageSize } from "./image-size.ts";
 import type { Section } from "./section.ts";
 
@@ -8,8 +8,8 @@ export const platformSection: Section = {
   name: "platform",
   title: "A site over HTTPS with a valid certificate",
   measure: async (bench) => {
-    const { product, byHand } = await raiseAlternately(bench, PLATFORM_SPEC);
-    const watched = await raiseOnce(bench, MONITORED_SPEC);
+    const { product, byHand } = await createAlternately(bench, PLATFORM_SPEC);
+    const watched = await createOnce(bench, MONITORED_SPEC);
     return [
       {
         what: "page over HTTPS, against five Ready nodes by hand",

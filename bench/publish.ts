@@ -14,7 +14,7 @@ export const publishSection: Section = {
     const castle = await CastleCommand.prepare(NAME);
     return withCleanup(
       async () => {
-        const blog = await BlogCastle.raise(castle);
+        const blog = await BlogCastle.create(castle);
         await blog.publish();
         return measure(bench, blog);
       },

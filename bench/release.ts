@@ -1,6 +1,6 @@
 import { installCommit, releases } from "../test/fixtures/released-castle.ts";
-import { raiseOnce } from "./alternating.ts";
-import { PLATFORM_SPEC } from "./castle-raise.ts";
+import { createOnce } from "./alternating.ts";
+import { PLATFORM_SPEC } from "./create-castle.ts";
 import type { Section } from "./section.ts";
 
 const RELEASE = "cb11b8c";
@@ -23,7 +23,7 @@ export const releaseSection: Section = {
     ].map((way) => ({ ...way, values: new Array<number>() }));
     for (let run = 1; run <= bench.runs; run += 1) {
       for (const { what, installation, spec, values } of ways) {
-        const { ready, pages = Number.NaN } = await raiseOnce(bench, spec, installation);
+        const { ready, pages = Number.NaN } = await createOnce(bench, spec, installation);
         values.push(pages);
         bench.tell(
           `${run} of ${bench.runs}: ${what}: Ready ${ready.toFixed(1)} s, page ${pages.toFixed(1)} s`,

@@ -1,6 +1,6 @@
 import { installCommit } from "../test/fixtures/released-castle.ts";
-import { formatTimes, raiseAlternately, raiseOnce } from "./alternating.ts";
-import { BENCH_SPEC, type CastleRaise } from "./castle-raise.ts";
+import { formatTimes, createAlternately, createOnce } from "./alternating.ts";
+import { BENCH_SPEC, type CastleTimes } from "./create-castle.ts";
 import type { Bench, Measurement, Section } from "./section.ts";
 
 /** How long five Ready nodes take, against the scripts by hand or against the castle of another commit. */
@@ -21,32 +21,32 @@ const FIGURES = [
 ] as const;
 
 async function compareWithScripts(bench: Bench): Promise<readonly Measurement[]> {
-  const { product, byHand } = await raiseAlternately(bench, BENCH_SPEC);
+  const { product, byHand } = await createAlternately(bench, BENCH_SPEC);
   return FIGURES.map(({ key, ...figure }) => {
-    const values = product.map((raise) => raise[key]);
+    const values = product.map((times) => times[key]);
     if (key === "healthy" || key === "memory") return { ...figure, values };
-    return { ...figure, values, byHand: byHand.map((raise) => raise[key]) };
+    return { ...figure, values, byHand: byHand.map((times) => times[key]) };
   });
 }
 
 async function compareWithCommit(bench: Bench, commit: string): Promise<readonly Measurement[]> {
-  const own = { name: "this checkout", installation: {}, raises: new Array<CastleRaise>() };
+  const own = { name: "this checkout", installation: {}, samples: new Array<CastleTimes>() };
   const other = {
     name: commit,
     installation: await installCommit(commit, bench.folder),
-    raises: new Array<CastleRaise>(),
+    samples: new Array<CastleTimes>(),
   };
   for (let run = 1; run <= bench.runs; run += 1) {
     // The order alternates, because the second one finds the page cache warm.
-    for (const { name, installation, raises } of run % 2 === 1 ? [own, other] : [other, own]) {
-      raises.push(await raiseOnce(bench, BENCH_SPEC, installation));
-      bench.tell(`${run} of ${bench.runs}: ${name}: ${formatTimes(raises.at(-1))}`);
+    for (const { name, installation, samples } of run % 2 === 1 ? [own, other] : [other, own]) {
+      samples.push(await createOnce(bench, BENCH_SPEC, installation));
+      bench.tell(`${run} of ${bench.runs}: ${name}: ${formatTimes(samples.at(-1))}`);
     }
   }
   return FIGURES.map(({ key, what, unit }) => ({
     what,
     unit,
-    values: own.raises.map((raise) => raise[key]),
-    against: { commit, values: other.raises.map((raise) => raise[key]) },
+    values: own.samples.map((times) => times[key]),
+    against: { commit, values: other.samples.map((times) => times[key]) },
   }));
 }

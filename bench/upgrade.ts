@@ -6,7 +6,7 @@ import { formatProduct } from "../src/features/upgrade/path.ts";
 import { kubernetesReleases, versions } from "../src/support/versions.ts";
 import { minorOf } from "../src/spec/versions.ts";
 import { castlePlace } from "./alternating.ts";
-import { BENCH_SPEC, type CastlePlace, castle, removeCastle } from "./castle-raise.ts";
+import { BENCH_SPEC, type CastlePlace, castle, removeCastle } from "./create-castle.ts";
 import { withCleanup } from "./ending.ts";
 import type { Measurement, Section } from "./section.ts";
 

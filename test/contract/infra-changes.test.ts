@@ -24,7 +24,7 @@ import { createVolume, editMachine, type Rack, readOptions, startRack } from "./
 
 const initial = testCastle({ nodes: testCastle().nodes.slice(0, 4) });
 const first = getNode({ castle: initial }, "fortress-cp-1");
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 let rack: Rack;
 let castle: Castle;
 let datastore: string;
@@ -49,7 +49,7 @@ afterEach(() => rack.lab.remove());
 
 async function openRun() {
   const nodes = new HealthyNodes(castle, first.name, "machine: {}\n");
-  const { run, clients, reports } = await raised((node) => {
+  const { run, clients, reports } = await createCastle((node) => {
     const answers = nodes.answersOf(node);
     const Shutdown = respondWith(() => {
       rack.lab.driver.exit(node.vmid, { kind: "shut-down" });

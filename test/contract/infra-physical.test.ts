@@ -11,7 +11,7 @@ import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { testCastle } from "./infra-castle.ts";
 import { type Rack, startRack } from "./infra-hypervisor.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 let rack: Rack;
 
 beforeAll(async () => {
@@ -26,7 +26,10 @@ async function open(...physical: readonly string[]): Promise<CastleRun> {
 hypervisor: lab
 nodes: { controlPlanes: { names: [keep] }, workers: { names: [oak, anvil] }, overrides: ${JSON.stringify(overrides)} }`;
   const castle = testCastle({ nodes: parseOrThrow(spec, "castle.yaml").castle.nodes });
-  const { run } = await raised(() => undefined, { ...castle, talos: { ...castle.talos, discovery: "off" } });
+  const { run } = await createCastle(() => undefined, {
+    ...castle,
+    talos: { ...castle.talos, discovery: "off" },
+  });
   return {
     ...run,
     infrastructure: {

@@ -19,7 +19,7 @@ const grants = {
   "/sdn/zones/localnetwork/vmbr0/66": ["SDN.Audit"],
 };
 const card = { mac: "BC:24:11:00:09:01", bridge: "vmbr0", dhcp: true };
-const raise = fakeCastles();
+const createCastle = fakeCastles();
 let lab: TestLab;
 
 beforeAll(async () => {
@@ -134,7 +134,7 @@ it("refuses to replace a machine until the Image Factory has its image", async (
   for (const status of [400, 200]) factory.intercept({ method: "HEAD", path: /^\/image\// }).reply(status);
 
   const nodes = testCastle().nodes.map((node) => ({ ...node, disk: 1, extensions }));
-  const { run } = await raise(() => undefined, testCastle({ nodes }));
+  const { run } = await createCastle(() => undefined, testCastle({ nodes }));
   const onRack = {
     ...run,
     infrastructure: { ...run.infrastructure, provider: selectProviders(lab.connection) },

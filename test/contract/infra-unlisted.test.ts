@@ -24,7 +24,7 @@ const SPEC = `castle: fortress
 hypervisor: lab
 nodes: { controlPlanes: { names: [keep] }, workers: { count: 0 }, pools: { ${POOL} } }`;
 const parse = (text: string) => testCastle({ nodes: parseOrThrow(text, "castle.yaml").castle.nodes });
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 let rack: Rack;
 
 beforeAll(async () => {
@@ -34,7 +34,7 @@ beforeAll(async () => {
 afterAll(() => rack.lab.remove());
 
 async function edit(from: string, to: string): Promise<CastleRun> {
-  const { run } = await raised(() => undefined, parse(SPEC.replace(from, to)));
+  const { run } = await createCastle(() => undefined, parse(SPEC.replace(from, to)));
   const infrastructure = { ...run.infrastructure, provider: selectProviders(rack.connection) };
   return { ...run, infrastructure, home: { ...run.home, terraform: rack.directory } };
 }

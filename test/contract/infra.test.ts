@@ -29,7 +29,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   const existing = () => [...rack.lab.driver.machines.keys()].sort((a, b) => a - b);
   const starts = () => [...rack.lab.driver.machines.values()].map((machine) => machine.starts);
 
-  async function raise(wanted: Castle = castle): Promise<void> {
+  async function createMachines(wanted: Castle = castle): Promise<void> {
     const terraform = rack.terraform(wanted);
     const plan = await terraform.plan();
     expect(plan.creates).toHaveLength(wanted.nodes.length + 3);
@@ -37,7 +37,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   }
 
   it("creates five machines, and a second plan is clean", async () => {
-    await raise();
+    await createMachines();
     expect(existing()).toEqual(ids);
     expect(rack.lab.driver.machines.get(8101)?.config).toMatchObject({
       name: "fortress-cp-1",
@@ -53,7 +53,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("writes no token and leaves nothing readable to others", async () => {
-    await raise();
+    await createMachines();
     const secret = rack.connection.token.reveal().split("=")[1] ?? "";
     const entries = await readdir(rack.directory, { withFileTypes: true });
     for (const file of entries.filter((entry) => entry.isFile())) {
@@ -65,7 +65,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("finds the same machines again when its state is lost, and touches none", async () => {
-    await raise();
+    await createMachines();
     await rm(rack.directory, { recursive: true });
     const terraform = rack.terraform(castle);
     const plan = await terraform.plan();
@@ -82,7 +82,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
       ...withExtensions(castle, ["siderolabs/qemu-guest-agent"]),
       network: { ...castle.network, vlan: 42 },
     };
-    await raise(rich);
+    await createMachines(rich);
     expect(await rack.terraform(rich).plan()).toMatchObject({ clean: true });
     await rm(rack.directory, { recursive: true });
     const terraform = rack.terraform(rich);
@@ -94,7 +94,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("changes memory only once the machine is off", async () => {
-    await raise();
+    await createMachines();
     const nodes = castle.nodes.map((node) => (node.vmid === 8104 ? { ...node, memory: 9216 } : node));
     const terraform = rack.terraform({ ...castle, nodes });
     const plan = await terraform.plan();
@@ -110,7 +110,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("leaves machines alone when the Talos version changes", async () => {
-    await raise();
+    await createMachines();
     const newer = { ...castle, talos: { ...castle.talos, version: "v1.11.6" } };
     const terraform = rack.terraform(newer);
     const plan = await terraform.plan();
@@ -122,7 +122,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("refuses to recreate or to drop a control plane", async () => {
-    await raise();
+    await createMachines();
     const moved = castle.nodes.map((node) => (node.vmid === 8101 ? { ...node, vmid: 8199 } : node));
     const recreate = rack.terraform({ ...castle, nodes: moved });
     expect((await recreate.plan()).refusal).toContain("replace fortress-cp-1 (");
@@ -133,7 +133,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("refuses to drop a worker, and names the command that removes it", async () => {
-    await raise();
+    await createMachines();
     const terraform = rack.terraform({ ...castle, nodes: castle.nodes.slice(0, 4) });
     expect((await terraform.plan()).destroys.map(({ title }) => title)).toEqual([
       "machine fortress-worker-2",
@@ -146,7 +146,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("destroys all of its own machines and images", async () => {
-    await raise();
+    await createMachines();
     expect(await rack.terraform(castle).destroy()).toHaveLength(5);
     expect(existing()).toEqual([]);
     const client = new ProxmoxClient(rack.connection);
@@ -156,7 +156,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("destroys the nodes that the state has lost, and reports machines that only have the tag", async () => {
-    await raise();
+    await createMachines();
     await rm(rack.directory, { recursive: true });
     await rack.terraform({ ...castle, nodes: castle.nodes.slice(0, 3) }).destroy();
     expect(existing()).toEqual(ids.slice(3));
@@ -164,7 +164,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("adopts under the right names after a destroy that was cut off", async () => {
-    await raise();
+    await createMachines();
     await rm(rack.directory, { recursive: true });
     const controller = new AbortController();
     const watch = waitFor(() =>
@@ -182,7 +182,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("deletes nothing if one machine has lost the tag", async () => {
-    await raise();
+    await createMachines();
     await rack.lab.call("PUT", "nodes/pve2/qemu/8102/config", { tags: "somebody-else" });
     const destroyed = rack.terraform(castle).destroy();
     await expect(destroyed).rejects.toThrow(/VM 8102 \(fortress-cp-2\) on pve2 does not have the tag/);
@@ -208,7 +208,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("reports a wrong token, from both the client and the provider", async () => {
-    await raise();
+    await createMachines();
     const wrong = { ...rack.connection, token: new Secret("castle@pve!lab=not-the-token") };
     await expect(rack.terraform(castle, wrong).plan()).rejects.toMatchObject({
       code: "infra/token-rejected",
@@ -273,7 +273,7 @@ describe.skipIf(provider === undefined)("infra against the hypervisor", () => {
   });
 
   it("is not held up by the lock file of a dead process", async () => {
-    await raise();
+    await createMachines();
     const lock = join(rack.directory, ".terraform.tfstate.lock.info");
     await writeFile(lock, JSON.stringify({ ID: "dead", Operation: "OperationTypeApply", Who: "nobody" }));
     await writeFile(join(rack.directory, "terraform.pid"), "999999\n");

@@ -25,7 +25,7 @@ talos: { version: v1.11.5 }
 kubernetes: { version: v1.34.4 }
 `;
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 let daemon: SystemsDaemon;
 
 beforeEach(async () => {
@@ -57,7 +57,7 @@ async function open() {
   const castle = parse(SPEC);
   await daemon.startMachines(castle.nodes.map(({ vmid }) => vmid));
   const nodes = new UpgradableNodes(castle, "v1.34.4");
-  const fake = await raised((node) => answersOf(nodes, node), castle);
+  const fake = await createCastle((node) => answersOf(nodes, node), castle);
   const stub = await nodes.openApi();
   onTestFinished(() => stub.close());
   const { infrastructure, store, home } = fake.run;

@@ -17,7 +17,7 @@ import { setTimeout as delay } from "node:timers/promises";
 const castle = testCastle();
 const [plane1, plane2] = [known(castle.nodes[0]), known(castle.nodes[1])];
 const TAGS = "castle;castle-fortress;mine";
-const raise = fakeCastles();
+const createCastle = fakeCastles();
 let lab: TestLab;
 let offline: Set<string>;
 
@@ -41,7 +41,7 @@ async function prepare({ nodes = castle.nodes, objects, hasHypervisor = true }: 
   const edited = { ...castle, nodes };
   const healthy = new HealthyNodes(edited, plane1.name, "");
   const asked: string[] = [];
-  const { run, clients } = await raise((node) => {
+  const { run, clients } = await createCastle((node) => {
     const { machine, resources } = healthy.answersOf(node);
     const Shutdown = respondWith(() => ({ actorId: String(asked.push(node.name)) }));
     const Get: handleUnaryCall<unknown, unknown> = (call, reply) =>

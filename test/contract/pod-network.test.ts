@@ -7,7 +7,7 @@ import { z } from "zod";
 import type { StepEvent } from "../../src/support/journal/step.ts";
 import { castleHome } from "../../src/cluster/infrastructure/home.ts";
 import { installPodNetwork } from "../../src/cluster/platform/pod-network/install.ts";
-import { raisePodNetwork } from "../../src/features/up/pod-network/raise.ts";
+import { startPodNetwork } from "../../src/features/up/pod-network/start.ts";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
 import { buildCiliumSecrets } from "../../src/cluster/platform/cluster-secrets.ts";
 import { packChart } from "../../src/cluster/platform/gitops/pack-chart.ts";
@@ -217,7 +217,7 @@ describe.skipIf(!canRunLab)("the bootstrap of a pod network", () => {
       timeout: 500,
       report: (event: StepEvent) => void events.push(event),
     };
-    await expect(raisePodNetwork(waiting, server, () => Promise.resolve())).rejects.toMatchObject({
+    await expect(startPodNetwork(waiting, server, () => Promise.resolve())).rejects.toMatchObject({
       code: "lifecycle/timed-out",
       hint: expect.stringContaining("network.bootstrap"),
     });

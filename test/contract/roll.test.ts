@@ -18,7 +18,7 @@ const [OLD, NEW] = ["machine: { kubelet: { a: 1 } }\n", "machine: { kubelet: { a
 
 /** The real terraform on machines in memory, as `castle up` drives it where an edit restarts machines. */
 describe.skipIf(provider === undefined)("machines of an edited spec", () => {
-  const raised = fakeCastles();
+  const createCastle = fakeCastles();
   let rack: Rack;
 
   beforeEach(async () => {
@@ -28,7 +28,7 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
 
   async function runOf(edited: Castle, holder: string) {
     const nodes = new HealthyNodes(edited, holder, OLD);
-    const { run, clients, reports } = await raised((node) => nodes.answersOf(node), edited);
+    const { run, clients, reports } = await createCastle((node) => nodes.answersOf(node), edited);
     const infrastructure = {
       ...run.infrastructure,
       provider: selectProviders(rack.connection),

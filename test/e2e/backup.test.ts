@@ -128,7 +128,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     expect(dry.loss.made).toContain("configmaps/default/after");
     for (const node of ["t-backup-cp-1", "t-backup-cp-2"]) await castle.run("lab", "power", "cut", node);
     expect(await killCommand(castle, restore, "finished empty")).toMatchObject({ at: "finished empty" });
-    // The next machine that raises it need not have this folder.
+    // The next machine that creates it need not have this folder.
     await rm(castle.home, { recursive: true });
     const { exitCode, stdout } = await castle.try("up", "-o", "json");
     expect([exitCode, JSON.parse(stdout)]).toMatchObject([

@@ -40,7 +40,7 @@ interface VisitorPace {
   readonly duration?: number;
 }
 
-const raisedShape = z.object({ platform: z.object({ ingress: z.string() }) });
+const createdShape = z.object({ platform: z.object({ ingress: z.string() }) });
 const sourceShape = z.object({ kind: z.literal("LabSource"), folder: z.string(), remote: z.string() });
 
 /** A castle in the lab, and the example blog's repository with the lab's Git server as its remote. */
@@ -69,9 +69,9 @@ export class BlogCastle {
    * @param castle prepared; the caller takes it away, also if this fails
    * @param more of its castle.yaml
    */
-  static async raise(castle: CastleCommand, more = ""): Promise<BlogCastle> {
+  static async create(castle: CastleCommand, more = ""): Promise<BlogCastle> {
     await castle.spec(`gitops: {}\n${more}`);
-    const { platform } = await castle.ask(raisedShape, "up", "--install-tools");
+    const { platform } = await castle.ask(createdShape, "up", "--install-tools");
     return BlogCastle.on(castle, platform.ingress);
   }
 
@@ -197,7 +197,7 @@ export class BlogCastle {
   /** Login of the blog's repository, which the cluster must not have. */
   get author() {
     const { git } = this.lab.descriptor.lan;
-    if (git === undefined) throw new Error("the lab was raised with a platform and has no Git server");
+    if (git === undefined) throw new Error("the lab was created with a platform and has no Git server");
     return git.author;
   }
 }

@@ -225,7 +225,7 @@ export const statusShape = z.object({
 });
 export type Status = z.infer<typeof statusShape>;
 
-export const raisedShape = z.object({
+export const createdShape = z.object({
   apiVersion: z.literal("castle.dev/v1alpha1"),
   kind: z.literal("CastleRaised"),
   castle: z.string(),

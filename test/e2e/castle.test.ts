@@ -9,7 +9,7 @@ import { labCgroup } from "../../src/lab/machine/names.ts";
 import { run } from "../../src/support/run.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { testDoctorOnHealthy } from "./broken-cluster/broken-cluster.ts";
-import { CastleCommand, raisedShape } from "./castle-command.ts";
+import { CastleCommand, createdShape } from "./castle-command.ts";
 import { type Node, bootsOf, etcdctl, nodesOf, resolveInCluster, waitForStatus } from "./cluster.ts";
 import { ManifestsClone, overrideReplicas, readReplicas, reconciledShape } from "./manifests-clone.ts";
 import { stopAfterFailure } from "./one-castle.ts";
@@ -23,7 +23,7 @@ const HOST = `blog.${NAME}.lan`;
 const INGRESS = "192.168.1.230";
 const FOLDER = `clusters/${NAME}`;
 
-const platformShape = raisedShape.extend({
+const platformShape = createdShape.extend({
   platform: z.object({
     revision: z.string().regex(/^main@sha1:[0-9a-f]{40}$/),
     ingress: z.string(),
@@ -36,7 +36,7 @@ const openedShape = z.object({ kind: z.literal("SiteOpened"), host: z.literal(HO
 describe.skipIf(!canRunLab)("a cluster in the lab", () => {
   let castle: CastleCommand;
   let nodes: readonly Node[];
-  let raised: z.infer<typeof platformShape>;
+  let created: z.infer<typeof platformShape>;
   const addresses = (role: Node["role"]) =>
     nodes.flatMap((node) => (node.role === role ? [node.address] : [])).join(",");
 
@@ -50,14 +50,14 @@ describe.skipIf(!canRunLab)("a cluster in the lab", () => {
   stopAfterFailure();
 
   it("is created from its spec", async () => {
-    raised = await castle.ask(platformShape, "up", "--install-tools");
-    expect(raised).toMatchObject({ castle: NAME, vip: "192.168.1.210" });
-    expect(raised.nodes).toEqual(nodes.map(({ name }) => name));
-    expect(raised.nodes).toHaveLength(5);
+    created = await castle.ask(platformShape, "up", "--install-tools");
+    expect(created).toMatchObject({ castle: NAME, vip: "192.168.1.210" });
+    expect(created.nodes).toEqual(nodes.map(({ name }) => name));
+    expect(created.nodes).toHaveLength(5);
   });
 
   it("serves a page over HTTPS with a certificate from the lab's CA", async () => {
-    expect(raised.platform).toMatchObject({
+    expect(created.platform).toMatchObject({
       ingress: INGRESS,
       sites: [{ name: "blog", host: HOST, url: expect.stringMatching(/^http:\/\/blog\.localhost:\d+\/$/) }],
     });

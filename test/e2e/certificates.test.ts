@@ -32,11 +32,11 @@ const namesShape = z.object({
 const recipientShape = z.object({ sopsRecipient: z.string() });
 const loginShape = z.object({ answers: z.literal(true) });
 
-/** One castle, raised, shifted and raised again: what it has to keep to come back as the same to its visitors. */
+/** One castle, created, shifted and created again: what it has to keep to come back as the same to its visitors. */
 describe.skipIf(!canRunLab)("a cluster that is rebuilt", () => {
   let castle: CastleCommand;
   let before: PageVisit;
-  /** Of the first raise; more than one where the authority had a bad moment. */
+  /** Of the first `castle up`; more than one where the authority had a bad moment. */
   let ordered: number;
 
   beforeAll(async () => {

@@ -41,7 +41,7 @@ describe.skipIf(!canRunLab)("a cluster with Cilium", () => {
   beforeAll(async () => {
     host = await readHost();
     castle = await CastleCommand.prepare("t-cilium");
-    blog = await BlogCastle.raise(castle, SPEC);
+    blog = await BlogCastle.create(castle, SPEC);
   });
   afterAll(() => castle.remove());
 

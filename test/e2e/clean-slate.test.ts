@@ -21,7 +21,7 @@ const planShape = z.object({
   quorum: z.array(z.object({ before: z.object({ voters: z.int() }), verdict: z.string() })),
   lost: z.array(z.string()),
 });
-const raisedShape = z.object({ kind: z.literal("CastleRaised"), nodes: z.array(z.string()) });
+const createdShape = z.object({ kind: z.literal("CastleRaised"), nodes: z.array(z.string()) });
 const healthShape = z.object({
   kind: z.literal("CastleHealth"),
   healthy: z.boolean(),
@@ -48,7 +48,7 @@ const VOLUME = {
   },
 };
 
-/** Everything is wiped at once, and the same castle is raised again. */
+/** Everything is wiped at once, and the same castle is created again. */
 describe.skipIf(!canRunLab)("reset and rebuild", () => {
   let castle: CastleCommand;
 
@@ -163,7 +163,7 @@ describe.skipIf(!canRunLab)("reset and rebuild", () => {
 
   it("rebuild creates the same cluster again, with the same credentials", async () => {
     const before = await castle.run("talosconfig");
-    const { nodes } = await castle.ask(raisedShape, "rebuild", "--yes");
+    const { nodes } = await castle.ask(createdShape, "rebuild", "--yes");
     expect(nodes).toEqual(NODES);
     expect(authorityOf(await castle.run("talosconfig"))).toBe(authorityOf(before));
     expect(await becomesHealthy()).toBe(true);

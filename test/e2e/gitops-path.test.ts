@@ -19,7 +19,7 @@ describe.skipIf(!canRunLab)("a cluster whose gitops.path is edited", () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    blog = await BlogCastle.raise(castle, NODES);
+    blog = await BlogCastle.create(castle, NODES);
     manifests = await ManifestsClone.open(castle);
     await manifests.push(`${FOLDER}/overrides/sites/kustomization.yaml`, overrideReplicas(2));
   });

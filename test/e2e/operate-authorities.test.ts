@@ -93,7 +93,7 @@ describe.skipIf(!canRunLab)("credentials for others, and the rotation of both CA
     castle = await CastleCommand.prepare(NAME);
     s3 = await startS3Server();
     Object.assign(castle.env, s3.environment);
-    blog = await BlogCastle.raise(castle, SPEC);
+    blog = await BlogCastle.create(castle, SPEC);
     await castle.kubectl("create", "configmap", "canary");
     const { name } = await castle.ask(z.object({ name: z.string() }), "backup", "--to", locate("kept"));
     backup = join(locate("kept"), name);

@@ -53,7 +53,7 @@ describe.skipIf(!canRunLab)("recovery of a cluster with a published site", () =>
   beforeAll(async () => {
     first = await CastleCommand.prepare(NAME);
     castle = first;
-    blog = await BlogCastle.raise(castle, NODES);
+    blog = await BlogCastle.create(castle, NODES);
     await provideShopImage();
     await castle.kubectl("create", "deployment", "shop", "--image=castle.local/shop:v1");
     await waitForShop();

@@ -9,7 +9,7 @@ const SECRET =
   /^(?:key|token|secret|passphrase|secretboxEncryptionSecret|aescbcEncryptionSecret|client-key-data)$/;
 const ENOUGH = 12;
 
-/** Every secret string of a raised castle: out of its nodes' configurations, its credentials and its lab's token. */
+/** Every secret string of a running castle: out of its nodes' configurations, its credentials and its lab's token. */
 export async function secretsOf(castle: CastleCommand): Promise<readonly string[]> {
   const talos = join(castle.home, "talos");
   const files = [

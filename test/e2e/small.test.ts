@@ -21,7 +21,7 @@ describe.skipIf(!canRunLab)("clusters without workers", () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-small");
-    blog = await BlogCastle.raise(castle, NO_VIP + formatNodes("count: 1"));
+    blog = await BlogCastle.create(castle, NO_VIP + formatNodes("count: 1"));
   });
   afterAll(() => castle.remove());
 

@@ -115,7 +115,7 @@ describe.skipIf(!canRunLab)("a command survives kill -9 at every journal step", 
     await castle.run("backup");
     await castle.kubectl("create", "configmap", "after", "--from-literal=a=b");
     const steps = await killAtSteps(castle, ["restore", "newest", "--yes"], async (description) => {
-      // Any run of `up` raises the castle with its data or the backup's, or does not raise it: never empty.
+      // Any run of `up` creates the castle with its data or the backup's, or does not create it: never empty.
       const { exitCode } = await castle.try("up", "--timeout", "60");
       expect(exitCode === 0 ? await configMaps() : BEFORE, `up ${description}`).toContain(BEFORE);
     });

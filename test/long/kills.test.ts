@@ -8,8 +8,8 @@ import { canRunLab } from "../fixtures/parts.ts";
 import { selectMoments } from "../fixtures/sampling.ts";
 
 const KILLS = 10;
-/** Milliseconds: what a whole raise takes at most before its API answers. */
-const MAX_RAISE_MS = 30_000;
+/** Milliseconds: the longest that `castle up` takes until the API responds. */
+const MAX_UP_MS = 30_000;
 const seed = new SeededRandom();
 const isSelected = selectMoments();
 
@@ -28,7 +28,7 @@ describe.skipIf(!canRunLab)(`castle up, killed repeatedly (CASTLE_TEST_SEED=${se
   it.each([1, 2, 3])("converges after %i rounds of kills, down in between", async () => {
     for (let kill = 0; kill < KILLS; kill++) {
       // Drawn for every moment, so that a moment has the same delay in every selection.
-      const delay = seed.next(MAX_RAISE_MS);
+      const delay = seed.next(MAX_UP_MS);
       if (!isSelected(kill)) continue;
       const { killed } = await killUp(castle, { after: /^…/, delay });
       // It stood before its moment came: the next kill is of an `up` that has little to do.

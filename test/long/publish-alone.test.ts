@@ -25,14 +25,14 @@ const IMAGE = `${REGISTRY}/alone/site`;
 
 const SELF_SIGNED = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2".split(" ");
 
-const raisedShape = z.object({ platform: z.object({ ingress: z.string() }) });
+const createdShape = z.object({ platform: z.object({ ingress: z.string() }) });
 /** There is no castle that would know what a browser on this machine opens. */
 const aloneShape = releasedShape.omit({ url: true });
 const podsShape = z.object({
   items: z.array(z.object({ spec: z.object({ imagePullSecrets: z.array(z.object({ name: z.string() })) }) })),
 });
 
-/** A cluster that castle did not raise, a private registry, and a folder with nothing but a file of sites. */
+/** A cluster that castle did not create, a private registry, and a folder with nothing but a file of sites. */
 describe.skipIf(!canRunLab)("castle publish without a cluster spec, to nodes that have no login", () => {
   let castle: CastleCommand;
   let registry: LanRegistry;
@@ -46,7 +46,7 @@ describe.skipIf(!canRunLab)("castle publish without a cluster spec, to nodes tha
     await castle.spec(
       `nodes: { controlPlanes: { count: 1 }, workers: { count: 1 } }\ngitops: {}\ntalos: { patches: [${mirrors}] }\n`,
     );
-    const { platform } = await castle.ask(raisedShape, "up", "--install-tools");
+    const { platform } = await castle.ask(createdShape, "up", "--install-tools");
     registry = await LanRegistry.open(NAME, REGISTRY);
     site = await SiteSource.create({
       "index.html": "<h1>Alone</h1>\n",

@@ -17,7 +17,7 @@ describe.skipIf(!canRunLab)("a release that meets a fault in the cluster", () =>
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare(NAME);
-    blog = await BlogCastle.raise(castle);
+    blog = await BlogCastle.create(castle);
     first = await blog.publish();
   });
   afterAll(() => castle.remove());

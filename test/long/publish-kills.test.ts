@@ -21,7 +21,7 @@ describe.skipIf(!canRunLab)("castle publish, killed at every external call", () 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-killed");
     folder = await mkdtemp(join(tmpdir(), "castle-calls-"));
-    blog = await BlogCastle.raise(castle);
+    blog = await BlogCastle.create(castle);
     await blog.publish();
     await blog.write("Recorded");
     const file = join(folder, "calls");

@@ -12,7 +12,7 @@ describe.skipIf(!canRunLab)("a blog whose source is unavailable", () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-away");
-    blog = await BlogCastle.raise(castle);
+    blog = await BlogCastle.create(castle);
     first = await blog.publish();
   });
   afterAll(() => castle.remove());

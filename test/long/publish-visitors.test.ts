@@ -15,7 +15,7 @@ describe.skipIf(!canRunLab)("a blog with fifty visitors a second", () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-visited");
-    blog = await BlogCastle.raise(castle);
+    blog = await BlogCastle.create(castle);
     first = await blog.publish();
     await blog.write("Visited");
     second = await blog.publish();

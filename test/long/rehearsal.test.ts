@@ -166,7 +166,7 @@ describe.skipIf(!canRunLab)("the rehearsal of a cluster with a blog", () => {
 
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-staged");
-    const blog = await BlogCastle.raise(castle, SPEC);
+    const blog = await BlogCastle.create(castle, SPEC);
     await blog.publish();
   }, HOUR_MS);
   afterAll(() => castle.remove());

@@ -30,7 +30,7 @@ const SPEC = `nodes: { controlPlanes: { count: 1 } }
 talos: { patches: [{ machine: { nodeAnnotations: ${JSON.stringify(ANNOTATIONS)} } }] }
 `;
 
-/** A release raises a castle and publishes the blog; this checkout takes over. */
+/** A release creates a castle and publishes the blog; this checkout takes over. */
 export function testMoveFrom(
   origin: Release,
   testBeforeMove?: (getCastle: () => CastleCommand) => void,
@@ -45,7 +45,7 @@ export function testMoveFrom(
     castle = await CastleCommand.prepare("t-released");
     castle.installation = await installCommit(origin, castle.folder);
     castle.env["GREETING"] = "hello";
-    blog = await BlogCastle.raise(castle, SPEC);
+    blog = await BlogCastle.create(castle, SPEC);
     release = await blog.publish();
     page = await visit(castle, blog.ingress);
     await castle.run("backup");

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
 import { exists } from "../../src/support/exists.ts";
 import { canRunLab } from "../fixtures/parts.ts";
-import { CastleCommand, raisedShape } from "../e2e/castle-command.ts";
+import { CastleCommand, createdShape } from "../e2e/castle-command.ts";
 import { findExposedFiles, containsSecret, secretsOf } from "../e2e/secrets.ts";
 import { HostMonitor } from "../e2e/witness.ts";
 import { openBackup } from "../../src/cluster/backup/files/archive.ts";
@@ -64,14 +64,14 @@ describe.skipIf(!canRunLab)("a cluster with its secrets in Infisical", () => {
   it("is created while the store is unreachable, with a warning, and keeps the secrets locally", async () => {
     Object.assign(castle.env, infisical.credentials);
     await infisical.stop();
-    const raised = await castle.ask(
-      raisedShape.extend({
+    const created = await castle.ask(
+      createdShape.extend({
         warnings: z.array(z.object({ message: z.string(), hint: z.string().optional() })),
       }),
       "up",
       "--install-tools",
     );
-    const away = raised.warnings.filter(({ message }) => message.includes("does not respond"));
+    const away = created.warnings.filter(({ message }) => message.includes("does not respond"));
     expect(away).toEqual([
       {
         message: expect.stringContaining(`Infisical at ${infisical.url}`),

@@ -56,7 +56,7 @@ describe.skipIf(!canRunLab)("a cluster with the oldest Talos and Kubernetes", ()
   beforeAll(async () => {
     castle = await CastleCommand.prepare("t-upgraded");
     const old = `talos: { version: v1.11.5 }\nkubernetes: { version: ${kubernetesReleases[0]} }\n`;
-    blog = await BlogCastle.raise(castle, old);
+    blog = await BlogCastle.create(castle, old);
     release = await blog.publish();
     await castle.kubectl("create", "configmap", "witness", "--from-literal=said=before");
     const list = { apiVersion: "v1", kind: "List", items: [...volume, keeper] };

@@ -10,14 +10,14 @@ import { assertEtcdReadable, readEtcd } from "./read-etcd.ts";
 import { planMemoryRequest } from "./schedule-memory.ts";
 
 const MIB = 1024 ** 2;
-const raise = fakeCastles();
+const createCastle = fakeCastles();
 
 /** @param mib the size of etcd's database; undefined if no member responds */
 async function open(mib: number | undefined) {
   const stream = vi.fn(() => []);
   const EtcdStatus = respondWith(() => ({ memberStatus: { dbSize: `${(mib ?? 0) * MIB}` } }));
   const machine = { EtcdStatus, EtcdSnapshot: streamMessages(stream) };
-  const fake = await raise(() => (mib === undefined ? undefined : { machine }));
+  const fake = await createCastle(() => (mib === undefined ? undefined : { machine }));
   await fake.run.store.put({ talosconfig: talosconfig("fortress") });
   return { ...fake, stream };
 }

@@ -39,15 +39,15 @@ export async function planRestores(
   lost: readonly LocatedVolume[],
 ): Promise<ChangeReview> {
   const { castle } = run ?? context;
-  const isRaised = hasEffect(effects, "reconcile");
+  const runsUp = hasEffect(effects, "reconcile");
   // A restore has chosen its own backup.
-  if (hasEffect(effects, "restore-etcd") || (!isRaised && listEmptied(castle, effects).length === 0))
+  if (hasEffect(effects, "restore-etcd") || (!runsUp && listEmptied(castle, effects).length === 0))
     return { effects: [], notes: [], refusals: [] };
   const store = run?.store ?? openSecretStore(context);
   const open = createCopyReader(context, store, true);
   const isNewEtcd = startsEmptyEtcd(castle, effects);
   const queried = await queryCandidates(run, effects);
-  const uncreated = run && queried && isRaised && !isNewEtcd ? await listUncreated(run, open, queried) : [];
+  const uncreated = run && queried && runsUp && !isNewEtcd ? await listUncreated(run, open, queried) : [];
   const candidates =
     queried?.concat(uncreated) ??
     (isNewEtcd && (run !== undefined || lost.length > 0)
@@ -63,11 +63,11 @@ export async function planRestores(
   const restores = listRestoreEffects(decisions)
     // A new etcd has no holds. Which claims wait in it is decided once it runs.
     .filter(({ kind }) => !isNewEtcd || kind === "restore-volume")
-    .map((one) => (one.kind === "restore-volume" && !isRaised ? { ...one, deferred: true as const } : one));
+    .map((one) => (one.kind === "restore-volume" && !runsUp ? { ...one, deferred: true as const } : one));
   return {
     effects: restores,
     ...describeDecisions(decisions, restores),
-    refusals: isRaised ? [...refuseUnopened(decisions), ...refuseUnrecoverable(decisions)] : [],
+    refusals: runsUp ? [...refuseUnopened(decisions), ...refuseUnrecoverable(decisions)] : [],
   };
 }
 

@@ -5,7 +5,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatFaults } from "../../spec/fault-text.ts";
 import { isPublication, parsePublication, type Publication } from "../../spec/publication.ts";
 import { decodeText } from "../../support/decode-text.ts";
-import { type RestoredVersions, resolveVersions } from "./raised-versions.ts";
+import { type RestoredVersions, resolveVersions } from "./installed-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
 import { getVersions } from "../../spec/untested.ts";

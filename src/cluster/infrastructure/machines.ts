@@ -72,13 +72,13 @@ export async function ensureMachines(
 export async function assertHypervisorReady(
   run: CastleRun,
   leaving: readonly CastleNode[],
-  raised: readonly CastleNode[],
+  created: readonly CastleNode[],
 ): Promise<void> {
-  const affected = { ...run, castle: { ...run.castle, nodes: [...run.castle.nodes, ...raised] } };
+  const affected = { ...run, castle: { ...run.castle, nodes: [...run.castle.nodes, ...created] } };
   await askProviders(affected, async (provider, own) => {
     const [deleted, nodes] = await Promise.all([
       selectNodes(run, provider, leaving),
-      selectNodes(run, provider, raised),
+      selectNodes(run, provider, created),
     ]);
     if (deleted.length + nodes.length === 0) return;
     await provider.manager?.assertReady({ ...own, castle: { ...run.castle, nodes } }, deleted);

@@ -8,12 +8,12 @@ import { deleteMachines, ensureMachines, planMachineChange, planMachines } from 
 import { PowerControl, readPowers } from "./power-control.ts";
 import { physicalProvider } from "../../clients/machines/physical.ts";
 
-const raise = fakeCastles();
+const createCastle = fakeCastles();
 const UNMANAGED = { code: "infra/unmanaged-machine" };
 
 /** The workers' provider only finds machines; the other one manages the control planes. */
 async function openMixedCluster() {
-  const { run } = await raise(() => undefined);
+  const { run } = await createCastle(() => undefined);
   const finder: MachineProvider = {
     ...physicalProvider,
     location: "the shelf",

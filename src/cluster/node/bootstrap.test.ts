@@ -10,7 +10,7 @@ import {
 } from "../infrastructure/ledger/unfinished.ts";
 import { FoundControlPlanes, bootstrapOnce } from "./bootstrap.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 
 interface Etcd {
   readonly states: readonly string[];
@@ -20,7 +20,7 @@ interface Etcd {
 /** Three control planes. Each reports the given etcd states in turn, and then repeats the last one. */
 async function planes(...etcds: readonly Etcd[]) {
   const bootstrapped: string[] = [];
-  const castle = await raised(({ name, role }) => {
+  const castle = await createCastle(({ name, role }) => {
     const etcd = etcds[Number(name.at(-1)) - 1];
     if (role === "worker" || etcd === undefined) return undefined;
     const states = [...etcd.states];

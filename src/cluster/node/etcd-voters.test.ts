@@ -4,14 +4,14 @@ import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
 import { assertVotersKnown } from "./etcd-voters.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 
 test("a voter that is not in castle.yaml is reported before a node is removed, not after", async () => {
   const nodes = new HealthyNodes(fortress, "fortress-cp-1", "");
-  const known = await raised((node) => nodes.answersOf(node));
+  const known = await createCastle((node) => nodes.answersOf(node));
   await expect(assertVotersKnown(known.run, known.clients, [])).resolves.toBeUndefined();
   const fewer = { nodes: fortress.nodes.filter(({ name }) => name !== "fortress-cp-3") };
-  const { run, clients } = await raised((node) => nodes.answersOf(node), fewer);
+  const { run, clients } = await createCastle((node) => nodes.answersOf(node), fewer);
   await expect(assertVotersKnown(run, clients, [])).rejects.toMatchObject({
     code: "lifecycle/foreign-node",
     message: expect.stringContaining("fortress-cp-3"),
@@ -23,7 +23,7 @@ test("only control planes that vote under other names can be removed, one at a t
     /cp-[23]/.test(node.name) ? { ...node, name: node.name.replace("fortress", "new") } : node,
   );
   const nodes = new HealthyNodes({ ...fortress, nodes: called }, "fortress-cp-1", "");
-  const { run, clients } = await raised((node) => nodes.answersOf(node));
+  const { run, clients } = await createCastle((node) => nodes.answersOf(node));
   const without = (name: string) =>
     assertVotersKnown(
       run,

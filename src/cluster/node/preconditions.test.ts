@@ -5,7 +5,7 @@ import { talosconfig } from "../../../test/fixtures/talos/node.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
 import { assertClusterMatches, findVersionConflict } from "./preconditions.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 
 test("the running versions are checked against the spec only if the cluster was created before", async () => {
   const image = "registry.k8s.io/kube-apiserver:v1.31.4";
@@ -14,7 +14,9 @@ test("the running versions are checked against the spec only if the cluster was 
     "fortress-cp-1",
     `cluster: { apiServer: { image: "${image}" } }\n`,
   );
-  const { run } = await raised((node) => (node.name.endsWith("cp-1") ? undefined : nodes.answersOf(node)));
+  const { run } = await createCastle((node) =>
+    node.name.endsWith("cp-1") ? undefined : nodes.answersOf(node),
+  );
   await expect(assertClusterMatches(run)).resolves.toBe(false);
   await run.store.put({ talosconfig: talosconfig("fortress") });
   await expect(assertClusterMatches(run)).rejects.toMatchObject({ code: "lifecycle/upgrade-order" });

@@ -27,14 +27,14 @@ import { findCniChange } from "../platform/pod-network/guard.ts";
 export async function assertUpWillSucceed(
   run: CastleRun,
   { clients }: Pick<ClusterAccess, "clients">,
-  { leaving, raised }: { readonly leaving: readonly CastleNode[]; readonly raised: readonly CastleNode[] },
+  { leaving, created }: { readonly leaving: readonly CastleNode[]; readonly created: readonly CastleNode[] },
 ): Promise<void> {
   // First, because an image may take minutes to build, and the cluster can change in that time.
-  await assertHypervisorReady(run, leaving, raised);
+  await assertHypervisorReady(run, leaving, created);
   await Promise.all([
     assertClusterMatches(run),
     assertVotersKnown(run, clients, leaving),
-    assertAddressesAvailable(run, raised),
+    assertAddressesAvailable(run, created),
   ]);
 }
 

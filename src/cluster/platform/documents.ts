@@ -11,7 +11,7 @@ export const siteStatus = z.object({
   certificate: z.enum(["pending", "valid", "failed", "none"]),
 });
 
-export const platformRaised = z.object({
+export const platformInstalled = z.object({
   revision,
   ingress: z.string().optional().describe("The address of the sites"),
   sites: z.array(z.object({ name: z.string(), host: z.string(), url: z.string().optional() })),

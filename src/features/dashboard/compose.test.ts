@@ -61,7 +61,7 @@ it("an unreadable source is reported with its reason, its fix and the time of th
 
 it("a cluster that has not been created is reported as such, without source errors", () => {
   const everyNode = castle.nodes.map(({ name }) => name);
-  const failed: Failure = { reason: "Cluster fortress is not running", since: THEN, isNotRaised: true };
+  const failed: Failure = { reason: "Cluster fortress is not running", since: THEN, isNotCreated: true };
   for (const readings of [{ machines: { failed }, status: { failed } }, readPower("missing", ...everyNode)]) {
     const { verdict, silent, nodes } = compose(readings);
     expect(nodes.map(({ power }) => power)).toEqual(Array(5).fill("missing"));

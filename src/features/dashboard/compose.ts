@@ -2,7 +2,7 @@ import { explainByPower } from "../doctor/powered-off.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { supportEnd } from "../../spec/support.ts";
 import type { Readings } from "./readings.ts";
-import { isNotRaised, judge } from "./verdict.ts";
+import { isNotCreated, judge } from "./verdict.ts";
 import { DAY_MS } from "../../support/units.ts";
 import type { DashboardDocument, DashboardNode, DashboardSilence, DashboardSite } from "./documents.ts";
 import type { CastleStatus } from "../status/documents.ts";
@@ -44,7 +44,7 @@ export function composeDashboard(
       })) ?? [],
     findings,
     backups: health.value?.backups ?? {
-      silent: isNotRaised(readings) ? "there is nothing to back up yet" : "not checked yet",
+      silent: isNotCreated(readings) ? "there is nothing to back up yet" : "not checked yet",
     },
     claims: health.value?.claims,
     support: describeSupport(castle, now),
@@ -70,7 +70,7 @@ function describeSilence(readings: Readings): readonly DashboardSilence[] {
   return SOURCES.flatMap(([key, source]) => {
     const { failed } = readings[key];
     // The verdict already reports that the cluster does not exist.
-    if (failed === undefined || failed.isNotRaised === true) return [];
+    if (failed === undefined || failed.isNotCreated === true) return [];
     const { reason, since, fix } = failed;
     return [{ source, reason, since: since.toISOString(), ...(fix === undefined ? {} : { fix }) }];
   });
@@ -140,7 +140,7 @@ function describeUsage(
 function describePower(name: string, { machines, status }: Readings): DashboardNode["power"] {
   const known = machines.failed === undefined ? machines.value?.get(name)?.power : undefined;
   if (known === "unknown") return status.value?.nodes.find((node) => node.name === name)?.machine ?? known;
-  return known ?? (isNotRaised({ machines }) ? "missing" : "unknown");
+  return known ?? (isNotCreated({ machines }) ? "missing" : "unknown");
 }
 
 function versionsOf(

@@ -57,7 +57,7 @@ export interface Failure {
   /** The next command, or the change to make. */
   readonly fix?: string;
   /** The cluster does not exist. */
-  readonly isNotRaised?: boolean;
+  readonly isNotCreated?: boolean;
 }
 
 export interface Readings {

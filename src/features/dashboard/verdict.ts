@@ -17,7 +17,7 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
   if (run !== undefined) {
     return { state: "working", text: `castle ${run.verb} is running`, since: run.started };
   }
-  if (isNotRaised(readings))
+  if (isNotCreated(readings))
     return { state: "unknown", text: `${name} has not been created`, fix: "castle up" };
   const off = known.nodes.filter(({ power }) => power === "stopped" || power === "missing");
   const maintenance = readings.status.value?.maintenance ?? [];
@@ -41,8 +41,8 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
 }
 
 /** Whether the cluster has no machines, in which case unreachable sources are expected. */
-export function isNotRaised({ machines }: Pick<Readings, "machines">): boolean {
-  if (machines.failed !== undefined) return machines.failed.isNotRaised === true;
+export function isNotCreated({ machines }: Pick<Readings, "machines">): boolean {
+  if (machines.failed !== undefined) return machines.failed.isNotCreated === true;
   const found = [...(machines.value?.values() ?? [])];
   return found.length > 0 && found.every(({ power }) => power === "missing");
 }

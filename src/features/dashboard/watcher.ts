@@ -178,7 +178,7 @@ function describeFailure(error: unknown, since: Date): Failure {
     reason,
     since,
     ...(fix === undefined ? {} : { fix }),
-    ...(code === "lifecycle/not-raised" ? { isNotRaised: true } : {}),
+    ...(code === "lifecycle/not-raised" ? { isNotCreated: true } : {}),
   };
 }
 

@@ -106,12 +106,12 @@ export async function cureGhosts(run: ChangeRun, sources: ReportSources): Promis
         (ghost) => isCurable(ghost) && (attempts.get(ghostKey(ghost)) ?? 0) < ATTEMPTS,
       );
       // The loop ends once each ghost had its attempts, unless an earlier run's operation never finishes.
-      if (step.kind === "go-on" || step.kind === "raise") {
+      if (step.kind === "go-on" || step.kind === "create") {
         steps += 1;
         if (steps > ATTEMPTS * run.castle.nodes.length) throw notFinishedError(step);
       }
       if (step.kind === "go-on") await resumeInterrupted(run, access, step.unfinished);
-      if (step.kind === "raise") await up(run);
+      if (step.kind === "create") await up(run);
       if (step.kind === "treat") {
         const { ghost } = step;
         const key = ghostKey(ghost);
@@ -137,9 +137,9 @@ export async function cureGhosts(run: ChangeRun, sources: ReportSources): Promis
   });
 }
 
-function notFinishedError(step: Extract<CureStep, { readonly kind: "go-on" | "raise" }>): CastleError {
+function notFinishedError(step: Extract<CureStep, { readonly kind: "go-on" | "create" }>): CastleError {
   const what =
-    step.kind === "raise" ? "Creating the missing nodes" : `The interrupted castle ${step.unfinished.verb}`;
+    step.kind === "create" ? "Creating the missing nodes" : `The interrupted castle ${step.unfinished.verb}`;
   return new CastleError("lifecycle/unfinished", {
     message: `${what} was resumed several times and is still not finished`,
     hint: "castle events shows what each run did; run castle doctor to find the cause",

@@ -62,7 +62,7 @@ describe("the next step of a cure", () => {
     expect(nextStep([foreign(CP), foreign(OTHER)], {})).toMatchObject({ ghost: { subject: CP } });
     expect(nextStep([foreign(OTHER)], { missing: [CP] })).toMatchObject({ ghost: { subject: OTHER } });
     expect(nextStep([], { ...half, missing: [CP] })).toMatchObject({ kind: "go-on" });
-    expect(nextStep([], { missing: [CP, OTHER] })).toEqual({ kind: "raise" });
+    expect(nextStep([], { missing: [CP, OTHER] })).toEqual({ kind: "create" });
   });
 
   it("is not castle up while that would fail", () => {

@@ -13,7 +13,7 @@ export type CureStep =
   /** An earlier run left a node partially removed. */
   | { readonly kind: "go-on"; readonly unfinished: UnfinishedOperation }
   /** Removed nodes are still missing, and nothing is left that would stop `up`. */
-  | { readonly kind: "raise" }
+  | { readonly kind: "create" }
   /** Only waiting helps, or nothing is left to do. */
   | { readonly kind: "look" };
 
@@ -47,7 +47,7 @@ export function nextCureStep(
   if (ghosts.some(({ state }) => state.kind === "joining")) return { kind: "look" };
   if (unfinished !== undefined) return { kind: "go-on", unfinished };
   const missing = castle.nodes.some(({ name }) => ledger.missing.includes(name));
-  return missing && allResponded && !ghosts.some(blocksJoins) ? { kind: "raise" } : { kind: "look" };
+  return missing && allResponded && !ghosts.some(blocksJoins) ? { kind: "create" } : { kind: "look" };
 }
 
 /** Whether `up` would refuse to run or wait forever because of this ghost. */

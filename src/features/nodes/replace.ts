@@ -51,7 +51,7 @@ export async function removeForReplacement(
   node: CastleNode,
 ): Promise<void> {
   // `castle ghosts --cure` skips the guard for unknown voters, because it removes them first.
-  await assertUpWillSucceed(run, access, { leaving: [node], raised: run.castle.nodes });
+  await assertUpWillSucceed(run, access, { leaving: [node], created: run.castle.nodes });
   await removeAndRecord(run, access, node);
 }
 

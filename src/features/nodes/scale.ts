@@ -85,7 +85,7 @@ export async function scaleCastle(listed: CastleRun, edit: SpecEdit): Promise<Up
   let baseline: Baseline | undefined;
   if (leaving.length > 0) {
     baseline = await withClusterAccess(run, async (access) => {
-      await assertUpWillSucceed(run, access, { leaving, raised: edit.castle.nodes });
+      await assertUpWillSucceed(run, access, { leaving, created: edit.castle.nodes });
       const disks = await checkLeavingDisks(run, leaving, edit.castle);
       return removeInTurn(run, access, leaving, { operation, disks });
     });

@@ -5,7 +5,7 @@ import { fakeCastles, respondWith, streamMessages } from "../../../test/fixtures
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
 import { wipeNode } from "./wipe-node.ts";
 
-const raise = fakeCastles();
+const createCastle = fakeCastles();
 const partition = (location: string) => ({ phase: "ready", type: "partition", location });
 const directory = { phase: "ready", type: "directory" };
 const common = {
@@ -35,7 +35,7 @@ it.each([
     "location" in spec ? [[id, { partition_label: id }]] : [],
   );
   const requests: unknown[] = [];
-  const { run, clients } = await raise(
+  const { run, clients } = await createCastle(
     () => ({
       machine: {
         Reset: respondWith((request) => {

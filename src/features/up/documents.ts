@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { machineChange, values } from "../../clients/machines/documents.ts";
-import { platformPlan, platformRaised } from "../../cluster/platform/documents.ts";
+import { platformPlan, platformInstalled } from "../../cluster/platform/documents.ts";
 import { type Infer, milliseconds, path, valueFields, warningsWithIds } from "../../support/documents.ts";
 
 const versionChange = z
@@ -86,7 +86,7 @@ export const upDocuments = {
         total: milliseconds.describe("Until all etcd members vote and the command has finished"),
         pages: milliseconds.optional().describe("Until every site was served over HTTPS"),
       }),
-      platform: platformRaised.optional().describe("With gitops"),
+      platform: platformInstalled.optional().describe("With gitops"),
       warnings: warningsWithIds,
     })
     .describe("castle up and rebuild"),

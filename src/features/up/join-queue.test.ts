@@ -4,12 +4,12 @@ import { fakeCastles, respondWith } from "../../../test/fixtures/talos/fake-cast
 import type { CastleNode } from "../../spec/castle.ts";
 import { JoinQueue, DiscoveryGate } from "./join-queue.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 const nodes = fortress.nodes.filter(({ name }) => ["fortress-cp-1", "fortress-w-1"].includes(name));
 
 /** Both ask for their configuration at once, the worker first. */
 async function joinOrder(prepare: (queue: JoinQueue) => void) {
-  const { run, clients } = await raised(() => undefined, { nodes });
+  const { run, clients } = await createCastle(() => undefined, { nodes });
   const queue = new JoinQueue(run, clients);
   prepare(queue);
   const configured: string[] = [];
@@ -35,7 +35,7 @@ test("with staggered joins, the third control plane waits until the second one i
     const second = { id: "2", hostname: "fortress-cp-2", peerUrls: [], isLearner: looks < 7 };
     return { members: [second] };
   });
-  const { run, clients } = await raised(() => ({ machine: { EtcdMemberList } }));
+  const { run, clients } = await createCastle(() => ({ machine: { EtcdMemberList } }));
   const queue = new JoinQueue(run, clients, { isStaggered: true });
   const join = (node: CastleNode) => queue.join(node, async () => order.push(node.name));
   await Promise.all(fortress.nodes.toReversed().map(join));

@@ -21,7 +21,7 @@ import { restartLateKubelets, startStoppedKubelets, waitForAdmission } from "./k
 import { allNodesReady, waitForApi } from "./kubernetes.ts";
 import { applyLabelsAndTaints } from "./labels-and-taints.ts";
 import { installBootstrapList } from "../../cluster/platform/pod-network/bootstrap-list.ts";
-import { hasBootstrap, raisePodNetwork } from "./pod-network/raise.ts";
+import { hasBootstrap, startPodNetwork } from "./pod-network/start.ts";
 import { spreadNameServers } from "./spread-name-servers.ts";
 import { saveKubeconfig, type TalosCluster } from "./talos-phases.ts";
 import type { UpRun } from "./up-run.ts";
@@ -52,7 +52,7 @@ export async function openAccess(run: UpRun, cluster: TalosCluster): Promise<Ope
 }
 
 /** @returns the time at which the API responded */
-export async function raiseApi(
+export async function startApi(
   run: UpRun,
   { api, clients, isEmpty }: OpenCluster,
   elapsed: () => number,
@@ -79,7 +79,7 @@ async function resumeCluster(run: UpRun, api: KubernetesApi): Promise<void> {
 }
 
 /** Waits until all nodes are Ready and have a pod network, and restarts kubelets that would delay that. */
-export function raiseNodes(run: UpRun, cluster: OpenCluster): Promise<unknown> {
+export function waitForReadyNodes(run: UpRun, cluster: OpenCluster): Promise<unknown> {
   const { api, clients, admission, nodeWait } = cluster;
   const until = AbortSignal.any([run.signal, nodeWait.signal]);
   const kubeletFixes = [
@@ -95,7 +95,7 @@ export function raiseNodes(run: UpRun, cluster: OpenCluster): Promise<unknown> {
     try {
       if (run.castle.network.cni !== "flannel") {
         await admission;
-        return await raisePodNetwork(run, cluster, waitForNodes);
+        return await startPodNetwork(run, cluster, waitForNodes);
       }
       const nodes = waitForNodes();
       await Promise.race([admission, nodes]);
@@ -113,7 +113,7 @@ export function raiseNodes(run: UpRun, cluster: OpenCluster): Promise<unknown> {
  * @param nodes resolves once pods can run, unless that depends on a pod network in the list
  * @param prepared may refuse an entry that installs a second Flux
  */
-export async function raiseBootstrap(
+export async function installBootstrap(
   run: UpRun,
   cluster: OpenCluster,
   { nodes, prepared }: Readonly<Record<"nodes" | "prepared", Promise<unknown> | undefined>>,

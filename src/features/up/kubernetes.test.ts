@@ -4,7 +4,7 @@ import { fakeCastles, respondWith } from "../../../test/fixtures/talos/fake-cast
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { allNodesReady } from "./kubernetes.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 
 /** Seconds since 1970, by the clock of the nodes. */
 const STARTED = 1_800_000_000;
@@ -43,7 +43,7 @@ async function openCluster(
     { msg: "Starting service", state: "Starting", ts: { seconds: STARTED, nanos: 500_000_000 } },
   ];
   const services = [{ id: "kubelet", state: "Running", events: { events } }];
-  const { run, clients, reports } = await raised(() => ({
+  const { run, clients, reports } = await createCastle(() => ({
     machine: { ServiceList: respondWith(() => ({ services })) },
   }));
   const two = { ...run, castle: { ...run.castle, nodes: run.castle.nodes.slice(0, 2) } };

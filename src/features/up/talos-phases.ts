@@ -46,7 +46,7 @@ export function openIdentity(run: UpRun): Promise<OpenIdentity> {
 }
 
 /** @returns whether this run has created a node's machine */
-export async function raiseMachines(
+export async function createMachines(
   run: UpRun,
   secrets: Promise<unknown>,
   startup: MachineStartup,

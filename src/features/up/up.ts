@@ -14,9 +14,9 @@ import {
   finishCluster,
   openAccess,
   prepareClaims,
-  raiseApi,
-  raiseBootstrap,
-  raiseNodes,
+  startApi,
+  installBootstrap,
+  waitForReadyNodes,
   startPreparation,
 } from "./kubernetes-phases.ts";
 import { pushImages } from "./own-images.ts";
@@ -28,7 +28,7 @@ import {
   joinCluster,
   openIdentity,
   promoteVoters,
-  raiseMachines,
+  createMachines,
   saveTalosconfig,
 } from "./talos-phases.ts";
 import type { UpRun } from "./up-run.ts";
@@ -51,11 +51,11 @@ export interface UpResult {
  * that the next run resumes an interrupted one.
  */
 export function up(run: UpRun): Promise<UpResult> {
-  return watchConsoles(run, raise);
+  return watchConsoles(run, runPhases);
 }
 
 /** Each phase starts once those in its list have ended. The others run in parallel, and the first failure ends all. */
-async function raise(original: UpRun): Promise<UpResult> {
+async function runPhases(original: UpRun): Promise<UpResult> {
   const start = performance.now();
   const elapsed = () => Math.round(performance.now() - start);
   const { run, after, all } = failFast(await omitMissingImages(await resolveReplaced(original)));
@@ -67,7 +67,7 @@ async function raise(original: UpRun): Promise<UpResult> {
 
   // Machines and Talos. Machines are planned at once, but created only after the secrets are saved.
   const identity = after([], () => openIdentity(run));
-  const machines = after([], () => raiseMachines(run, identity, startup));
+  const machines = after([], () => createMachines(run, identity, startup));
   const images = after([], () => pushImages(run));
   const talos = new NodeConfiguration(run, startup, machines);
   const planes = after([identity], (own) => talos.configureControlPlanes(own));
@@ -84,8 +84,8 @@ async function raise(original: UpRun): Promise<UpResult> {
   const voters = after([etcd], (cluster) => promoteVoters(run, cluster));
   const access = after([etcd], (cluster) => openAccess(run, cluster));
   const admitted = after([access], (cluster) => cluster.admission);
-  const nodes = after([access], (cluster) => raiseNodes(run, cluster));
-  const api = after([access], (cluster) => raiseApi(run, cluster, elapsed));
+  const nodes = after([access], (cluster) => waitForReadyNodes(run, cluster));
+  const api = after([access], (cluster) => startApi(run, cluster, elapsed));
 
   // Workloads. Before nodes are admitted, more work for a new API server delays its controllers, which give up after 10 s.
   const external = after([access, admitted], (cluster) => prepareClaims(run, cluster));
@@ -93,7 +93,7 @@ async function raise(original: UpRun): Promise<UpResult> {
   // Restoring volumes may take hours, and workloads wait for them.
   const runnable = run.restoreVolumes === undefined ? nodes : storage;
   const listed = after([access, external], (cluster) =>
-    raiseBootstrap(run, cluster, { nodes: storage, prepared }),
+    installBootstrap(run, cluster, { nodes: storage, prepared }),
   );
   const platform = after(
     [access, listed],

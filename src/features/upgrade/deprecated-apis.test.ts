@@ -6,7 +6,7 @@ import { currentEntries } from "../../clients/kubernetes/kubeconfig.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { findRemovedApis, findUserAgents, parseRequestedApis } from "./deprecated-apis.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 const stubs: StubApi[] = [];
 afterEach(() => {
   for (const stub of stubs.splice(0)) stub.close();
@@ -59,7 +59,7 @@ async function open(answers: readonly ((path: string) => StubResponse | undefine
   const certificates = servers.map(({ kubeconfig }) =>
     Buffer.from(String(currentEntries(kubeconfig)?.cluster["certificate-authority-data"]), "base64"),
   );
-  const { run } = await raised(() => undefined, { nodes: planes });
+  const { run } = await createCastle(() => undefined, { nodes: planes });
   await run.store.put({ kubeconfig: kubeconfigFor(Buffer.concat(certificates).toString(), "https://vip") });
   const reach = async (address: string) => ({
     host: "127.0.0.1",

@@ -6,7 +6,7 @@ import type { LabControl } from "../../lab/daemon/control-client.ts";
 import { createLabInstaller, listVersions } from "./lab-installer.ts";
 import { upgradeTalos } from "./upgrade-talos.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 
 it("a Talos upgrade changes no machine while an etcd member is unhealthy", async () => {
   // Five members tolerate two failures, so only the Talos rule prevents this upgrade.
@@ -15,7 +15,7 @@ it("a Talos upgrade changes no machine while an etcd member is unhealthy", async
     nodes: [1, 2, 3, 4, 5].map((number) => fortressNode("controlplane", number)),
   };
   const nodes = new UpgradableNodes(castle, "v1.34.4");
-  const { run, clients } = await raised(
+  const { run, clients } = await createCastle(
     (node) => (node.name === "fortress-cp-3" ? undefined : nodes.answersOf(node)),
     castle,
   );

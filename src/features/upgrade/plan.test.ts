@@ -7,7 +7,7 @@ import { withVersions } from "../../spec/versions.ts";
 import type { RunningNode } from "./components.ts";
 import { chooseTargets, planUpgrade } from "./plan.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 const stubs: StubApi[] = [];
 afterEach(() => {
   for (const stub of stubs.splice(0)) stub.close();
@@ -37,7 +37,7 @@ async function openApi(apiServer: string, others = "v1.34.4"): Promise<StubApi> 
 
 test("a rack's plan names steps, nodes and breakages, with the VIP's holder last of the control planes", async () => {
   const nodes = new HealthyNodes(fortress, "fortress-cp-1", "");
-  const { run, clients } = await raised((node) => nodes.answersOf(node));
+  const { run, clients } = await createCastle((node) => nodes.answersOf(node));
   const { api } = await openApi("v1.35.12");
   const { hosts, datastore, imageDatastore, bridge } = fortress.hypervisor;
   const rack = {
@@ -67,7 +67,7 @@ test("a rack's plan names steps, nodes and breakages, with the VIP's holder last
 
 test("a patch release that castle does not know is one step, without the breaking changes of its minor version", async () => {
   const nodes = new HealthyNodes(fortress, "fortress-cp-1", "");
-  const { run, clients } = await raised((node) => nodes.answersOf(node));
+  const { run, clients } = await createCastle((node) => nodes.answersOf(node));
   const { api } = await openApi("v1.35.12", "v1.35.12");
   const castle = withVersions(fortressOnRack, { talos: "v1.12.99", kubernetes: "v1.35.99" });
   const { steps } = await planUpgrade({ ...run, castle }, { clients, api }, {}, async () => new Map());

@@ -10,7 +10,7 @@ import { readRunningNodes } from "./running-versions.ts";
 import { syncManifests } from "./sync-manifests.ts";
 import { pullImages, type UpgradeContext, upgradeKubernetes } from "./upgrade-kubernetes.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 const stubs: StubApi[] = [];
 afterEach(() => {
   for (const stub of stubs.splice(0)) stub.close();
@@ -26,7 +26,7 @@ const castle = {
 const TARGETS = { talos: "v1.14.1", kubernetes: "v1.35.12" };
 
 async function open(nodes: UpgradableNodes): Promise<UpgradeContext> {
-  const { run, clients } = await raised((node) => nodes.answersOf(node), castle);
+  const { run, clients } = await createCastle((node) => nodes.answersOf(node), castle);
   const stub = await nodes.openApi();
   stubs.push(stub);
   return {

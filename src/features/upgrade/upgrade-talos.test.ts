@@ -17,7 +17,7 @@ import { createNodeInstaller } from "./talos-installer.ts";
 import { explainTalosRefusal } from "./talos-rules.ts";
 import { type TalosContext, upgradeTalos } from "./upgrade-talos.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 const stubs: StubApi[] = [];
 afterEach(() => {
   for (const stub of stubs.splice(0)) stub.close();
@@ -32,7 +32,10 @@ async function open(from: string) {
     talos: { ...fortress.talos, version: from },
   };
   const nodes = new UpgradableNodes(castle, "v1.34.4");
-  const fake = await raised((node) => ({ ...nodes.answersOf(node), ...nodes.newServicesOf(node) }), castle);
+  const fake = await createCastle(
+    (node) => ({ ...nodes.answersOf(node), ...nodes.newServicesOf(node) }),
+    castle,
+  );
   const stub = await nodes.openApi();
   stubs.push(stub);
   const reached: string[] = [];

@@ -17,7 +17,7 @@ export const home: SharedCluster = {
     await upstreams.close();
     Object.assign(castle.env, upstreams.env);
     const spec = "storage: { size: 1GiB }\nmonitoring: { prometheus: true, metricsServer: true }\n";
-    const blog = await BlogCastle.raise(castle, spec);
+    const blog = await BlogCastle.create(castle, spec);
     await castle.file(FIRST_RELEASE, await blog.publish());
   },
 };

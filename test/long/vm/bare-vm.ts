@@ -56,7 +56,7 @@ talos:
   }
 
   /** Runs `castle up` as far as it gets without Kubernetes. @returns its progress */
-  async raise(): Promise<string> {
+  async start(): Promise<string> {
     const moment = { after: /^✓ etcd: all control planes/, delay: 0, signal: "SIGINT" } as const;
     const { lines } = await killUp(this.castle, moment, ["--install-tools"]);
     const progress = lines.join("\n");

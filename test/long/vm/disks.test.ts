@@ -37,7 +37,7 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
   stopAfterFailure();
 
   it("boots, and castle reports how it runs", async () => {
-    expect(await vm.raise()).toMatch(/Virtual machines in QEMU .*(emulated|with KVM)/);
+    expect(await vm.start()).toMatch(/Virtual machines in QEMU .*(emulated|with KVM)/);
     expect(await vm.castle.run("lab", "status")).toMatch(/running .* qemu \((KVM|emulated)\)/);
     expect(await vm.castle.run("lab", "logs", vm.node)).toContain("] Linux version ");
     // Talos sets kernel.panic only after it has started. Debian's kernel would hang after an earlier panic.
@@ -71,7 +71,7 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
   it("keeps a file on the data disk through reset", async () => {
     await vm.write("/var/scratch", "wiped");
     await vm.castle.run("reset", "--yes");
-    await vm.raise();
+    await vm.start();
     await expectFile();
     expect(await vm.read("/var/scratch")).toContain("no such file");
   });
@@ -79,7 +79,7 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
   it("keeps it through down and up", async () => {
     await vm.castle.run("down", "--yes");
     expect((await vm.castle.findLeftovers()).filter(({ kind }) => kind !== "state")).toEqual([]);
-    await vm.raise();
+    await vm.start();
     await expectFile();
   });
 
@@ -92,7 +92,7 @@ describe.skipIf(!canRunLab)("a virtual machine with BIOS", () => {
     };
     const before = await readSizes();
     await vm.spec(describeVm("14GiB", "3GiB"));
-    await vm.raise();
+    await vm.start();
     await expectFile();
     expect((await readSizes()).map((size, index) => Math.round(size - (before[index] ?? 0)))).toEqual([2, 1]);
   });

@@ -23,7 +23,7 @@ describe.skipIf(!canRunLab)(
     beforeAll(async () => {
       vm = await BareVm.prepare("t-plain");
       await vm.spec({ patches: [ETCD, ...RELEASED] });
-      await vm.raise();
+      await vm.start();
     });
     afterAll(() => vm.castle.remove());
 
@@ -33,7 +33,7 @@ describe.skipIf(!canRunLab)(
     it("gets a warning and the setting for GRUB, and mounts the partition after a restart", async () => {
       const [boot, before] = [await vm.readBoot(), await readEtcdVolume()];
       await vm.spec({ encryption: "key: nodeID", patches: [ETCD] });
-      const progress = await vm.raise();
+      const progress = await vm.start();
       expect(progress).toContain(`${vm.node} stores ETCD unencrypted`);
       expect(progress).toContain("machine.install.grubUseUKICmdline false → true");
       expect(await vm.readBoot()).not.toBe(boot);

@@ -77,7 +77,7 @@ describe.skipIf(!canRunLab)("a physical worker", { timeout: TEST_TIMEOUT_MS }, (
 
 const plan = async () => (await machine.castle(["plan", "--install-tools"])).output;
 
-const raise = async (...flags: readonly string[]) => {
+const up = async (...flags: readonly string[]) => {
   const { output } = await machine.castle(["up", "--timeout=600", ...flags], ETCD_RUNS);
   expect(output).toMatch(ETCD_RUNS);
   return output;
@@ -107,7 +107,7 @@ describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages
   });
 
   it("is installed on the selected disk, and the others stay byte for byte as they were", async () => {
-    expect(await raise("--yes")).toContain("✓ anvil: Talos installed");
+    expect(await up("--yes")).toContain("✓ anvil: Talos installed");
     const [photos, stick, system] = await hashDisks();
     expect([photos, stick]).toEqual(before.slice(0, 2));
     expect(system).not.toBe(before[2]);
@@ -127,7 +127,7 @@ describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages
 
   it("returns after a reset without a question, with its other disks untouched", async () => {
     expect((await machine.castle(["reset", "--yes", "--timeout=600"])).output).toContain("anvil wiped");
-    expect(await raise()).not.toContain("Talos installed");
+    expect(await up()).not.toContain("Talos installed");
     expect(await machine.talosctl("get", "meta", "0x0a", "-o", "yaml")).toContain(`${ADDRESS}/24`);
     expect((await hashDisks()).slice(0, 2)).toEqual(before.slice(0, 2));
   });
@@ -136,7 +136,7 @@ describe.skipIf(!canRunLab)("a machine with two disks that no hypervisor manages
     const readBoot = () => machine.talosctl("read", "/proc/sys/kernel/random/boot_id");
     const boot = await readBoot();
     await machine.spec(SELECTED, [{ machine: { env: { CASTLE_TEST: "1" } } }]);
-    expect(await raise()).toMatch(/✓ anvil: machine\.env.* with a restart/);
+    expect(await up()).toMatch(/✓ anvil: machine\.env.* with a restart/);
     expect(await readBoot()).not.toBe(boot);
   });
 

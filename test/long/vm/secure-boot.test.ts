@@ -15,7 +15,7 @@ describe.skipIf(!canRunLab)("a virtual machine with keys in its TPM", () => {
   beforeAll(async () => {
     vm = await BareVm.prepare("t-tpm");
     await vm.spec({ encryption: "key: tpm, state: true", storage: "2GiB" });
-    await vm.raise();
+    await vm.start();
     await vm.write("/var/mnt/castle/photo", "kept");
     await vm.write("/var/note", "sealed");
   });

@@ -5,7 +5,7 @@ import { respondWith, fakeCastles } from "../../../../test/fixtures/talos/fake-c
 import { credentials } from "../../../../test/fixtures/talos/node.ts";
 import { LearnerPromotion } from "./learner-promotion.ts";
 
-const raise = fakeCastles();
+const createCastle = fakeCastles();
 
 function member(number: number, change: Partial<EtcdMember> = {}): EtcdMember {
   return {
@@ -22,7 +22,7 @@ type Reply = (error: object | null, answer?: object) => void;
 /** @param leaders the leader that each control plane reports; undefined: its machine is off */
 async function promotionOf(leaders: readonly (string | undefined)[], refusal?: string) {
   const asked: string[] = [];
-  const { run, clients } = await raise(({ role, name }) => {
+  const { run, clients } = await createCastle(({ role, name }) => {
     const number = Number(name.slice(-1));
     const leader = leaders[number - 1];
     if (role === "worker" || leader === undefined) return undefined;

@@ -9,9 +9,9 @@ import type { CastleRun } from "../castle-run.ts";
 import { EMPTY_LEDGER, clearLedger, recordCompletion, readLedger, writeLedger } from "./ledger.ts";
 import { assertAddressesAvailable } from "./address-guard.ts";
 
-const raised = fakeCastles();
+const createCastle = fakeCastles();
 const WORKER = "fortress-w-1";
-const RAISED_LEDGER = recordCompletion(EMPTY_LEDGER, fortress);
+const CREATED_LEDGER = recordCompletion(EMPTY_LEDGER, fortress);
 
 /** `fortress` with an edited spec, on a hypervisor that has machines for the given nodes. */
 async function edited(change: Partial<Castle>, machines: readonly string[]): Promise<CastleRun> {
@@ -32,14 +32,14 @@ async function edited(change: Partial<Castle>, machines: readonly string[]): Pro
   });
   const bound = hypervisor.address();
   if (bound === null || typeof bound === "string") throw new Error("the hypervisor has no TCP port");
-  const { run } = await raised(() => undefined, change);
+  const { run } = await createCastle(() => undefined, change);
   const provider = selectProviders({
     ...run.castle.hypervisor,
     endpoint: `http://127.0.0.1:${bound.port}`,
     token: new Secret(""),
     trust: { kind: "system" },
   });
-  await writeLedger(run.home, RAISED_LEDGER);
+  await writeLedger(run.home, CREATED_LEDGER);
   return { ...run, infrastructure: { ...run.infrastructure, provider } };
 }
 
@@ -54,7 +54,7 @@ test("an existing node keeps its address, also after a reset", async () => {
   const run = await edited(elsewhere, all);
   const refusal = { code: "lifecycle/address-changed", message: expect.stringContaining(WORKER) };
   await expect(claim(run)).rejects.toMatchObject(refusal);
-  await writeLedger(run.home, clearLedger(RAISED_LEDGER));
+  await writeLedger(run.home, clearLedger(CREATED_LEDGER));
   await expect(claim(run)).rejects.toMatchObject(refusal);
 });
 

@@ -83,19 +83,19 @@ it("names the command that resumes an unfinished operation", () => {
 
 describe("an existing node", () => {
   const three = castle(3, 1);
-  const raised = recordCompletion(EMPTY_LEDGER, three);
+  const created = recordCompletion(EMPTY_LEDGER, three);
   const [first, second, ...others] = three.nodes;
 
   it("is not reported if its address is unchanged, but a changed VIP is", () => {
-    expect(findChangedAddresses(raised, three)).toEqual([]);
+    expect(findChangedAddresses(created, three)).toEqual([]);
     const vip = { ...three.network, vip: "192.168.1.99" };
-    expect(findChangedAddresses(raised, { ...three, network: vip })).toMatchObject([{ who: "the VIP" }]);
+    expect(findChangedAddresses(created, { ...three, network: vip })).toMatchObject([{ who: "the VIP" }]);
   });
 
   it("is reported if it swaps addresses with another node", () => {
     if (first === undefined || second === undefined) throw new Error("three control planes were asked for");
     const nodes = [{ ...first, address: second.address }, { ...second, address: first.address }, ...others];
-    expect(findChangedAddresses(raised, { ...three, nodes })).toEqual([
+    expect(findChangedAddresses(created, { ...three, nodes })).toEqual([
       { who: first.name, from: first.address, to: second.address },
       { who: second.name, from: second.address, to: first.address },
     ]);
@@ -107,10 +107,10 @@ describe("an existing node", () => {
     const moved = { ...three, network, nodes };
     const changed = (ledger: Ledger) => findChangedAddresses(ledger, moved).map(({ who }) => who);
     const all = nodes.map(({ name }) => name);
-    expect(changed(clearLedger(raised))).toEqual(all);
-    expect(changed(releaseLeases(raised, raised.leases.slice(1)))).toEqual(["the VIP", ...all.slice(0, 1)]);
-    expect(changed(releaseLeases(raised, raised.leases))).toEqual([]);
-    expect(changed(quarantineNodes(raised, three.nodes, SINCE))).toEqual(["the VIP"]);
+    expect(changed(clearLedger(created))).toEqual(all);
+    expect(changed(releaseLeases(created, created.leases.slice(1)))).toEqual(["the VIP", ...all.slice(0, 1)]);
+    expect(changed(releaseLeases(created, created.leases))).toEqual([]);
+    expect(changed(quarantineNodes(created, three.nodes, SINCE))).toEqual(["the VIP"]);
   });
 });
 

@@ -77,12 +77,12 @@ it("an unschedulable pod is reported with a hint once all nodes are ready", asyn
       body: { items: path.includes("/pods") ? [pod] : list(path) },
       warnings: [],
     });
-  const raise = new EventEmitter();
-  const nodes = once(raise, "ready");
+  const nodeEvents = new EventEmitter();
+  const nodes = once(nodeEvents, "ready");
   const { signal } = new AbortController();
   const stalls = new StalledWorkloads({ call }, signal, { nodes, now: 0 });
   for (const now of [2_000, 90_000]) await stalls.assertProgress(now);
-  raise.emit("ready");
+  nodeEvents.emit("ready");
   await nodes;
   for (const now of [100_000, 110_000]) await stalls.assertProgress(now);
   await expect(stalls.assertProgress(116_000)).rejects.toMatchObject({

@@ -29,8 +29,8 @@ export async function resolveVersions(
 ): Promise<Pick<SpecFile, "castle" | "versionNotice">> {
   const home = homeOf(folder, castle.name);
   const [talos = restored?.talos, kubernetes] = await Promise.all([
-    spec.talos?.version ?? readRaisedTalos(home),
-    spec.kubernetes?.version ?? restored?.kubernetes ?? readRaisedKubernetes(home.talos),
+    spec.talos?.version ?? readInstalledTalos(home),
+    spec.kubernetes?.version ?? restored?.kubernetes ?? readInstalledKubernetes(home.talos),
   ]);
   const newest = castle.talos.version;
   const bootable = listContainers(castle).length > 0 ? selectLabVersions(kernel).talos : newest;
@@ -56,7 +56,7 @@ function setVersions(castle: Castle, talos: string, kubernetes = defaultKubernet
 }
 
 /** From the name of the image that the machines' disks were made from, or else from a physical machine's installer. */
-async function readRaisedTalos(home: CastleHome): Promise<string | undefined> {
+async function readInstalledTalos(home: CastleHome): Promise<string | undefined> {
   const state = await readFile(join(home.terraform, "terraform.tfstate"), "utf8").catch(() => "");
   return (
     /\btalos-(v\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)-[0-9a-f]{12}-/.exec(state)?.[1] ??
@@ -67,7 +67,7 @@ async function readRaisedTalos(home: CastleHome): Promise<string | undefined> {
 }
 
 /** From the kubelet's image in a node's configuration. */
-async function readRaisedKubernetes(folder: string): Promise<string | undefined> {
+async function readInstalledKubernetes(folder: string): Promise<string | undefined> {
   return /\/kubelet:(v\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/.exec(await readFirstConfig(folder))?.[1];
 }
 

@@ -29,7 +29,7 @@ type NetworkRun = Pick<
  * Installs a pod network other than flannel, and waits until pods work.
  * @param waitForNodes resolves once every node is Ready, which is up to a minute earlier
  */
-export async function raisePodNetwork<Nodes>(
+export async function startPodNetwork<Nodes>(
   run: NetworkRun,
   { api, kubeconfig }: { readonly api: KubernetesApi; readonly kubeconfig: Secret },
   waitForNodes: () => Promise<Nodes>,

@@ -6,7 +6,7 @@ import { homeOf } from "../infrastructure/home.ts";
 import { planShiftEdit } from "../node/spec-edit.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { resolveVersions } from "./raised-versions.ts";
+import { resolveVersions } from "./installed-versions.ts";
 
 const LAB = "castle: fortress\nhypervisor: lab\n";
 let folder: string;

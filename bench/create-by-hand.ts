@@ -10,8 +10,8 @@ import type { HandPlace } from "./hand-place.ts";
 
 const NAMESPACE = "hand-lan";
 
-/** One raise and its end, in seconds from nothing. */
-export interface HandRaise {
+/** The seconds that it took to create one cluster, and to remove it. */
+export interface HandTimes {
   /** Every node has taken its configuration. */
   readonly configured: number;
   /** The API answers on the VIP. */
@@ -22,7 +22,7 @@ export interface HandRaise {
 }
 
 /** The scripts, unchanged, from nothing. Their clock starts when LAN and registry stand. */
-export async function raiseByHand(place: HandPlace): Promise<HandRaise> {
+export async function createByHand(place: HandPlace): Promise<HandTimes> {
   // The script raises one setting of the machine, and five kubelets change others.
   const guarded = { state: place.folder, shared: labFolders(place.folder, NAMESPACE).sharedRun };
   await raiseSysctls(guarded);
@@ -34,12 +34,12 @@ export async function raiseByHand(place: HandPlace): Promise<HandRaise> {
         async () => {
           const { stdout } = await script(place, "up.sh");
           const at = (what: string) => findSeconds(stdout, what);
-          const raise = {
+          const times = {
             configured: at("configs applied"),
             api: at("API answers"),
             ready: at("five nodes Ready"),
           };
-          return { ...raise, down: await removeByHand(place) };
+          return { ...times, down: await removeByHand(place) };
         },
         async () => {
           registry.kill("SIGTERM");

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { z } from "zod";
 import { readMemoryUsage } from "../src/lab/machine/usage.ts";
 import { run } from "../src/support/run.ts";
-import type { HandRaise } from "./hand-raise.ts";
+import type { HandTimes } from "./create-by-hand.ts";
 
-export interface CastleRaise extends HandRaise {
+export interface CastleTimes extends HandTimes {
   /** Seconds until `castle health` was green, where `castle up` ends. */
   readonly healthy: number;
   /** GiB that the machines hold when the nodes are Ready, without inactive file cache. */
@@ -48,18 +48,18 @@ export interface CastlePlace {
 /**
  * What `up` and `rebuild` print with -o json: milliseconds from the moment when the lab is up and the nodes are empty.
  */
-export function parseRaiseTimes(stdout: string) {
+export function parseUpTimes(stdout: string) {
   return answer.parse(JSON.parse(stdout)).milliseconds;
 }
 
 /** `castle up` from nothing, as a person types it: the lab's own start is part of the time. */
-export async function raiseCastle(place: CastlePlace, spec = BENCH_SPEC): Promise<CastleRaise> {
+export async function createCastle(place: CastlePlace, spec = BENCH_SPEC): Promise<CastleTimes> {
   await mkdir(place.folder, { recursive: true, mode: 0o700 });
   await writeFile(join(place.folder, "castle.yaml"), spec);
   const begin = performance.now();
   const { stdout } = await castle(place, ["up", "--yes", "-o", "json"]);
   const end = (performance.now() - begin) / 1000;
-  const milliseconds = parseRaiseTimes(stdout);
+  const milliseconds = parseUpTimes(stdout);
   const before = (reached: number) => end - (milliseconds.total - reached) / 1000;
   const memory = (await readMemoryUsage(BENCH)).reduce((sum, machine) => sum + machine.memory, 0) / 1024 ** 3;
   const down = await removeCastle(place);
