@@ -93,27 +93,11 @@ function formatDockerFiles({
 }
 
 function formatReceipt({ receipt, url }: Released, now: Date): ResultOf<"Released"> {
-  const { manifests, registry, public: publicProof, ...rest } = receipt;
+  // At run time, `manifests` also has the image's place in its file, which is not part of the document.
+  const { commit, file, pushed, previous } = receipt.manifests;
   return createResult({
     kind: "Released",
-    data: {
-      ...rest,
-      at: now.toISOString(),
-      manifests: {
-        commit: manifests.commit,
-        file: manifests.file,
-        pushed: manifests.pushed,
-        ...(manifests.previous === undefined ? {} : { previous: manifests.previous }),
-      },
-      ...(registry === undefined ? {} : { registry }),
-      ...(publicProof === undefined ? {} : { public: publicProof }),
-      ...(url === undefined ? {} : { url }),
-      pods: receipt.pods.map(({ node, ...pod }) => ({ ...pod, ...(node === undefined ? {} : { node }) })),
-      phases: receipt.phases.map(({ detail, ...phase }) => ({
-        ...phase,
-        ...(detail === undefined ? {} : { detail }),
-      })),
-    },
+    data: { ...receipt, at: now.toISOString(), manifests: { commit, file, pushed, previous }, url },
     text: summarizeReceipt(receipt, url).join("\n"),
   });
 }

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { variables } from "../../support/documents.ts";
+import { type Infer, variables } from "../../support/documents.ts";
 
 const optional = z.string().optional();
 
@@ -31,3 +31,12 @@ export const changePlan = z
   })
   .optional()
   .describe("What the command does, and why it is refused; the same with and without --dry-run");
+
+export const plannedMachine = z.object({
+  name: z.string(),
+  address: z.string(),
+  change: z.enum(["made", "deleted", "made anew", "moved", "wiped", "empty already"]),
+  from: z.string().optional().describe("The previous address"),
+});
+
+export type PlannedMachine = Infer<typeof plannedMachine>;

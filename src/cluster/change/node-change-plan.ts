@@ -4,14 +4,7 @@ import type { OccupiedAddress } from "../infrastructure/occupied-addresses.ts";
 import type { ChangedRecord } from "../platform/dns-records.ts";
 import type { ChangePlan } from "./change-plan.ts";
 import type { PlannedVote } from "../node/votes.ts";
-
-export interface PlannedMachine {
-  readonly name: string;
-  readonly address: string;
-  readonly change: "made" | "deleted" | "made anew" | "moved" | "wiped" | "empty already";
-  /** Its current address, if it moves. */
-  readonly from?: string;
-}
+import type { PlannedMachine } from "./documents.ts";
 
 /** The plan of `replace`, `scale`, `shift`, `reset`, or `rebuild`. */
 export interface NodeChangePlan extends ChangePlan {

@@ -18,13 +18,9 @@ import { describeScale, findAddedNodes, findRemovedNodes, includePruned } from "
 import { assertMovable, changesNodeAddresses } from "./shift.ts";
 import { runForCastle, type SpecEdit } from "../../cluster/node/spec-edit.ts";
 import { planVotes } from "../../cluster/node/votes.ts";
-import {
-  NO_CHANGES,
-  type NodeChangePlan,
-  planMachine,
-  type PlannedMachine,
-} from "../../cluster/change/node-change-plan.ts";
+import { NO_CHANGES, type NodeChangePlan, planMachine } from "../../cluster/change/node-change-plan.ts";
 import { describeWipe, planWipeIfCreated } from "../reset/plan.ts";
+import type { PlannedMachine } from "../../cluster/change/documents.ts";
 
 export async function planReplace(run: CastleRun, node: CastleNode): Promise<NodeChangePlan> {
   const { name } = node;

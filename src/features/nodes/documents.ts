@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { extraDisks } from "../../clients/machines/documents.ts";
+import { plannedMachine } from "../../cluster/change/documents.ts";
 import { quorumStatus } from "../../cluster/infrastructure/documents.ts";
 import { warningsWithIds } from "../../support/documents.ts";
 
@@ -11,14 +12,7 @@ export const nodeChangeDocuments = {
       done: z.boolean().describe("False with --dry-run"),
       allowed: z.boolean().describe("Quorum and network allow it"),
       edit: z.array(z.string()).describe("Lines of castle.yaml that are removed (-) and added (+)"),
-      machines: z.array(
-        z.object({
-          name: z.string(),
-          address: z.string(),
-          change: z.enum(["made", "deleted", "made anew", "moved", "wiped", "empty already"]),
-          from: z.string().optional().describe("The previous address"),
-        }),
-      ),
+      machines: z.array(plannedMachine),
       quorum: z.array(
         z.object({
           what: z.string(),

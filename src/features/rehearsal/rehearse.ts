@@ -23,7 +23,9 @@ export interface RehearsalOptions {
   readonly tools: UpgradeTools;
 }
 
-export function describeCoverage({ workloads: { tested, total } }: Rehearsal): string {
+type RehearsalResult = Omit<Rehearsal, "incomplete" | "detail">;
+
+export function describeCoverage({ workloads: { tested, total } }: RehearsalResult): string {
   return `${tested} of ${total} workloads tested`;
 }
 
@@ -34,7 +36,7 @@ interface ClusterState {
 }
 
 /** Starts the twin, runs the whole upgrade on it, and compares its state before and after. */
-export async function rehearseUpgrade(twin: Twin, options: RehearsalOptions): Promise<Rehearsal> {
+export async function rehearseUpgrade(twin: Twin, options: RehearsalOptions): Promise<RehearsalResult> {
   const { targets, until, tools } = options;
   const { run } = twin;
   const { report, signal, timeout } = run;

@@ -67,6 +67,8 @@ export const upgradeDocuments = {
       rehearsal: z
         .object({
           findings: z.array(finding).describe("Problems found on the twin"),
+          incomplete: z.boolean().describe("There are findings"),
+          detail: z.string().describe("A summary in one line"),
           untried: z
             .array(z.string())
             .describe("Workloads that were not running on the twin before the upgrade"),

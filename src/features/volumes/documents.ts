@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { claim, claimState } from "../../cluster/volumes/documents.ts";
-import { warnings } from "../../support/documents.ts";
+import { type Infer, warnings } from "../../support/documents.ts";
 
 const change = z.object({ castle: z.string(), claim, dryRun: z.boolean(), bytes: z.int() });
 
@@ -54,3 +54,6 @@ export const volumeDocuments = {
     })
     .describe("castle volumes restore --cancel"),
 };
+
+/** A claim's data on one node, or a claim without data on the data disks. */
+export type VolumeRow = Infer<typeof volumeDocuments.CastleVolumes>["volumes"][number];

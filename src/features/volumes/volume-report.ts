@@ -20,17 +20,7 @@ import { formatClaim, STORAGE_CLASS } from "../../manifests/platform/storage/lay
 import type { VolumeSelection } from "../../spec/castle.ts";
 import { describeHold } from "../doctor/checks/volumes.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
-
-/** A claim's data on one node, or a claim without data on the data disks. */
-export interface VolumeRow extends Partial<Omit<ClaimState, "claim">> {
-  readonly claim: string;
-  readonly node?: string | undefined;
-  readonly state: Volume["state"];
-  readonly bytes?: number | undefined;
-  readonly requested?: string | undefined;
-  readonly pods: readonly string[];
-  readonly storageClass?: string | undefined;
-}
+import type { VolumeRow } from "./documents.ts";
 
 interface Warning {
   readonly message: string;
