@@ -33,7 +33,7 @@ function App() {
   }, [seen]);
   if (seen === undefined)
     return <main class="wait">{lostAt === undefined ? "Loading…" : <Lost at={lostAt} now={now} />}</main>;
-  const isSilent = seen.nodes.some(({ silentSince }) => silentSince !== undefined);
+  const isUnreachable = seen.nodes.some(({ silentSince }) => silentSince !== undefined);
   const choose = (index: number) => {
     history.replaceState(null, "", `#${index}`);
     setCastle(index);
@@ -55,16 +55,16 @@ function App() {
       <main class={lostAt === undefined ? "" : "stale"}>
         {lostAt !== undefined && <Lost at={lostAt} now={now} />}
         <Verdict seen={seen} now={now} />
-        <Silence seen={seen} now={now} />
+        <UnreachableSources seen={seen} now={now} />
         <PresentRun runs={seen.runs} now={now} />
         <Nodes nodes={seen.nodes} now={now} />
         <Findings findings={seen.findings} isWorking={seen.verdict.state === "working"} />
         {seen.apps.length > 0 && (
-          <div class={isSilent ? "cards stale" : "cards"}>
+          <div class={isUnreachable ? "cards stale" : "cards"}>
             <Applications apps={seen.apps} />
           </div>
         )}
-        <div class={isSilent ? "cards stale" : "cards"}>
+        <div class={isUnreachable ? "cards stale" : "cards"}>
           {seen.sites.length > 0 && (
             <Card title="Sites">
               <ul class="plain">
@@ -87,7 +87,7 @@ function App() {
           )}
           <BackupsAndSupport backups={seen.backups} support={seen.support} now={now} />
         </div>
-        <Claims claims={seen.claims ?? []} isStale={isSilent} now={now} />
+        <Claims claims={seen.claims ?? []} isStale={isUnreachable} now={now} />
         {seen.events.length + seen.charts.length > 0 && (
           <LastDay events={seen.events} charts={seen.charts} now={now} />
         )}
@@ -133,7 +133,7 @@ function Verdict({ seen: { verdict }, now }: Part) {
 }
 
 /** Lists the unavailable sources, grouped by reason. */
-function Silence({ seen: { silent, verdict }, now }: Part) {
+function UnreachableSources({ seen: { silent, verdict }, now }: Part) {
   const reasons = new Map<string, typeof silent>();
   for (const one of silent) reasons.set(one.reason, [...(reasons.get(one.reason) ?? []), one]);
   return (

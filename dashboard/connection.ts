@@ -13,7 +13,7 @@ export interface Connection {
 }
 
 /** Reconnect after this long without a message. The server sends a heartbeat every 15 s. */
-const SILENCE_MS = 40_000;
+const IDLE_TIMEOUT_MS = 40_000;
 const RETRY_DELAY_MS = 3_000;
 const UNKNOWN: Connection = { seen: undefined, lostAt: undefined };
 
@@ -44,9 +44,9 @@ export function useCastle(castle: number): Connection {
     const timer = setInterval(() => {
       const now = Date.now();
       // After the computer wakes up, the first attempt may still succeed.
-      if (now - heardAt > SILENCE_MS && events.readyState === EventSource.CONNECTING) lose(heardAt);
-      const isSilent = now - Math.max(heardAt, openedAt) > SILENCE_MS;
-      if (events.readyState !== EventSource.CLOSED && !isSilent) return;
+      if (now - heardAt > IDLE_TIMEOUT_MS && events.readyState === EventSource.CONNECTING) lose(heardAt);
+      const isIdle = now - Math.max(heardAt, openedAt) > IDLE_TIMEOUT_MS;
+      if (events.readyState !== EventSource.CLOSED && !isIdle) return;
       events.close();
       open();
     }, RETRY_DELAY_MS);

@@ -18,7 +18,7 @@ export interface HttpRequest
 const CONNECT_TIMEOUT_MS = 5_000;
 /** For requests whose failure costs more than the wait. */
 export const LONG_CONNECT_TIMEOUT_MS = 15_000;
-/** Silence after which a connected server counts as dead. */
+/** The time without data after which a connected server counts as dead. */
 const IDLE_TIMEOUT_MS = 30_000;
 /** By default Node gives up on an address after 250 ms, which is less than a round trip on some links. */
 const CONNECT = { autoSelectFamilyAttemptTimeout: 1_000, lookup: cachedLookup };

@@ -14,22 +14,22 @@ import { type Rack, startRack } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const plain = testCastle();
-// Its machines count on a guest agent, which is silent until Talos is configured.
+// Its machines count on a guest agent, which does not respond until Talos is configured.
 const castle = withExtensions(plain, ["siderolabs/qemu-guest-agent"]);
 const [first, second] = castle.nodes;
 
-const isSilent = () => Promise.reject(new CastleError("talos/unreachable", { message: "no answer" }));
+const isUnreachable = () => Promise.reject(new CastleError("talos/unreachable", { message: "no answer" }));
 
 /** Each test goes on with the machines that the one before left, as days of a castle follow each other. */
 describe.skipIf(provider === undefined)("infra, on hosts that change outside of castle,", () => {
   const offline = new Set<string>();
-  const silent = new Set(castle.nodes.map(({ vmid }) => vmid));
+  const unreachable = new Set(castle.nodes.map(({ vmid }) => vmid));
   let rack: Rack;
   let client: ProxmoxClient;
 
   beforeAll(async () => {
     rack = await startRack(provider ?? "", {
-      outages: { hosts: offline, agents: silent },
+      outages: { hosts: offline, agents: unreachable },
       containers: [{ vmid: 900, host: "pve1", name: "mail" }],
     });
     client = new ProxmoxClient(rack.connection);
@@ -72,7 +72,7 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
   it("cuts the power of a guest that does not shut down", async () => {
     const { vmid = 0 } = first ?? {};
     rack.lab.driver.deaf.add(vmid);
-    expect(await shutDown(client, { vmid }, { askGuest: isSilent, timeout: 1000 })).toBe(false);
+    expect(await shutDown(client, { vmid }, { askGuest: isUnreachable, timeout: 1000 })).toBe(false);
     rack.lab.driver.deaf.delete(vmid);
     await powerOn(client, { host: "pve1", vmid });
     expect(await shutDown(client, { vmid }, { askGuest: async () => undefined, timeout: 100 })).toBe(false);

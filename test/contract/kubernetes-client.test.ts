@@ -36,17 +36,17 @@ async function serve(answer: (request: IncomingMessage, response: ServerResponse
   return { server, url: `https://127.0.0.1:${bound.port}` };
 }
 
-/** A server that says its name until it falls silent. */
+/** A server that says its name until it stops responding. */
 async function controlPlane(name: string) {
-  let silent = false;
+  let isHanging = false;
   const { server, url } = await serve((_request, response) => {
-    if (!silent) response.end(JSON.stringify({ name }));
+    if (!isHanging) response.end(JSON.stringify({ name }));
   });
   return {
     url,
     /** As a machine that loses its power: connections stay open, without a response, and new ones are not accepted. */
     losePower: () => {
-      silent = true;
+      isHanging = true;
       // Without what Node adds to it: an end of the connections that are kept.
       TcpServer.prototype.close.call(server);
     },

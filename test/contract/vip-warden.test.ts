@@ -162,7 +162,7 @@ describe.skipIf(!canRunLab)("vip-warden", () => {
     await candidate("cp-1");
     await candidate("cp-2");
     await watching([], async () => {
-      // Three times as long as a silence has to last: that nothing happens can only be waited for.
+      // Three times as long as the API has to be unreachable: that nothing happens can only be waited for.
       await delay(3_000);
       expect(await holder()).toBe("cp-1");
       const own = await listen(OWN, ports.own);
@@ -179,7 +179,7 @@ describe.skipIf(!canRunLab)("vip-warden", () => {
     await candidate("cp-2");
     const reads = await countReads();
     await watching([], async (logLines) => {
-      // The warden reads the holder when the silence begins, and cannot act before its own API answers.
+      // The warden reads the holder when the API becomes unreachable, and cannot act before its own API answers.
       await expect.poll(countReads).toBeGreaterThan(reads);
       await ask("lease", "revoke", first);
       const own = await listen(OWN, ports.own);

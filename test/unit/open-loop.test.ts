@@ -3,11 +3,11 @@ import { isResetByMove } from "../fixtures/open-loop/address-moves.ts";
 import { longestOutage, summarize } from "../fixtures/open-loop/open-loop.ts";
 
 /** Good answers every 100 ms, but for these times in ms. */
-function answering(...silences: readonly (readonly [from: number, to: number])[]) {
+function answering(...outages: readonly (readonly [from: number, to: number])[]) {
   const answers = Array.from({ length: 100 }, (_, index) => {
     const at = index * 100;
-    const isSilent = silences.some(([from, to]) => at >= from && at < to);
-    return { at, end: at, outcome: isSilent ? "TimeoutError" : "200" };
+    const isUnreachable = outages.some(([from, to]) => at >= from && at < to);
+    return { at, end: at, outcome: isUnreachable ? "TimeoutError" : "200" };
   });
   return { answers };
 }

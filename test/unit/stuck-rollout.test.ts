@@ -56,7 +56,8 @@ async function examine(api: ReturnType<typeof serve>) {
   const read = await readObjects(api, signal, false);
   const examination = platformExamination({ objects: (all) => [...all, ...read.objects] });
   const [healthy, added] = [examination.cluster, clusterState(read)];
-  if (healthy.silent !== undefined || added.silent !== undefined) throw new Error("the cluster responds");
+  if (healthy.unreachable !== undefined || added.unreachable !== undefined)
+    throw new Error("the cluster responds");
   const others = healthy.workloads.filter(({ name }) => added.workloads.every((one) => one.name !== name));
   return { ...examination, cluster: { ...healthy, workloads: [...others, ...added.workloads] } };
 }

@@ -93,7 +93,7 @@ function toGhostData({ state, cures, quorum, ...ghost }: AssessedGhost): GhostDa
 /** Each ghost with its evidence, its cure and the effect on the quorum. */
 export function formatGhosts({ report, ghosts, quorum, waysOut, milliseconds }: GhostScan): string {
   const count = ghosts.filter(({ state }) => state.kind === "ghost").length;
-  const silent = report.nodes.filter(({ answer }) => answer === "silent");
+  const unreachable = report.nodes.filter(({ answer }) => answer === "silent");
   const isKnown = report.nodes.some(({ answer }) => answer === "trusted" || answer === "maintenance");
   const foreign = report.nodes.filter(({ answer }) => answer === "foreign");
   const alarms = report.nodes.flatMap(({ name, etcd }) =>
@@ -106,7 +106,9 @@ export function formatGhosts({ report, ghosts, quorum, waysOut, milliseconds }: 
     `  etcd: ${formatEtcd(quorum)}`,
     ...explainVoteless({ report, ghosts }).map((sentence) => `  ${sentence}`),
     ...alarms,
-    ...(silent.length === 0 ? [] : [`  not responding: ${silent.map(({ name }) => name).join(", ")}`]),
+    ...(unreachable.length === 0
+      ? []
+      : [`  not responding: ${unreachable.map(({ name }) => name).join(", ")}`]),
     ...(isKnown || foreign.length === 0
       ? []
       : [

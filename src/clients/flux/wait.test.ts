@@ -4,7 +4,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { type Failure, type Observation, waitForFlux, type WaitOptions } from "./wait.ts";
 
 const error = new CastleError("kubernetes/not-ready", { message: "it failed" });
-const silence = new CastleError("kubernetes/unreachable", { message: "no response" });
+const unreachable = new CastleError("kubernetes/unreachable", { message: "no response" });
 const fail = (more: Partial<Failure> = {}) => ({ failure: { error, gracePeriod: 5_000, ...more } });
 const done = { result: "done" };
 const onTimeout = (last?: string) => new Error(`timed out: ${last}`);
@@ -34,10 +34,10 @@ it.each([
     [fail(), {}, fail({ isExcused: async () => true }), fail(), done],
     "done",
   ],
-  ["an unreachable API does not end the wait", [silence, done], "done"],
+  ["an unreachable API does not end the wait", [unreachable, done], "done"],
   ["any other error ends the wait", [error, done], "it failed"],
   ["a timeout quotes the last message", [{ message: "applying" }, {}], "timed out: applying"],
-  ["a timeout quotes an unreachable API", [{ message: "applying" }, silence], "timed out: no response"],
+  ["a timeout quotes an unreachable API", [{ message: "applying" }, unreachable], "timed out: no response"],
 ])("%s", async (_, steps, outcome) => {
   expect(await observe(steps)).toBe(outcome);
 });

@@ -62,9 +62,9 @@ export interface WaitOptions extends Omit<PollOptions, "onTimeout"> {
    * @param duration milliseconds since the last response
    * @returns the message of the wait; by default that of the error
    */
-  readonly onSilence?: (error: CastleError, duration: number) => string | undefined;
-  /** @param silence the error of the last observation, if the API did not respond */
-  readonly onTimeout: (message: string | undefined, silence: CastleError | undefined) => Error;
+  readonly onUnreachable?: (error: CastleError, duration: number) => string | undefined;
+  /** @param unreachable the error of the last observation, if the API did not respond */
+  readonly onTimeout: (message: string | undefined, unreachable: CastleError | undefined) => Error;
 }
 
 /**
@@ -74,23 +74,23 @@ export interface WaitOptions extends Omit<PollOptions, "onTimeout"> {
  */
 export async function waitForFlux<T>(
   observe: () => Promise<Observation<T>>,
-  { onProgress, onSilence = (error) => error.message, onTimeout, ...options }: WaitOptions,
+  { onProgress, onUnreachable = (error) => error.message, onTimeout, ...options }: WaitOptions,
 ): Promise<T> {
   const failingSince = new Map<string | undefined, number>();
   let message: string | undefined;
-  let silence: CastleError | undefined;
+  let unreachable: CastleError | undefined;
   let answeredAt = performance.now();
 
-  const tolerateSilence = async (): Promise<Observation<T>> => {
+  const tolerateUnreachable = async (): Promise<Observation<T>> => {
     try {
       const observation = await observe();
       answeredAt = performance.now();
-      silence = undefined;
+      unreachable = undefined;
       return observation;
     } catch (error) {
       if (!(error instanceof CastleError) || error.code !== "kubernetes/unreachable") throw error;
-      silence = error;
-      return { message: onSilence(error, performance.now() - answeredAt) };
+      unreachable = error;
+      return { message: onUnreachable(error, performance.now() - answeredAt) };
     }
   };
   const assertTemporary = async ({ error, gracePeriod, object, isExcused }: Failure) => {
@@ -101,7 +101,7 @@ export async function waitForFlux<T>(
     failingSince.delete(object);
   };
   const check = async () => {
-    const observation = await tolerateSilence();
+    const observation = await tolerateUnreachable();
     const { message: next = message, failure, hasRecovered = false }: Pending = observation;
     if (hasRecovered) failingSince.clear();
     if (failure !== undefined) await assertTemporary(failure);
@@ -109,5 +109,5 @@ export async function waitForFlux<T>(
     message = next;
     return "result" in observation ? observation : undefined;
   };
-  return (await poll(check, { ...options, onTimeout: () => onTimeout(message, silence) })).result;
+  return (await poll(check, { ...options, onTimeout: () => onTimeout(message, unreachable) })).result;
 }

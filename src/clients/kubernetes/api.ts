@@ -217,13 +217,13 @@ export class KubernetesApi {
     if (exchange.method === "POST") return this.#exchange(exchange);
     const settled = new AbortController();
     const ended = AbortSignal.any([exchange.ended, settled.signal]);
-    let silence: NodeJS.Timeout | undefined;
+    let hedgeTimer: NodeJS.Timeout | undefined;
     let onKeptOrByte: (() => void) | undefined;
-    const silent = new Promise<void>((resolve) => {
+    const hedge = new Promise<void>((resolve) => {
       if (isCostly) return;
       // Do not repeat a request whose response is arriving, which would only slow it down.
       onKeptOrByte = () => {
-        silence = silence?.refresh() ?? setTimeout(resolve, HEDGE_DELAY_MS);
+        hedgeTimer = hedgeTimer?.refresh() ?? setTimeout(resolve, HEDGE_DELAY_MS);
       };
     });
     const first = this.#exchange({ ...exchange, ended, onKeptOrByte: () => onKeptOrByte?.() });
@@ -235,12 +235,12 @@ export class KubernetesApi {
       if (error instanceof LostConnection) return another();
       throw error;
     });
-    const later = silent.then(another);
+    const later = hedge.then(another);
     try {
       return await Promise.race([answer, later.catch(() => answer)]);
     } finally {
       settled.abort();
-      clearTimeout(silence);
+      clearTimeout(hedgeTimer);
     }
   }
 

@@ -18,7 +18,7 @@ export interface PodCommand {
   /** Closes the connection. The command then reads the end of its input, but is not killed. */
   readonly signal: AbortSignal;
   /** Milliseconds without any output after which the connection counts as lost. NUL on stderr serves as a heartbeat. */
-  readonly silenceTimeout?: number;
+  readonly idleTimeout?: number;
   readonly onStderr?: ((chunk: Buffer) => void) | undefined;
 }
 
@@ -85,29 +85,29 @@ export async function collectOutput(exec: Exec): Promise<ExecResult & { readonly
 }
 
 function attach(socket: WebSocket, command: PodCommand): Exec {
-  const { signal, silenceTimeout, onStderr } = command;
+  const { signal, idleTimeout, onStderr } = command;
   let stderr = Buffer.alloc(0);
   let status = "";
   let reason = "the connection was closed";
   const close = () => socket.terminate();
-  const silence =
-    silenceTimeout === undefined
+  const idleTimer =
+    idleTimeout === undefined
       ? undefined
       : setInterval(() => {
           if (socket.isPaused) return;
           reason = "the node stopped responding";
           close();
-        }, silenceTimeout);
+        }, idleTimeout);
   const stdout = new Readable({
     highWaterMark: BUFFER_BYTES,
     read: () => {
-      silence?.refresh();
+      idleTimer?.refresh();
       socket.resume();
     },
   }).on("close", close);
 
   socket.on("message", (payload: Buffer) => {
-    silence?.refresh();
+    idleTimer?.refresh();
     const content = payload.subarray(1);
     if (content.length === 0) return;
     if (payload[0] === CHANNEL.status) status += content.toString("utf8");
@@ -124,7 +124,7 @@ function attach(socket: WebSocket, command: PodCommand): Exec {
   if (signal.aborted) close();
 
   const finished = new Promise((resolve) => socket.on("close", resolve)).then(() => {
-    clearInterval(silence);
+    clearInterval(idleTimer);
     signal.removeEventListener("abort", close);
     stdout.push(null);
     if (signal.aborted)

@@ -1,4 +1,4 @@
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { type Node, Nodes } from "./model/core.ts";
 import { findCondition, isReady } from "./model/meta.ts";
@@ -51,7 +51,7 @@ async function waitUntil({ nodes, signal }: NetworkWait, isDone: () => Promise<b
   // The caller that starts the nodes reports why they are not ready.
   nodes.then(limit, limit);
   const check = async () => (performance.now() >= end || (await isDone()) ? true : undefined);
-  await tryPoll(() => check().catch(ignoreSilentApi), {
+  await tryPoll(() => check().catch(ignoreUnreachableApi), {
     interval: POLL_INTERVAL_MS,
     maxInterval: 4 * POLL_INTERVAL_MS,
     timeout: Infinity,

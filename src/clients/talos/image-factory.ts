@@ -138,7 +138,7 @@ export async function waitForImage(
       Math.min(QUESTION_TIMEOUT_MS, end - performance.now()),
     );
     if (answer === "unreachable") return false;
-    if (answer !== "silent") {
+    if (answer !== "timeout") {
       // The factory redirects to its CDN once the image is built.
       if (answer < 400) return true;
       last = `${answer} ${STATUS_CODES[answer] ?? ""}`.trimEnd();
@@ -158,7 +158,7 @@ async function question(
   url: string,
   { env, signal }: { readonly env: Environment; readonly signal: AbortSignal },
   timeout: number,
-): Promise<number | "silent" | "unreachable"> {
+): Promise<number | "timeout" | "unreachable"> {
   const deadline = AbortSignal.timeout(Math.max(1, Math.round(timeout)));
   try {
     const { statusCode, body } = await sendRequest(new URL(url), {
@@ -172,7 +172,7 @@ async function question(
     return statusCode;
   } catch {
     signal.throwIfAborted();
-    return deadline.aborted ? "silent" : "unreachable";
+    return deadline.aborted ? "timeout" : "unreachable";
   }
 }
 

@@ -43,8 +43,11 @@ export function createCopyReader(context: CastleContext, store: SecretStore, isF
     const reaching = await addStoredAccess(context, store);
     if (backup !== undefined) return readCopies(reaching, store, backup);
     const listing = isForPlan ? await listWithinTimeout(reaching, 0) : {};
-    if ("silent" in listing)
-      throw new CastleError("backup/place", { message: String(listing.silent), hint: "castle backup list" });
+    if ("unreachable" in listing)
+      throw new CastleError("backup/place", {
+        message: String(listing.unreachable),
+        hint: "castle backup list",
+      });
     const hasClaims =
       context.castle.backup?.volumes !== undefined && (await store.get("saved-claims")) !== undefined;
     return isForPlan || hasClaims || (await mayHaveVolumeBackups(context, store))
@@ -61,7 +64,8 @@ export function createCopyReader(context: CastleContext, store: SecretStore, isF
 /** The key is created with the first backup of volumes. Without it, a new cluster need not reach the location. */
 export async function mayHaveVolumeBackups(context: CastleContext, store: SecretStore): Promise<boolean> {
   return (
-    (await store.get("volumes-key")) !== undefined || !("silent" in (await listWithinTimeout(context, 0)))
+    (await store.get("volumes-key")) !== undefined ||
+    !("unreachable" in (await listWithinTimeout(context, 0)))
   );
 }
 

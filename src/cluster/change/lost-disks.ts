@@ -22,8 +22,8 @@ export async function warnOfLostDisks(
   const disks = await listDataDisks(run).catch(ignoreFailure);
   if (disks === undefined || listNodesWithoutDisk(run.castle, { disks }).length === 0) return;
   const listing = await listWithinTimeout(await addStoredAccess(context, run.store));
-  if ("silent" in listing) {
-    const message = `It is unknown whether the backups have volumes from data disks that no longer exist: ${listing.silent}`;
+  if ("unreachable" in listing) {
+    const message = `It is unknown whether the backups have volumes from data disks that no longer exist: ${listing.unreachable}`;
     return run.report({ type: "warning", message, hint: "castle backup list" });
   }
   const claims = selectOnDataDisks(listing.copies).flatMap(({ claim, node }) =>

@@ -69,8 +69,8 @@ async function readNewestList(context: CastleContext): Promise<VolumeList | unde
     await addStoredAccess(context, openSecretStore(context)),
     READ_BACKUPS,
   );
-  if ("silent" in listing) {
-    const message = `The volumes in the newest backup are unknown: ${listing.silent}`;
+  if ("unreachable" in listing) {
+    const message = `The volumes in the newest backup are unknown: ${listing.unreachable}`;
     context.report({ type: "warning", message, hint: "castle backup list" });
     return undefined;
   }

@@ -254,7 +254,7 @@ function requireVariable(env: HostContext["env"], name: string): string {
 
 /** @param claims those that the cluster has now */
 export function summarizeBackups(listing: BackupListing, claims: readonly ClaimState[]): BackupsExamination {
-  if ("silent" in listing) return listing;
+  if ("unreachable" in listing) return listing;
   const { place } = listing;
   // Those that are newer than the first are another cluster's.
   const backups = listing.backups.filter(({ taken }) => taken <= (listing.backups[0]?.taken ?? taken));
@@ -285,7 +285,7 @@ function listMissing(backup: StoredBackup | undefined): readonly string[] {
 export async function findNewestBackup(context: CastleContext): Promise<string | undefined> {
   const listing = await listWithinTimeout(context, 0);
   // The storage may respond by the time of the restore.
-  if ("silent" in listing) return "newest";
+  if ("unreachable" in listing) return "newest";
   const [newest] = listing.backups;
   if (newest === undefined) return undefined;
   return isOld(newest.taken, context.now()) ? `${newest.name} --allow-old` : newest.name;
@@ -311,7 +311,7 @@ export async function prepareSearch(context: CastleContext) {
 
 type BackupListing =
   | (NewestBackups & { readonly place: string; readonly copies: readonly StoredCopy[] })
-  | { readonly silent: string };
+  | { readonly unreachable: string };
 
 /**
  * In the order of `preferOwnBackups`. Each request has a short deadline.
@@ -331,7 +331,7 @@ export async function listWithinTimeout(
     const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
     return { ...found, place: storage.description, copies };
   } catch (error) {
-    if (error instanceof CastleError && !signal.aborted) return { silent: error.message };
+    if (error instanceof CastleError && !signal.aborted) return { unreachable: error.message };
     throw error;
   }
 }

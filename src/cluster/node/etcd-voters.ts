@@ -19,8 +19,8 @@ export async function waitForVoters(
   const { castle, report, signal, timeout } = run;
   const names = controlPlanes(castle).map(({ name }) => name);
   const promotion = new LearnerPromotion(run, clients);
-  const silent = "no control plane responded";
-  let last = silent;
+  const noResponse = "no control plane responded";
+  let last = noResponse;
   try {
     await poll(
       async () => {
@@ -52,7 +52,7 @@ export async function waitForVoters(
           new CastleError("lifecycle/timed-out", {
             message: `etcd did not have ${names.length} voters within ${timeout / 1000} s; ${last}`,
             hint:
-              last === silent
+              last === noResponse
                 ? `castle talosctl -- dmesg shows what etcd is waiting for; if it is the image or time sync, correct network.dns, network.ntp or the registry credentials, and run castle up; ${LOST_ETCD_HINT}`
                 : "castle ghosts shows what is blocking etcd; castle talosctl -- service etcd",
           }),

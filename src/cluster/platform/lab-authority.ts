@@ -1,4 +1,4 @@
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { ClusterIssuers } from "../../clients/kubernetes/model/cert-manager.ts";
 import { objectPath } from "../../clients/kubernetes/model/kind.ts";
@@ -16,7 +16,7 @@ type Run = Pick<CastleRun, "castle" | "infrastructure" | "signal">;
 export async function prepareLabAuthority(run: Run, api: Pick<KubernetesApi, "call">): Promise<void> {
   if (!hasLabServices(run.castle)) return;
   const hosts = readClusterObjects(api, run.signal).then((objects) => announceHosts(run, objects));
-  await Promise.all([hosts, renewLabAccounts(run, api)]).catch(ignoreSilentApi);
+  await Promise.all([hosts, renewLabAccounts(run, api)]).catch(ignoreUnreachableApi);
 }
 
 /** A lab's certificate authority finds hosts outside CASTLE.lan only if the lab's name server has them. */

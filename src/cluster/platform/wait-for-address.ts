@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import type { StepResult } from "../../support/journal/step.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
@@ -37,7 +37,7 @@ export function waitForExternalAddress(
     });
     return { detail: "none yet", incomplete: true };
   };
-  return poll(() => check().catch(ignoreSilentApi), {
+  return poll(() => check().catch(ignoreUnreachableApi), {
     interval: 500,
     maxInterval: 5_000,
     timeout,

@@ -1,6 +1,6 @@
 import { request } from "node:https";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import type { StepResult } from "../../support/journal/step.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { isReady } from "../../clients/kubernetes/model/meta.ts";
@@ -148,7 +148,7 @@ class PathToPages {
       const pods = await list(this.#watcher.api, Pods, query);
       return pods.filter(({ metadata }) => this.#namespaces.has(metadata.namespace)).every(isReady);
     } catch (error) {
-      return ignoreSilentApi(error) ?? false;
+      return ignoreUnreachableApi(error) ?? false;
     }
   }
 }

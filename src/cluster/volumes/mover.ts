@@ -59,7 +59,7 @@ export interface Mover {
 
 /** Success is not 0, because the API also reports 0 for some commands whose container or kubelet went away. */
 const EXIT = { killed: 137, success: 200, notMounted: 201, locked: 202 } as const;
-const SILENCE_TIMEOUT_MS = 60_000;
+const IDLE_TIMEOUT_MS = 60_000;
 const LOCK_TIMEOUT_SECONDS = 20;
 
 /** The container runtime gives each command its own process group, which `kill -$$` ends as a whole. */
@@ -157,7 +157,7 @@ export async function openInMover(api: KubernetesApi, command: MoverCommand): Pr
     pod: mover.pod,
     container: MOVER,
     command: ["sh", "-c", SUPERVISOR, "sh", lockName, String(readsToEnd), ...buildArguments(command)],
-    silenceTimeout: SILENCE_TIMEOUT_MS,
+    idleTimeout: IDLE_TIMEOUT_MS,
     onStderr,
     signal,
   }).catch(translate);

@@ -76,17 +76,17 @@ export async function readLiveNodes(entry: ClusterEntry): Promise<{
   const { client, api } = await connect(entry);
   try {
     const listed = await list(api, Nodes, { signal: entry.signal });
-    const silent: string[] = [];
+    const unreachable: string[] = [];
     const nodes = await mapLimit(listed, PARALLEL_NODES, (node) =>
       readNode(client, node, entry).catch((error: unknown) => {
         if (!isFailure(error)) throw error;
-        silent.push(`${node.metadata.name}: ${error.message}`);
+        unreachable.push(`${node.metadata.name}: ${error.message}`);
         return [];
       }),
     );
-    if (silent.length > 0) {
+    if (unreachable.length > 0) {
       throw new CastleError("lifecycle/not-adoptable", {
-        message: `Not every node of the cluster can be read: ${silent.join("; ")}`,
+        message: `Not every node of the cluster can be read: ${unreachable.join("; ")}`,
         hint: "switch these nodes on. If one no longer exists, remove it first: kubectl delete node NAME",
       });
     }

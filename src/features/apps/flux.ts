@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { CommitTracker, type History } from "../../clients/flux/commit-tracker.ts";
 import { FLUX_KINDS, type FluxObject, Kustomizations, revisionCommit } from "../../clients/flux/model.ts";
 import { adviseOnFailure, assessAttempt } from "../../clients/flux/readiness.ts";
@@ -59,7 +59,7 @@ export async function requestFetch({ api, now, signal }: FluxRun): Promise<void>
     { kind: "GitRepository", metadata: FOLDERS },
     now().toISOString(),
     signal,
-  ).catch(ignoreSilentApi);
+  ).catch(ignoreUnreachableApi);
 }
 
 /** Ends a wait with app/failed if the object's failure lasts. */

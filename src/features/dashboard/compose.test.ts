@@ -117,7 +117,7 @@ const WORKER = "fortress-worker-2";
 function readUnreachableWorker(): Pick<Readings, "health" | "apps"> {
   const examination = healthyExamination();
   const nodes = examination.nodes.map((one) =>
-    one.node.name === WORKER ? { node: one.node, silent: "no route to host" } : one,
+    one.node.name === WORKER ? { node: one.node, unreachable: "no route to host" } : one,
   );
   const { checks } = judgeHealth({ ...examination, nodes });
   return {

@@ -4,7 +4,7 @@ import { supportEnd } from "../../spec/support.ts";
 import type { Readings } from "./readings.ts";
 import { isNotCreated, judge } from "./verdict.ts";
 import { DAY_MS } from "../../support/units.ts";
-import type { DashboardDocument, DashboardNode, DashboardSilence, DashboardSite } from "./documents.ts";
+import type { DashboardDocument, DashboardNode, UnreachableSource, DashboardSite } from "./documents.ts";
 import type { CastleStatus } from "../status/documents.ts";
 
 const SOURCES = [
@@ -51,7 +51,7 @@ export function composeDashboard(
     runs: runs.value ?? [],
     events,
     charts,
-    silent: describeSilence(readings).map((source) => replaceStatusHint(source, nodes)),
+    silent: listUnreachableSources(readings).map((source) => replaceStatusHint(source, nodes)),
   };
 }
 
@@ -66,7 +66,7 @@ function replaceStatusHint<T extends { readonly fix?: string | undefined }>(
   return nodes.every(({ power }) => power === "running") ? { ...item, fix: "castle doctor" } : item;
 }
 
-function describeSilence(readings: Readings): readonly DashboardSilence[] {
+function listUnreachableSources(readings: Readings): readonly UnreachableSource[] {
   return SOURCES.flatMap(([key, source]) => {
     const { failed } = readings[key];
     // The verdict already reports that the cluster does not exist.

@@ -63,7 +63,7 @@ export function openDashboardSources(first: CastleContext): DashboardSources {
       return {
         checks: judgeHealth(examination).checks,
         backups: { ...describeBackups(examination), ...describeSchedule(examination) },
-        claims: volumes !== undefined && "claims" in volumes ? volumes.claims : volumes,
+        claims: volumes && ("claims" in volumes ? volumes.claims : { silent: volumes.unreachable }),
         dataDisks: new Map(
           reachableNodes(examination).map(({ node, dataDisk }) => [
             node.name,
@@ -104,8 +104,8 @@ async function readBoots(context: CastleContext, signal: AbortSignal): Promise<R
 const BOOT = /^sequence (initialize|boot) start/;
 
 function describeBackups(examination: Examination): DashboardBackups {
-  const { castle, at, backups = { silent: "not checked" } } = examination;
-  if ("silent" in backups) return backups;
+  const { castle, at, backups = { unreachable: "not checked" } } = examination;
+  if ("unreachable" in backups) return { silent: backups.unreachable };
   const { place, newest, proved } = backups;
   const skipped = backupAge.explainSkip?.(examination);
   if (newest === undefined) return skipped ? { silent: "there are none yet" } : { place, proved };
@@ -141,7 +141,7 @@ function certificateDays({ at, certificates }: Examination): ReadonlyMap<string,
 
 /** The tag or the digest of each site's image in Git. */
 function releasesOf({ git }: Examination): ReadonlyMap<string, string> {
-  if (git === undefined || git.silent !== undefined) return new Map();
+  if (git === undefined || git.unreachable !== undefined) return new Map();
   return new Map(
     [...git.images].flatMap(([site, image]) => {
       const [, tag] = /:([^/@:]+)(?:@.*)?$/.exec(image) ?? [];

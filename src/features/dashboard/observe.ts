@@ -107,9 +107,9 @@ function findGone({ known, found, checks, at }: FoundAgain): readonly Fact[] {
     else open.set(subjectOf(fact), fact);
   }
   for (const fact of found) open.delete(subjectOf(fact));
-  const silent = new Set(checks.flatMap(({ id, verdict }) => (verdict === "unknown" ? [id] : [])));
+  const unreachable = new Set(checks.flatMap(({ id, verdict }) => (verdict === "unknown" ? [id] : [])));
   return [...open.values()]
-    .filter(({ check = "" }) => !silent.has(check))
+    .filter(({ check = "" }) => !unreachable.has(check))
     .map((fact) => ({ ...fact, at, value: "" }));
 }
 

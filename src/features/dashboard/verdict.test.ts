@@ -43,7 +43,7 @@ const judge = (readings: Partial<Readings>, events: readonly DashboardEvent[] = 
 
 it("an unreachable API is reported with its start time and the nodes that still run", () => {
   const { kubernetes: _, ...status } = readStatus({ kubernetes: "unknown" });
-  const silent: DashboardEvent = {
+  const unreachable: DashboardEvent = {
     at: SINCE,
     ongoing: true,
     kind: "finding",
@@ -51,7 +51,7 @@ it("an unreachable API is reported with its start time and the nodes that still 
     text: "does not answer",
     state: "bad",
   };
-  expect(judge({ status: { value: { ...status, kubernetes: undefined } } }, [silent])).toMatchObject({
+  expect(judge({ status: { value: { ...status, kubernetes: undefined } } }, [unreachable])).toMatchObject({
     state: "critical",
     text: "The Kubernetes API is not responding",
     since: SINCE,

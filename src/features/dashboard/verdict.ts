@@ -29,7 +29,7 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
     const { consequence } = off.length === 0 ? {} : judgeLoss(castle, off);
     const [text, fix] = [describeMaintenance(maintenance), adviseEndingMaintenance(maintenance)];
     return (
-      judgeSilence(known, { ...readings, machines: {} }) ?? {
+      judgeUnreachable(known, { ...readings, machines: {} }) ?? {
         state: "warning",
         text,
         ...(consequence && { consequence }),
@@ -37,7 +37,9 @@ export function judge(castle: Castle, known: Known, readings: Readings): Dashboa
       }
     );
   }
-  return judgeSilence(known, readings) ?? judgeFindings(known.findings) ?? judgeStatus(name, known, readings);
+  return (
+    judgeUnreachable(known, readings) ?? judgeFindings(known.findings) ?? judgeStatus(name, known, readings)
+  );
 }
 
 /** Whether the cluster has no machines, in which case unreachable sources are expected. */
@@ -48,7 +50,7 @@ export function isNotCreated({ machines }: Pick<Readings, "machines">): boolean 
 }
 
 /** Reports what is unreachable although no machine is known to be off. */
-function judgeSilence(
+function judgeUnreachable(
   { nodes, events }: Known,
   { machines, status }: Readings,
 ): DashboardVerdict | undefined {

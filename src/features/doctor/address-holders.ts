@@ -22,25 +22,26 @@ export function describeMac({ castle }: Examination, mac: string): string {
 
 /** Why the ARP probe has no result, although it should have one. */
 export function explainMissingArp({ lan }: Examination): string | undefined {
-  return lan.silent ?? lan.arpError;
+  return lan.unreachable ?? lan.arpError;
 }
 
 /** Whether this machine is outside the cluster's network, where it cannot use ARP. */
 export function isOffNetwork({ lan }: Examination): boolean {
-  return lan.silent === undefined && lan.holders === undefined && lan.arpError === undefined;
+  return lan.unreachable === undefined && lan.holders === undefined && lan.arpError === undefined;
 }
 
 /** The machines that reply to ARP for an address, if known. */
 export function findHolders({ examination }: DoctorInput, address: string): readonly string[] | undefined {
   const lan = examination?.lan;
-  if (examination === undefined || lan?.silent !== undefined || lan?.holders === undefined) return undefined;
+  if (examination === undefined || lan?.unreachable !== undefined || lan?.holders === undefined)
+    return undefined;
   return collectHolders(examination).get(address);
 }
 
 /** The holders of each address according to ARP. If ARP is limited, adds those from the nodes' neighbor tables. */
 export function collectHolders(examination: Examination): ReadonlyMap<string, readonly string[]> {
   const { lan } = examination;
-  const { holders: arpHolders, oneHolder } = lan.silent === undefined ? lan : {};
+  const { holders: arpHolders, oneHolder } = lan.unreachable === undefined ? lan : {};
   if (arpHolders !== undefined && oneHolder !== true) return arpHolders;
   const holders = new Map(arpHolders);
   for (const { address, mac } of listNodeNeighbors(examination)) {

@@ -32,9 +32,9 @@ export async function diagnoseCluster(context: HostContext, kubeconfig: string):
   const objects = await withApi(secret, (api) =>
     examineCluster(api, { at, thorough: true, signal: context.signal }),
   );
-  if (objects.silent === undefined) return diagnoseInput(createDoctorInput(objects, undefined, at));
+  if (objects.unreachable === undefined) return diagnoseInput(createDoctorInput(objects, undefined, at));
   throw new CastleError("kubernetes/unreachable", {
-    message: `${kubeconfig}: ${objects.silent}`,
+    message: `${kubeconfig}: ${objects.unreachable}`,
     hint: `kubectl --kubeconfig ${kubeconfig} get nodes`,
   });
 }

@@ -19,7 +19,7 @@ import { imagePull } from "./rules/image-pull.ts";
 import { ingressPort } from "./rules/ingress-port.ts";
 import { kubeletEnded } from "./rules/kubelet-ended.ts";
 import { loadBalancerAddress } from "./rules/load-balancer-address.ts";
-import { loadBalancerSilent } from "./rules/load-balancer-silent.ts";
+import { loadBalancerUnreachable } from "./rules/load-balancer-unreachable.ts";
 import { missingConfig } from "./rules/missing-config.ts";
 import { missingExtension } from "./rules/missing-extension.ts";
 import { missingIssuer } from "./rules/missing-issuer.ts";
@@ -89,7 +89,7 @@ export const rules: readonly Rule[] = [
   poolClash,
   poolReference,
   loadBalancerAddress,
-  loadBalancerSilent,
+  loadBalancerUnreachable,
   servicePods,
   serviceTargetPort,
   serviceRules,

@@ -4,15 +4,15 @@ import type { ClusterObjects } from "../../manifests/read/objects/cluster-object
 
 /** The input for a running cluster. If its Kubernetes API does not respond, node data may still be available. */
 export function createDoctorInput(
-  objects: ClusterObjects | { readonly silent: string },
+  objects: ClusterObjects | { readonly unreachable: string },
   examination: Examination | undefined,
   at = examination?.at,
 ): DoctorInput {
   return {
-    manifests: objects.silent === undefined ? objects.objects : [],
+    manifests: objects.unreachable === undefined ? objects.objects : [],
     others: [],
     ...(at === undefined ? {} : { at }),
-    ...(objects.silent === undefined ? { unread: objects.unread, details: objects.details } : {}),
+    ...(objects.unreachable === undefined ? { unread: objects.unread, details: objects.details } : {}),
     ...(examination === undefined ? {} : { examination, castle: examination.castle }),
   };
 }

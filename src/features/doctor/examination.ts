@@ -24,15 +24,15 @@ export interface Examination {
   /** The hosts that have the machines now, by node name. Absent: the hypervisor was not asked. */
   readonly hosts?: ReadonlyMap<string, string> | "unknown" | undefined;
   readonly maintenance?: Maintenance | undefined;
-  readonly cluster: ClusterExamination | { readonly silent: string };
+  readonly cluster: ClusterExamination | { readonly unreachable: string };
   /** The objects that the rules inspect, as the API returns them. */
-  readonly objects: ClusterObjects | { readonly silent: string };
+  readonly objects: ClusterObjects | { readonly unreachable: string };
   /** How each cluster DNS pod resolves the API server's name. */
   readonly nameServers: readonly NameServerAnswer[];
-  readonly lan: LanExamination | { readonly silent: string };
+  readonly lan: LanExamination | { readonly unreachable: string };
   /** Undefined without `gitops`. */
-  readonly git: GitExamination | { readonly silent: string } | undefined;
-  readonly store: StoreExamination | { readonly silent: string };
+  readonly git: GitExamination | { readonly unreachable: string } | undefined;
+  readonly store: StoreExamination | { readonly unreachable: string };
   /** castle's client certificates, and those that nodes and sites serve. */
   readonly certificates: readonly CertificateLifetime[];
   /** The control planes whose API server accepts connections and does not answer. */
@@ -40,10 +40,10 @@ export interface Examination {
   /** Absent, like `backups`, if the caller only waits for the cluster. */
   readonly volumes?:
     | { readonly claims: readonly ClaimState[]; readonly holds: readonly Hold[] }
-    | { readonly silent: string };
+    | { readonly unreachable: string };
   readonly backups?: BackupsExamination | undefined;
   /** Undefined without a schedule or its CronJob. */
-  readonly schedule?: ScheduleStatus | { readonly silent: string } | undefined;
+  readonly schedule?: ScheduleStatus | { readonly unreachable: string } | undefined;
 }
 
 export interface CertificateLifetime {
@@ -56,7 +56,7 @@ export interface CertificateLifetime {
 
 /** The results of probing the cluster's network. */
 export interface LanExamination {
-  readonly silent?: never;
+  readonly unreachable?: never;
   /**
    * The uppercase MAC addresses that reply to ARP, by IP address. Undefined if this machine is not on that network or
    * the probe failed.
@@ -111,7 +111,7 @@ export interface NameServerAnswer extends NameAnswer {
 }
 
 export interface GitExamination {
-  readonly silent?: never;
+  readonly unreachable?: never;
   /** BRANCH@sha1:COMMIT; undefined if the repository is empty. */
   readonly revision: string | undefined;
   /** The image in each site's manifest, by site name. */
@@ -120,7 +120,7 @@ export interface GitExamination {
 
 /** A comparison of the secret store with the cluster. */
 export interface StoreExamination {
-  readonly silent?: never;
+  readonly unreachable?: never;
   readonly description: string;
   readonly pairs: readonly StorePair[];
   /** The names of secrets that have not been written to the store yet. */
@@ -138,8 +138,8 @@ export interface StorePair {
 }
 
 export type NodeExamination = { readonly node: CastleNode } & (
-  | { readonly silent: string }
-  | ({ readonly silent?: never } & NodeState)
+  | { readonly unreachable: string }
+  | ({ readonly unreachable?: never } & NodeState)
 );
 
 /** The data of a node's machine API. If one query failed, its field is undefined. */
@@ -180,7 +180,7 @@ export interface EtcdExamination {
 }
 
 export interface ClusterExamination {
-  readonly silent?: never;
+  readonly unreachable?: never;
   /** With the leading v. */
   readonly version: string;
   readonly nodes: readonly ClusterNodeState[];
@@ -222,7 +222,7 @@ export interface WorkloadState {
 export function reachableNodes({
   nodes,
 }: Examination): readonly ({ readonly node: CastleNode } & NodeState)[] {
-  return nodes.flatMap((one) => (one.silent === undefined ? [one] : []));
+  return nodes.flatMap((one) => (one.unreachable === undefined ? [one] : []));
 }
 
 export function reachableControlPlanes(
@@ -237,6 +237,8 @@ export function runningVersions(examination: Examination) {
   return {
     Talos: reachableNodes(examination).map(({ talos }) => talos),
     Kubernetes:
-      cluster.silent === undefined ? [cluster.version, ...cluster.nodes.map(({ kubelet }) => kubelet)] : [],
+      cluster.unreachable === undefined
+        ? [cluster.version, ...cluster.nodes.map(({ kubelet }) => kubelet)]
+        : [],
   };
 }

@@ -7,7 +7,7 @@ function listFindings(...off: readonly string[]) {
   const { checks } = judgeHealth({
     ...examination,
     nodes: examination.nodes.map((one) =>
-      off.includes(one.node.name) ? { node: one.node, silent: "timeout" } : one,
+      off.includes(one.node.name) ? { node: one.node, unreachable: "timeout" } : one,
     ),
     powers: new Map(off.map((name) => [name, "stopped"])),
     maintenance: new Map([["fortress-worker-2", "pve2"]]),
@@ -15,7 +15,7 @@ function listFindings(...off: readonly string[]) {
   return checks.flatMap(({ findings }) => findings.map(({ object, fix }) => [object, fix]));
 }
 
-test("a host in maintenance is reported in place of its silent nodes", () => {
+test("a host in maintenance is reported in place of its unreachable nodes", () => {
   expect(listFindings("fortress-worker-2")).toEqual([["pve2", "castle maintenance end pve2"]]);
 });
 

@@ -16,21 +16,21 @@ test("a healthy cluster passes every check", () => {
 function withNode(name: string, change: (state: NodeState) => Partial<NodeState>): Examination {
   const examination = healthyExamination();
   const nodes = examination.nodes.map((one) =>
-    one.node.name === name && one.silent === undefined ? { ...one, ...change(one) } : one,
+    one.node.name === name && one.unreachable === undefined ? { ...one, ...change(one) } : one,
   );
   return { ...examination, nodes };
 }
 
 function withCluster(change: (cluster: ClusterExamination) => Partial<ClusterExamination>): Examination {
   const examination = healthyExamination();
-  if (examination.cluster.silent !== undefined) throw new Error("a healthy cluster answers");
+  if (examination.cluster.unreachable !== undefined) throw new Error("a healthy cluster answers");
   return { ...examination, cluster: { ...examination.cluster, ...change(examination.cluster) } };
 }
 
-function withSilent(name: string): Examination {
+function withUnreachable(name: string): Examination {
   const examination = healthyExamination();
   const nodes = examination.nodes.map((one) =>
-    one.node.name === name ? { node: one.node, silent: "connection refused" } : one,
+    one.node.name === name ? { node: one.node, unreachable: "connection refused" } : one,
   );
   return { ...examination, nodes };
 }
@@ -62,7 +62,7 @@ test("the DNS check is unknown if the query did not reach the name server", () =
 
 describe("each fault is reported by its own check, with its object", () => {
   it.each<[string, Examination, string, string]>([
-    ["apid-ready", withSilent("fortress-worker-1"), "critical fortress-worker-1", "connection refused"],
+    ["apid-ready", withUnreachable("fortress-worker-1"), "critical fortress-worker-1", "connection refused"],
     [
       "boot-finished",
       withNode("fortress-cp-2", () => ({
@@ -234,7 +234,7 @@ function membersFound(
 ): readonly Finding[] | undefined {
   const examination = healthyExamination();
   const nodes = examination.nodes.map((one) =>
-    one.silent === undefined && one.etcd !== undefined
+    one.unreachable === undefined && one.etcd !== undefined
       ? { ...one, etcd: { ...one.etcd, members: change(one.etcd.members) } }
       : one,
   );
@@ -295,7 +295,7 @@ test("clock skew is detected from the lease if the node did not report its time"
 });
 
 test("an unreachable API makes its checks unknown, and the cluster is not reported as healthy", () => {
-  const { healthy, checks } = judgeHealth({ ...healthyExamination(), cluster: { silent: "no answer" } });
+  const { healthy, checks } = judgeHealth({ ...healthyExamination(), cluster: { unreachable: "no answer" } });
   expect(healthy).toBe(false);
   expect(checks.filter(({ verdict }) => verdict === "unknown").map(({ id }) => id)).toEqual([
     "nodes-ready",
@@ -307,9 +307,15 @@ test("an unreachable API makes its checks unknown, and the cluster is not report
 
 test("if no node responds, the checks that need nodes are not reported as healthy", () => {
   const examination = healthyExamination();
-  const nodes = examination.nodes.map(({ node }) => ({ node, silent: "connection refused" }));
-  const silent = { silent: "no answer" };
-  const { checks } = judgeHealth({ ...examination, nodes, cluster: silent, objects: silent, lan: silent });
+  const nodes = examination.nodes.map(({ node }) => ({ node, unreachable: "connection refused" }));
+  const noResponse = { unreachable: "no answer" };
+  const { checks } = judgeHealth({
+    ...examination,
+    nodes,
+    cluster: noResponse,
+    objects: noResponse,
+    lan: noResponse,
+  });
   // A castle without gitops has neither Flux nor releases.
   expect(checks.filter(({ verdict }) => verdict === "healthy").map(({ id }) => id)).toEqual([
     "flux",

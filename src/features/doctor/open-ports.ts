@@ -26,7 +26,7 @@ export function listOpenPorts(
   { pod, node: name, address }: PodLocation,
 ): readonly number[] | undefined {
   const host = nodes.find(({ node }) => node.name === name);
-  if (host === undefined || host.silent !== undefined || host.sockets === undefined) return undefined;
+  if (host === undefined || host.unreachable !== undefined || host.sockets === undefined) return undefined;
   const onHost = address === host.node.address;
   const sockets = host.sockets.filter((socket) => socket.pod === (onHost ? undefined : pod));
   // If a node reports no pod sockets at all, treat them as unknown instead of closed.

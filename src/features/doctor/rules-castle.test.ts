@@ -78,7 +78,7 @@ describe("each rule for the cluster reports its ID and object, and no other find
       "secrets-out-of-step: Secret flux-system/sops-age",
       {
         examination: ({ store }) =>
-          store.silent === undefined
+          store.unreachable === undefined
             ? {
                 store: {
                   ...store,
@@ -259,7 +259,7 @@ test("a stale member that has a node's address is reported by name", () => {
     platformDoctorInput({
       examination: ({ nodes }) => ({
         nodes: nodes.map((one) => {
-          if (one.silent !== undefined || one.etcd === undefined) return one;
+          if (one.unreachable !== undefined || one.etcd === undefined) return one;
           const members = one.etcd.members.map((member) =>
             member.id === memberId(2) ? { ...member, name: "old-cp-3" } : member,
           );

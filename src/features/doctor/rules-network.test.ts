@@ -131,7 +131,7 @@ describe("each rule for the network reports its ID and object, and no other find
       "site-name: blog.fortress.lan",
       {
         examination: ({ lan }) =>
-          lan.silent === undefined
+          lan.unreachable === undefined
             ? { lan: { ...lan, names: lan.names.map((name) => ({ ...name, addresses: ["192.168.1.99"] })) } }
             : {},
       },
@@ -148,11 +148,11 @@ describe("each rule for the network reports its ID and object, and no other find
 });
 
 const outside = (healthy: Examination): Partial<Examination> =>
-  healthy.lan.silent === undefined ? { lan: { ...healthy.lan, holders: undefined } } : {};
+  healthy.lan.unreachable === undefined ? { lan: { ...healthy.lan, holders: undefined } } : {};
 /** The address of the site takes no connection, and the reason is out of reach. */
 const mute = (healthy: Examination): Partial<Examination> => {
   const { lan } = { ...healthy, ...shut(INGRESS, 80)(healthy) };
-  return lan.silent === undefined
+  return lan.unreachable === undefined
     ? {
         lan: {
           ...lan,
@@ -164,7 +164,7 @@ const mute = (healthy: Examination): Partial<Examination> => {
 };
 
 const late = ({ lan }: Examination): Partial<Examination> =>
-  lan.silent === undefined ? { lan: { ...lan, holders: undefined, arpError: "no answer in time" } } : {};
+  lan.unreachable === undefined ? { lan: { ...lan, holders: undefined, arpError: "no answer in time" } } : {};
 
 const pool = (...addresses: readonly string[]) =>
   withFields("IPAddressPool", "castle", {
@@ -194,7 +194,7 @@ describe("from a machine outside the cluster's network", () => {
     namespace: "metallb-system",
     spec: { addresses: ["192.168.1.235/32"] },
   });
-  const silent = "load-balancer-silent: Service site-blog/web";
+  const unreachable = "load-balancer-silent: Service site-blog/web";
 
   it.each<FaultyObject>([
     [
@@ -218,7 +218,7 @@ describe("from a machine outside the cluster's network", () => {
       "overlaps with",
     ],
     [
-      silent,
+      unreachable,
       {
         examination: mute,
         objects: withFields("L2Advertisement", "castle", { spec: { ipAddressPools: ["other"] } }),
@@ -231,7 +231,7 @@ describe("from a machine outside the cluster's network", () => {
       "excluded from external load balancers",
     ],
     [
-      silent,
+      unreachable,
       { examination: mute, objects: (healthy) => healthy.filter(({ name }) => name !== "speaker-1") },
       "no MetalLB speaker is ready",
     ],
@@ -250,7 +250,7 @@ describe("from a machine outside the cluster's network", () => {
 function sendsTo(address: string, mac: string) {
   return (healthy: Examination) => ({
     ...withNodeState("fortress-cp-3", () => ({ neighbours: [{ address, mac, permanent: false }] }))(healthy),
-    ...(healthy.lan.silent === undefined ? { lan: { ...healthy.lan, oneHolder: true as const } } : {}),
+    ...(healthy.lan.unreachable === undefined ? { lan: { ...healthy.lan, oneHolder: true as const } } : {}),
   });
 }
 
@@ -284,10 +284,10 @@ it("the node that holds the VIP may still have a neighbor entry for the previous
 });
 
 const examine = (provider: "cilium" | "external", isOpen: boolean) => (healthy: Examination) => {
-  const silent = { ...healthy, ...holders(INGRESS, [])(healthy) };
+  const unreachable = { ...healthy, ...holders(INGRESS, [])(healthy) };
   const castle = { ...healthy.castle, loadBalancer: { provider } };
-  const unprobed = { ...silent, lan: { ...silent.lan, exposedPorts: [] } };
-  return { ...silent, ...(isOpen ? {} : shut(INGRESS, 80)(unprobed)), castle };
+  const unprobed = { ...unreachable, lan: { ...unreachable.lan, exposedPorts: [] } };
+  return { ...unreachable, ...(isOpen ? {} : shut(INGRESS, 80)(unprobed)), castle };
 };
 
 describe("with another load balancer than MetalLB, and no ARP reply for its address", () => {

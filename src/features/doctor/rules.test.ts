@@ -67,7 +67,7 @@ describe("a healthy cluster with a platform", () => {
       "a name that leads to the router outside",
       {
         examination: ({ lan }) =>
-          lan.silent === undefined
+          lan.unreachable === undefined
             ? { lan: { ...lan, names: lan.names.map((name) => ({ ...name, addresses: ["203.0.113.7"] })) } }
             : {},
       },

@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { ChangeRun } from "../../cluster/change/change.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { AssessedGhost } from "./classify/ghost.ts";
-import { findSilentNodes, findNonVoters } from "./classify/non-voters.ts";
+import { findUnreachableNodes, findNonVoters } from "./classify/non-voters.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { affectNodes, listWipes, type Effect } from "../../cluster/infrastructure/effects.ts";
@@ -97,12 +97,12 @@ export async function cureGhosts(run: ChangeRun, sources: ReportSources): Promis
       const scan = await scanForGhosts(sources, ELECTION_TIMEOUT_MS);
       assertLeader(scan);
       const ghosts = scan.ghosts.filter(({ state }) => state.kind === "ghost");
-      let silent = findSilentNodes(scan.report);
-      if (silent.length === 0) lastResponse = performance.now();
-      if (performance.now() - lastResponse > Math.min(RESPONSE_TIMEOUT_MS, run.timeout)) silent = [];
+      let unreachable = findUnreachableNodes(scan.report);
+      if (unreachable.length === 0) lastResponse = performance.now();
+      if (performance.now() - lastResponse > Math.min(RESPONSE_TIMEOUT_MS, run.timeout)) unreachable = [];
       const step = nextCureStep(
         scan.ghosts,
-        { ledger: await readLedger(run.home), castle: run.castle, allResponded: silent.length === 0 },
+        { ledger: await readLedger(run.home), castle: run.castle, allResponded: unreachable.length === 0 },
         (ghost) => isCurable(ghost) && (attempts.get(ghostKey(ghost)) ?? 0) < ATTEMPTS,
       );
       // The loop ends once each ghost had its attempts, unless an earlier run's operation never finishes.
@@ -125,7 +125,7 @@ export async function cureGhosts(run: ChangeRun, sources: ReportSources): Promis
         lastResponse = performance.now();
         continue;
       }
-      const waiting = [...describeWaiting(scan), ...silent];
+      const waiting = [...describeWaiting(scan), ...unreachable];
       if (waiting.length === 0 || performance.now() > deadline) {
         assertCurable(ghosts, cured.size);
         for (const ghost of ghosts) cured.delete(ghostKey(ghost));
@@ -157,8 +157,8 @@ function describeWaiting({ ghosts, report, quorum }: GhostScan): readonly string
   );
   const stuck = new Set(ghosts.map(({ subject }) => subject));
   // Without a response from etcd nothing is known about its members.
-  const silence = quorum.state === "unknown" ? ["no control plane reports the etcd members"] : [];
-  return [...silence, ...joining, ...findNonVoters(report, stuck)];
+  const noResponse = quorum.state === "unknown" ? ["no control plane reports the etcd members"] : [];
+  return [...noResponse, ...joining, ...findNonVoters(report, stuck)];
 }
 
 function assertLeader({ quorum: { state, status }, waysOut }: GhostScan): void {

@@ -39,7 +39,7 @@ export class TimeBudget {
     try {
       return await Promise.race([work, late.catch(() => undefined)]);
     } catch (error) {
-      if (this.signal.aborted || !isSilence(error)) throw error;
+      if (this.signal.aborted || !isNoResponse(error)) throw error;
       return undefined;
     } finally {
       over.abort();
@@ -49,7 +49,7 @@ export class TimeBudget {
   }
 }
 
-function isSilence(error: unknown): boolean {
+function isNoResponse(error: unknown): boolean {
   if (error instanceof CastleError) return true;
   return error instanceof Error && (error.name === "TimeoutError" || error.name === "AbortError");
 }

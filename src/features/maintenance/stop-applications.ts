@@ -11,7 +11,7 @@ import { isMovable } from "../../clients/kubernetes/node-removal.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { tryPoll } from "../../support/poll.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { selectWebhooks } from "../../clients/kubernetes/webhook-pods.ts";
 import { runsOn } from "../../cluster/node/drain/placement.ts";
 
@@ -115,7 +115,7 @@ async function deletePods(
     };
     const response = await api
       .call({ method: "DELETE", path: objectPath(Pods, metadata), body, signal })
-      .catch(ignoreSilentApi);
+      .catch(ignoreUnreachableApi);
     // 409: another pod has its name by now.
     if (response !== undefined && (response.status < 300 || [404, 409].includes(response.status)))
       pending.delete(pod);

@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { showsRelease } from "../../clients/git/edit/image-edit.ts";
 import type { Tip } from "../../clients/git/repository.ts";
 import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
@@ -75,7 +75,7 @@ function createSyncLookup({ cluster, manifests, signal }: Delivery) {
         file,
       );
     } catch (error) {
-      return ignoreSilentApi(error);
+      return ignoreUnreachableApi(error);
     }
   };
 }

@@ -17,7 +17,7 @@ async function findProblems(hypervisor: RequestListener, unreachable?: string) {
   const { port } = z.object({ port: z.number() }).parse(server.address());
   const healthy = healthyExamination();
   const nodes = healthy.nodes.map((one) =>
-    one.node.name === unreachable ? { node: one.node, silent: "timed out" } : one,
+    one.node.name === unreachable ? { node: one.node, unreachable: "timed out" } : one,
   );
   const powers = await readPowerStates(
     { ...healthy, nodes },

@@ -100,9 +100,9 @@ export async function examineData(
     listWithinTimeout(context, DETAILED_BACKUPS, { forClaims: true }),
     examineClaims(probes),
   ]);
-  if ("silent" in found) return { backups: summarizeBackups(listing, []), volumes: found };
+  if ("unreachable" in found) return { backups: summarizeBackups(listing, []), volumes: found };
   const claims = found.claims.map((claim) => {
-    if ("silent" in listing) return findClaimState(claim, undefined);
+    if ("unreachable" in listing) return findClaimState(claim, undefined);
     const state = findClaimState(claim, listing.backups, listing.copies);
     // Also a new claim may be in an older backup, if it was deleted and created again.
     if (state.protection !== "selected" || state.backup !== undefined || listing.unreadBefore === undefined)
@@ -129,9 +129,10 @@ async function examineMaintenance(
   infrastructure: Infrastructure,
   signal: AbortSignal,
 ): Promise<Maintenance | undefined> {
-  const isCordoned = cluster.silent === undefined && cluster.nodes.some(({ unschedulable }) => unschedulable);
-  if (!isCordoned && nodes.every(({ silent }) => silent === undefined)) return undefined;
-  const registered = objects.silent === undefined ? selectObjects(objects.objects, Nodes) : undefined;
+  const isCordoned =
+    cluster.unreachable === undefined && cluster.nodes.some(({ unschedulable }) => unschedulable);
+  if (!isCordoned && nodes.every(({ unreachable }) => unreachable === undefined)) return undefined;
+  const registered = objects.unreachable === undefined ? selectObjects(objects.objects, Nodes) : undefined;
   return readMaintenance(
     { castle, infrastructure, signal },
     () => Promise.resolve(registered),
@@ -145,7 +146,7 @@ export async function readPowerStates(
   infrastructure: Pick<Infrastructure, "provider">,
   signal: AbortSignal,
 ): Promise<PowerStates | undefined> {
-  const unreachable = nodes.flatMap(({ node, silent }) => (silent === undefined ? [] : [node]));
+  const unreachable = nodes.flatMap((one) => (one.unreachable === undefined ? [] : [one.node]));
   if (unreachable.length === 0) return undefined;
   const timeout = AbortSignal.timeout(POWER_TIMEOUT_MS);
   return readPowers({ infrastructure, signal: AbortSignal.any([signal, timeout]) }, unreachable).catch(

@@ -36,7 +36,7 @@ export interface StatusSources {
   readonly signal: AbortSignal;
 }
 
-/** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as silent. */
+/** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as unreachable. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
   const [maintenance, hosts, machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([

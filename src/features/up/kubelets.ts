@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { type Cluster, createClusterReader } from "../../clients/kubernetes/cluster.ts";
 import type { CastleNode } from "../../spec/castle.ts";
@@ -69,7 +69,7 @@ async function findUnregisteredNodes(
     const registered = new Set((await cluster.nodes(signal)).map(({ name }) => name));
     return castle.nodes.filter(({ name }) => !registered.has(name));
   } catch (error) {
-    return ignoreSilentApi(error);
+    return ignoreUnreachableApi(error);
   }
 }
 

@@ -11,7 +11,7 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { omitAbsent } from "../../cluster/infrastructure/physical/absent-nodes.ts";
 import { describeKubelet } from "./kubelets.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
-import { ignoreFailure, ignoreSilentApi } from "../../support/errors/failure.ts";
+import { ignoreFailure, ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { getServiceHistory } from "../../clients/talos/service-history.ts";
 import { firstSuccess } from "../../support/errors/first-success.ts";
 
@@ -103,7 +103,7 @@ export async function allNodesReady(
   };
   const check = async () => {
     const answers = await Promise.all([cluster.nodes(signal), cluster.reports(signal)]).catch(
-      ignoreSilentApi,
+      ignoreUnreachableApi,
     );
     if (answers === undefined) return undefined;
     const [nodes, reports] = answers;

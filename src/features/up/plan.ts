@@ -35,7 +35,7 @@ import type { PlatformPlan } from "../../cluster/platform/documents.ts";
 import type { NodePlan } from "./documents.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
-const SILENCE_TIMEOUT_MS = 6_000;
+const UNREACHABLE_TIMEOUT_MS = 6_000;
 
 /** Whether the guest agent device can be removed is known only for a node that responds. */
 type ExaminedNode = NodePlan & { readonly machine?: ResourceChange | undefined };
@@ -172,7 +172,7 @@ function planConfigure({ name }: CastleNode): NodePlan {
 export async function planNodes(
   run: PlatformRun,
   isNew: (node: CastleNode) => boolean,
-  timeout = SILENCE_TIMEOUT_MS,
+  timeout = UNREACHABLE_TIMEOUT_MS,
 ): Promise<readonly ExaminedNode[]> {
   const { castle, infrastructure, home, programs, signal, store } = run;
   const [bundle, diskKey] = await Promise.all([store.get("talos-secrets"), store.get("disk-key")]);

@@ -41,7 +41,7 @@ export async function findRemovedApis(
       try {
         return { requested: await queryApiServer(run, node, minor) };
       } catch (error) {
-        if (isFailure(error)) return { silent: { node, reason: error.message } };
+        if (isFailure(error)) return { unreachable: { node, reason: error.message } };
         throw error;
       }
     }),
@@ -49,7 +49,9 @@ export async function findRemovedApis(
   const requested = answers.flatMap((answer) => answer.requested ?? []);
   const kinds = new Map(requested.map((api) => [`${api.resource} of ${api.apiVersion}`, api]));
   return [
-    ...answers.flatMap(({ silent }) => (silent === undefined ? [] : [silentServerFinding(silent)])),
+    ...answers.flatMap(({ unreachable }) =>
+      unreachable === undefined ? [] : [unreachableServerFinding(unreachable)],
+    ),
     ...[...kinds].map(([object, { apiVersion, resource }]) => {
       const same = requested.filter((one) => one.apiVersion === apiVersion && one.resource === resource);
       return removedApiFinding(object, same);
@@ -170,7 +172,7 @@ function removedApiFinding(object: string, requested: readonly RequestedApi[]): 
   };
 }
 
-function silentServerFinding({
+function unreachableServerFinding({
   node,
   reason,
 }: {

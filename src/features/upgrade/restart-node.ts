@@ -35,7 +35,7 @@ interface SystemChange {
 
 /**
  * Drains a node, restarts it with another Talos version, uncordons it, and waits for what was ready before.
- * @throws CastleError lifecycle/upgrade-failed; `isSilentNode` detects a node that did not come back
+ * @throws CastleError lifecycle/upgrade-failed; `isUnreachableNode` detects a node that did not come back
  */
 export async function restartNode(
   context: RestartContext,
@@ -66,7 +66,7 @@ async function waitForRestart(
   try {
     await waitForSystem(context, node, awaited);
   } catch (error) {
-    if (!isSilentNode(error) || node.metal !== undefined) throw error;
+    if (!isUnreachableNode(error) || node.metal !== undefined) throw error;
     run.report({ type: "warning", message: `${error.message}. Power-cycling the machine` });
     await powerCycle(node);
     await waitForSystem(context, node, awaited);
@@ -80,7 +80,7 @@ export async function powerCycle(power: PowerControl, node: CastleNode): Promise
 }
 
 /** Whether the error says that a node did not come back. */
-export function isSilentNode(error: unknown): error is CastleError {
+export function isUnreachableNode(error: unknown): error is CastleError {
   return error instanceof CastleError && error.details["silent"] === true;
 }
 

@@ -138,15 +138,15 @@ async function waitUntilUpgraded(
   { node, what, describe }: Wait,
   check: () => Promise<boolean>,
 ): Promise<void> {
-  let silence = "";
+  let unreachable = "";
   await poll(
     async () => {
       try {
-        silence = "";
+        unreachable = "";
         return (await check()) ? true : undefined;
       } catch (error) {
         if (!isFailure(error) || error.code === "lifecycle/upgrade-failed") throw error;
-        silence = error.message;
+        unreachable = error.message;
         return undefined;
       }
     },
@@ -154,7 +154,8 @@ async function waitUntilUpgraded(
       interval: POLL_INTERVAL_MS,
       timeout,
       signal,
-      onTimeout: () => upgradeFailedError(node, what, `${silence || describe()} after ${timeout / 1000} s`),
+      onTimeout: () =>
+        upgradeFailedError(node, what, `${unreachable || describe()} after ${timeout / 1000} s`),
     },
   );
 }

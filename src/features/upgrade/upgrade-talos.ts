@@ -24,7 +24,7 @@ import { assertNotPaused } from "./pause.ts";
 import { recordPreviousSystem } from "./previous-systems.ts";
 import { pullAhead } from "./pull-ahead.ts";
 import { recoverNode, type RecoveryContext } from "./recover-node.ts";
-import { isSilentNode, restartNode } from "./restart-node.ts";
+import { isUnreachableNode, restartNode } from "./restart-node.ts";
 import {
   assertKernelArgs,
   assertSchematic,
@@ -112,7 +112,7 @@ async function upgradeNode(
   try {
     await restartNode(context, node, { to, assertAllowed, begin });
   } catch (error) {
-    if (!isSilentNode(error)) throw error;
+    if (!isUnreachableNode(error)) throw error;
     await recoverNode(context, node, { from, to, reason: error.message });
   }
   await assertSchematic(context, node, image);

@@ -51,7 +51,7 @@ export async function reportVolumes(context: CastleContext) {
     })),
     addStoredAccess(context, openSecretStore(context)).then(listWithinTimeout),
   ]);
-  const { backups, copies } = "silent" in stored ? { backups: undefined, copies: [] } : stored;
+  const { backups, copies } = "unreachable" in stored ? { backups: undefined, copies: [] } : stored;
   const sources = { overview, surveyed, selection, backups, copies };
   const volumes = listVolumes(overview);
   const others = (overview.otherClaims ?? []).map((claim) => buildOtherRow(claim, sources));
@@ -81,7 +81,7 @@ export async function reportVolumes(context: CastleContext) {
           ? { message: `The former folder of ${claim} on ${node} is not protected: ${reason}` }
           : { message: `${claim} is not protected: ${reason}`, hint: SELECTION_HINT },
       ),
-    ...("silent" in stored ? [{ message: `Cannot list the backups: ${stored.silent}` }] : []),
+    ...("unreachable" in stored ? [{ message: `Cannot list the backups: ${stored.unreachable}` }] : []),
   ];
   const disks = overview.disks.map(({ node, sizeBytes, freeBytes }) => ({ node, sizeBytes, freeBytes }));
   return { volumes: rows, disks, warnings, hasFindings: findings.length > 0 };

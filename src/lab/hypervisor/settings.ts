@@ -88,7 +88,7 @@ interface Outages {
 /** Delays in milliseconds that a real Proxmox has, so that tests can shorten them. */
 interface Timing {
   /**
-   * Before the response to a call without a valid token, to a silent agent or to a host that is off; 3000 by default.
+   * Before the response to a call without a valid token, to an unreachable agent or to a host that is off; 3000 by default.
    */
   readonly refusalDelay?: number;
   /** Between two measurements of the machines for `cluster/resources`; 10000 by default. */

@@ -87,10 +87,10 @@ describe("the agent", () => {
   });
 
   it("causes a timeout error if it does not respond", async () => {
-    const silent = createServer({ pauseOnConnect: true });
+    const unreachable = createServer({ pauseOnConnect: true });
     const path = join(folder, "silent.sock");
-    await new Promise<void>((resolve) => silent.listen(path, resolve));
-    closers.push(() => void silent.close());
+    await new Promise<void>((resolve) => unreachable.listen(path, resolve));
+    closers.push(() => void unreachable.close());
     await expect(dialMachine(path, { address: "127.0.0.1", port: 1 }, { timeout: 50 })).rejects.toMatchObject(
       {
         code: "lan/unreachable",

@@ -12,7 +12,7 @@ export function ignoreFailure(error: unknown): undefined {
 }
 
 /** For `.catch`, if the Kubernetes API may be temporarily unavailable. @throws every other error */
-export function ignoreSilentApi(error: unknown): undefined {
+export function ignoreUnreachableApi(error: unknown): undefined {
   if (error instanceof CastleError && error.code === "kubernetes/unreachable") return undefined;
   throw error;
 }

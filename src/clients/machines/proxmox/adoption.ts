@@ -115,7 +115,7 @@ function orphan(node: string, machine: Machine): Orphan {
 
 /**
  * Writes import blocks for images next to main.tf.json; without any, the file is removed. Machines go straight into the
- * state: an import would wait 15 minutes for a silent guest agent.
+ * state: an import would wait 15 minutes for a guest agent that does not respond.
  */
 export async function writeImports(directory: string, orphans: readonly Orphan[]): Promise<void> {
   const path = join(directory, FILE);

@@ -13,4 +13,4 @@ export type BackupsExamination =
         | { readonly level: "cluster" | "data"; readonly lacks: readonly string[] }
         | undefined;
     }
-  | { readonly silent: string };
+  | { readonly unreachable: string };

@@ -52,7 +52,7 @@ wait $!
 
 /**
  * How long requests may keep failing: before restic has read any data, and afterward. Its own limit is 15 minutes.
- * Silence proves nothing, because restic reports the bytes that it reads, and sends them much later on a slow uplink.
+ * A lack of output proves nothing, because restic reports the bytes that it reads, and sends them much later on a slow uplink.
  */
 const RETRY_TIMEOUTS_MS = { starting: 30_000, working: 300_000 };
 /** Longer than restic waits between two attempts, and then for a response. */

@@ -174,7 +174,7 @@ async function sendHeartbeats(
   own: () => HeldLock,
   owned: (held: HeldLock) => void,
 ): Promise<void> {
-  let silent = false;
+  let unreachable = false;
   for (;;) {
     try {
       await delay(heartbeat, undefined, { signal: ended });
@@ -191,16 +191,16 @@ async function sendHeartbeats(
         return;
       }
       owned(current);
-      silent = false;
+      unreachable = false;
     } catch (error) {
-      if (!silent) {
+      if (!unreachable) {
         const message = error instanceof Error ? error.message : String(error);
         report({
           type: "warning",
           message: `The operators' lock (${backend.description}) cannot be renewed: ${message}`,
         });
       }
-      silent = true;
+      unreachable = true;
     }
   }
 }

@@ -16,7 +16,7 @@ type Run = Pick<PhysicalRun, "castle" | "absentNodes">;
 /** Milliseconds for a worker to get its certificate from control planes that have just started. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 
-/** Waits for a physical worker, and records it as absent if it stays silent and the cluster can do without it. */
+/** Waits for a physical worker, and records it as absent if it stays unreachable and the cluster can do without it. */
 export async function markIfAbsent(
   run: PhysicalRun,
   clients: NodeClients,

@@ -39,7 +39,7 @@ export class PhysicalInstaller {
     const run = this.#run;
     const found = listPhysical(run.castle).map(async (node) => {
       const state = await probeMachine(run, node);
-      if (state === "silent") run.report({ type: "warning", ...(await explainSilence(run, node)) });
+      if (state === "silent") run.report({ type: "warning", ...(await explainUnreachable(run, node)) });
       if (state !== "new") return [];
       const survey = await surveyMachine(run, node);
       const warning = findOtherArchitecture(node, survey.architecture);
@@ -131,7 +131,7 @@ export async function planPhysical(run: PhysicalRun): Promise<MachinePlan> {
       if ((await run.store.get("talos-secrets")) === undefined) faults.push(explainForeign(node));
       return [];
     }
-    if (state === "silent") return [Object.values(await explainSilence(run, node)).join("; ")];
+    if (state === "silent") return [Object.values(await explainUnreachable(run, node)).join("; ")];
     const survey = await surveyMachine(run, node);
     try {
       const { question = `use the Talos that is installed on ${node.name}` } = planInstallation(node, survey);
@@ -159,7 +159,7 @@ export function adviseBoot(castle: Castle, node: CastleNode): string {
   return `switch ${node.name} on; if it has no Talos yet, boot it from ${locateBootImage(castle, node)} and give it the address ${node.address}`;
 }
 
-async function explainSilence(run: PhysicalRun, node: CastleNode): Promise<PreflightFault> {
+async function explainUnreachable(run: PhysicalRun, node: CastleNode): Promise<PreflightFault> {
   // The URL works only for a schematic that the factory knows.
   await registerImage(run, node).catch(ignoreFailure);
   return {

@@ -151,7 +151,7 @@ describe("a physical machine that runs", () => {
     expect(machine.calls).toEqual([]);
   });
 
-  it("is running in the status, while the power of a silent one is unknown", async () => {
+  it("is running in the status, while the power of an unreachable one is unknown", async () => {
     const { run } = await openRunning();
     const { nodes } = await readCastleStatus({
       ...run,

@@ -1,5 +1,5 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { listReadyAgents } from "../../../clients/kubernetes/network-agents.ts";
 import { poll } from "../../../support/poll.ts";
@@ -23,7 +23,7 @@ export async function waitForNodeNetwork(
   { node, before, command }: Restart,
 ): Promise<void> {
   const check = async () => {
-    const now = (await listReadyAgents(api, node, signal).catch(ignoreSilentApi)) ?? [];
+    const now = (await listReadyAgents(api, node, signal).catch(ignoreUnreachableApi)) ?? [];
     return now.filter((id) => !before.includes(id)).length >= before.length ? true : undefined;
   };
   await poll(check, {

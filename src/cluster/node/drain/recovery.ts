@@ -1,5 +1,5 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { type Node, Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
@@ -44,7 +44,7 @@ export async function waitForRecovery(
     shortfalls.flatMap((one) => (one.isFinal === isFinal ? one.text : [])).join("; ");
   const check = async () => {
     const last = describe(false);
-    shortfalls = (await findShortfalls().catch(ignoreSilentApi)) ?? [UNKNOWN];
+    shortfalls = (await findShortfalls().catch(ignoreUnreachableApi)) ?? [UNKNOWN];
     const message = describe(false);
     if (message === "") return true;
     if (message !== last) report({ type: "progress", id: step.id, message });

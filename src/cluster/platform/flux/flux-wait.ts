@@ -1,5 +1,5 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../../support/errors/failure.ts";
 import { adviseOnFailure, isInvalidManifest, isUnknownKind } from "../../../clients/flux/readiness.ts";
 import { isHandled } from "../../../clients/flux/request.ts";
 import {
@@ -99,7 +99,7 @@ export class FluxWatcher {
     const lacksSource = failure.startsWith("ArtifactFailed");
     if (!isOwn && !lacksSource && !failure.includes("failed calling webhook")) return false;
     const other = lacksSource ? SYNC_NAME : undefined;
-    return (await this.#stalls.isPulling(isOwn ? component : other).catch(ignoreSilentApi)) ?? true;
+    return (await this.#stalls.isPulling(isOwn ? component : other).catch(ignoreUnreachableApi)) ?? true;
   }
 
   /** Keeps the failed image pulls of an earlier attempt from failing this one. */
@@ -145,7 +145,7 @@ export async function waitForSources(
   let isDnsLate = false;
   const isPulling = async (failure: string) => {
     if (!/\blookup\b/.test(failure)) return false;
-    if (await isPullingNameServer(watcher.api, run.signal).catch(ignoreSilentApi)) isDnsLate = true;
+    if (await isPullingNameServer(watcher.api, run.signal).catch(ignoreUnreachableApi)) isDnsLate = true;
     return isDnsLate;
   };
   const revisions = await Promise.all(

@@ -84,7 +84,7 @@ function waitUntilClear(
     timeout,
     signal,
     onProgress: (message) => report({ type: "progress", id: STEP.id, message }),
-    onSilence: () => undefined,
+    onUnreachable: () => undefined,
     onTimeout: (last = "the Kubernetes API does not respond") =>
       new CastleError("kubernetes/timed-out", {
         message: `Flux did not finish reconciling the applications within ${timeout / 1000} s: ${last}`,

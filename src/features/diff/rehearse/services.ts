@@ -1,4 +1,4 @@
-import { ignoreSilentApi, isFailure } from "../../../support/errors/failure.ts";
+import { ignoreUnreachableApi, isFailure } from "../../../support/errors/failure.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { type Service, Services } from "../../../clients/kubernetes/model/network.ts";
 import { type Api, list } from "../../../clients/kubernetes/model/read.ts";
@@ -59,7 +59,7 @@ async function requestStatus(
     // The client takes an application's 401 for the API server's.
     isFailure(error) && error.code === "kubernetes/refused"
       ? { status: 401, bytes: "" }
-      : ignoreSilentApi(error),
+      : ignoreUnreachableApi(error),
   );
   if (response === undefined) return undefined;
   const { status, bytes } = response;

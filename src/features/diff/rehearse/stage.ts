@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { formatObject } from "../owner.ts";
-import { ignoreSilentApi } from "../../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { isReady, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { listClaimNames, Pods } from "../../../clients/kubernetes/model/pod.ts";
@@ -133,7 +133,7 @@ export class Stage {
   async #observe(requestsPages: boolean): Promise<Checks> {
     const { api, images, scope, signal } = this.#twin;
     const { id, base } = this.#options;
-    await relaxWebhooks(api, signal).catch(ignoreSilentApi);
+    await relaxWebhooks(api, signal).catch(ignoreUnreachableApi);
     // Flux is read first, so that the workloads are at least as new as what it has applied.
     const deployers = await this.#flux.advance(this.#checks);
     const objects = await this.#readObjects();

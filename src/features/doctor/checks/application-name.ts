@@ -29,7 +29,7 @@ export function markApplication(
   objects: Examination["objects"],
   object = finding.object,
 ): Finding {
-  const all = objects.silent === undefined ? objects.objects : [];
+  const all = objects.unreachable === undefined ? objects.objects : [];
   const manifest = all.find((one) => objectName(one) === object);
   if (manifest === undefined || isPlatform(manifest)) return finding;
   return { ...finding, application: nameApplication(manifest, all) };

@@ -45,7 +45,8 @@ function listFailing(added: Parameters<typeof object>[0]): readonly string[] {
   });
   const state = clusterState({ version: "", objects: [object(added)], unread: new Map() });
   const { cluster } = examination;
-  if (cluster.silent !== undefined || state.silent !== undefined) throw new Error("the cluster answers");
+  if (cluster.unreachable !== undefined || state.unreachable !== undefined)
+    throw new Error("the cluster answers");
   const workloads = [...cluster.workloads, ...state.workloads];
   const { checks } = judgeHealth({ ...examination, cluster: { ...cluster, workloads } });
   return splitByApplication(checks).flatMap(({ id, verdict }) => (verdict === "healthy" ? [] : [id]));

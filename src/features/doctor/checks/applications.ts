@@ -20,7 +20,7 @@ export const applications: Check = {
   id: "applications",
   title: "No application has a failed Flux object, certificate, webhook or API service",
   judge: ({ castle, objects, at }) => {
-    if (objects.silent !== undefined) return { unknown: objects.silent };
+    if (objects.unreachable !== undefined) return { unknown: objects.unreachable };
     const all = objects.objects;
     const components = new Set(
       listComponents(castle, keepsFlux(all)).map((name) => `Kustomization ${FLUX_NAMESPACE}/${name}`),

@@ -49,7 +49,7 @@ it.each<[string, BackupsExamination, string | undefined]>([
 
 it("reports nothing without backups in the spec, and unknown if the backup location is unreachable", () => {
   expect(backupAge.judge(healthyExamination())).toEqual([]);
-  expect(backupAge.judge(examined({ silent: "no answer" }))).toEqual({ unknown: "no answer" });
+  expect(backupAge.judge(examined({ unreachable: "no answer" }))).toEqual({ unknown: "no answer" });
 });
 
 it("is skipped, not passed, without a backup section", () => {

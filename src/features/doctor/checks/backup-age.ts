@@ -13,7 +13,7 @@ export const backupAge: Check = {
     return backup.isSelectionOnly === true && "castle.yaml has no backup.to or backup.maxAgeHours";
   },
   explainLimit: ({ backups }) => {
-    if (backups === undefined || "silent" in backups || backups.verified === undefined) return undefined;
+    if (backups === undefined || "unreachable" in backups || backups.verified === undefined) return undefined;
     const { level, lacks } = backups.verified;
     const limits = [
       ...(lacks.length === 0 ? [] : [`the verified backup lacks the data of ${lacks.join(", ")}`]),
@@ -24,7 +24,7 @@ export const backupAge: Check = {
   judge: ({ castle, at, backups }) => {
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
-    if ("silent" in backups) return { unknown: backups.silent };
+    if ("unreachable" in backups) return { unknown: backups.unreachable };
     const { place, newest, lacks = [], proved } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup verify --new";
@@ -50,7 +50,7 @@ export function findOldVerification({
   at,
   backups,
 }: Examination): readonly { readonly message: string; readonly hint: string }[] {
-  if (backups === undefined || "silent" in backups || backups.provedAt === undefined) return [];
+  if (backups === undefined || "unreachable" in backups || backups.provedAt === undefined) return [];
   const days = Math.floor((at.getTime() - backups.provedAt.getTime()) / (24 * HOUR_MS));
   return days > MAX_PROOF_DAYS
     ? [{ message: `No backup has been verified for ${days} days`, hint: VERIFY }]

@@ -15,7 +15,7 @@ export const backupSchedule: Check = {
   judge: ({ castle: { backup }, at, schedule: status }) => {
     if (backup === undefined) return [];
     if (status === undefined) return warn("is not installed", "castle up");
-    if ("silent" in status) return { unknown: status.silent };
+    if ("unreachable" in status) return { unknown: status.unreachable };
     const { isSuspended, installed, succeeded, failure } = status;
     if (failure !== undefined) {
       return warn(`the last backup failed: ${failure.reason}`, `${KUBECTL} logs job/${failure.job}`);
@@ -42,7 +42,7 @@ export function findLowBackupMemory(examination: Examination) {
   const sizes = reachableNodes(examination).flatMap(({ etcd }) => etcd?.status.size ?? []);
   if (
     schedule === undefined ||
-    "silent" in schedule ||
+    "unreachable" in schedule ||
     schedule.memoryMib === undefined ||
     sizes.length === 0
   )

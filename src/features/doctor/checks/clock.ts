@@ -35,7 +35,7 @@ export const clock: Check = {
 /** Uses leases to check the nodes that did not report their clock. */
 function findClocksAhead(examination: Parameters<Check["judge"]>[0]): Finding[] {
   const { cluster, at } = examination;
-  if (cluster.silent !== undefined) return [];
+  if (cluster.unreachable !== undefined) return [];
   const reported = new Set(
     reachableNodes(examination).flatMap(({ node, skew }) => (skew === undefined ? [] : [node.name])),
   );

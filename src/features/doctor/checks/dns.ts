@@ -9,7 +9,7 @@ export const dns: Check = {
   title: "Site hosts resolve to the ingress, and cluster DNS responds",
   judge: (examination) => {
     const { castle, lan, objects, nameServers } = examination;
-    const outside = lan.silent === undefined ? lan.names : [];
+    const outside = lan.unreachable === undefined ? lan.names : [];
     const findings = [
       ...outside.flatMap((name): Finding[] => {
         const wrong = name.failed === undefined ? describeWrongTarget(castle, name) : undefined;
@@ -18,8 +18,8 @@ export const dns: Check = {
       ...checkClusterDns(examination),
     ];
     if (findings.length > 0) return findings;
-    if (objects.silent !== undefined) return { unknown: objects.silent };
-    if (lan.silent !== undefined) return { unknown: lan.silent };
+    if (objects.unreachable !== undefined) return { unknown: objects.unreachable };
+    if (lan.unreachable !== undefined) return { unknown: lan.unreachable };
     const unreachedServer = nameServers.find(({ unreached }) => unreached !== undefined);
     if (unreachedServer !== undefined)
       return { unknown: `${unreachedServer.server}: ${unreachedServer.unreached}` };
@@ -30,7 +30,7 @@ export const dns: Check = {
 
 /** The objects' state and, if they are healthy, the name servers' own responses. */
 function checkClusterDns({ castle, objects, nameServers }: Examination): readonly Finding[] {
-  if (objects.silent !== undefined || objects.unread.has("EndpointSlice")) return [];
+  if (objects.unreachable !== undefined || objects.unread.has("EndpointSlice")) return [];
   // The user's own name server may have another Service.
   if (!castle.network.coreDns && findClusterDns(objects.objects) === undefined) return [];
   if (listReadyDnsPods(objects.objects).length === 0) {

@@ -11,10 +11,10 @@ export const flux: Check = {
   explainSkip: ({ castle }) => castle.gitops === undefined && "castle.yaml has no gitops section",
   judge: ({ castle, objects, git }) => {
     if (castle.gitops === undefined) return [];
-    if (objects.silent !== undefined) return { unknown: objects.silent };
+    if (objects.unreachable !== undefined) return { unknown: objects.unreachable };
     const unread = objects.unread.get("GitRepository") ?? objects.unread.get("Kustomization");
     if (unread !== undefined) return { unknown: unread };
-    const wanted = git === undefined || git.silent !== undefined ? undefined : git.revision;
+    const wanted = git === undefined || git.unreachable !== undefined ? undefined : git.revision;
     const sources = indexByName(objects.objects, "GitRepository");
     const kustomizations = indexByName(objects.objects, "Kustomization");
     const names = listExpectedComponents(castle, sources);
@@ -33,7 +33,8 @@ export const flux: Check = {
         ),
       ),
     ];
-    if (findings.length === 0 && git?.silent !== undefined) return { unknown: `Git: ${git.silent}` };
+    if (findings.length === 0 && git?.unreachable !== undefined)
+      return { unknown: `Git: ${git.unreachable}` };
     return findings;
   },
 };

@@ -14,9 +14,9 @@ export const loadBalancers: Check = {
   id: "load-balancers",
   title: "Every load balancer address responds to ARP, TCP, TLS and HTTP",
   judge: ({ castle, lan, objects }) => {
-    if (lan.silent !== undefined) return { unknown: lan.silent };
+    if (lan.unreachable !== undefined) return { unknown: lan.unreachable };
     const { holders, exposedPorts } = lan;
-    const pending = objects.silent === undefined ? services(objects.objects) : [];
+    const pending = objects.unreachable === undefined ? services(objects.objects) : [];
     const mark = (finding: Finding, service = finding.object) =>
       service === INGRESS ? finding : markApplication(finding, objects, service);
     const findings = [
@@ -36,7 +36,7 @@ export const loadBalancers: Check = {
       }),
     ];
     if (findings.length > 0) return findings;
-    const unknown = objects.silent ?? lan.late;
+    const unknown = objects.unreachable ?? lan.late;
     return unknown === undefined ? [] : { unknown };
   },
 };

@@ -5,7 +5,7 @@ export const nodesReady: Check = {
   id: "nodes-ready",
   title: "Every node in castle.yaml is registered, Ready and schedulable",
   judge: ({ castle, cluster }) => {
-    if (cluster.silent !== undefined) return { unknown: cluster.silent };
+    if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
     return castle.nodes.flatMap(({ name }): Finding[] => {
       const node = cluster.nodes.find((one) => one.name === name);
       if (node === undefined) {

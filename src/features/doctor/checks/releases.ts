@@ -14,8 +14,8 @@ export const releases: Check = {
     (castle.gitops === undefined || (castle.sites ?? []).length === 0) && "castle.yaml has no sites",
   judge: ({ castle, git, objects }) => {
     if (castle.gitops === undefined || git === undefined) return [];
-    if (git.silent !== undefined) return { unknown: git.silent };
-    if (objects.silent !== undefined) return { unknown: objects.silent };
+    if (git.unreachable !== undefined) return { unknown: git.unreachable };
+    if (objects.unreachable !== undefined) return { unknown: objects.unreachable };
     const unread = objects.unread.get("Deployment") ?? objects.unread.get("Pod");
     if (unread !== undefined) return { unknown: unread };
     const templates = podTemplates(objects.objects);

@@ -38,7 +38,7 @@ export const systemWorkloads: Check = {
   id: "system-workloads",
   title: "The pod network, Services and cluster DNS are ready",
   judge: ({ castle: { network }, cluster }) => {
-    if (cluster.silent !== undefined) return { unknown: cluster.silent };
+    if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
     if (lacksNetwork(network, cluster)) {
       return [
         { severity: "critical", object: POD_NETWORK, message: "no CNI is running", fix: INSTALL_NETWORK },

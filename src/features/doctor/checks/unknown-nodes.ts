@@ -4,7 +4,7 @@ export const unknownNodes: Check = {
   id: "unknown-nodes",
   title: "Every Kubernetes node is listed in castle.yaml",
   judge: ({ castle, cluster }) => {
-    if (cluster.silent !== undefined) return { unknown: cluster.silent };
+    if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
     return cluster.nodes
       .filter(({ name }) => !castle.nodes.some((node) => node.name === name))
       .map(({ name, ready }) => ({

@@ -30,7 +30,7 @@ export const versions: Check = {
             } as const,
           ]
         : [];
-    if (cluster.silent !== undefined) return [...talos, ...mixed];
+    if (cluster.unreachable !== undefined) return [...talos, ...mixed];
     const kubelets = cluster.nodes.flatMap(({ name, kubelet }) =>
       kubelet === castle.kubernetes.version
         ? []

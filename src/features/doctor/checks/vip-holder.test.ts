@@ -5,7 +5,7 @@ import { vipHolder } from "./vip-holder.ts";
 test("an unreachable control plane may hold the VIP, unless its machine is off", () => {
   const healthy = healthyExamination();
   const nodes = healthy.nodes.map((one) =>
-    one.node.role === "worker" ? one : { node: one.node, silent: "timeout" },
+    one.node.role === "worker" ? one : { node: one.node, unreachable: "timeout" },
   );
   expect(vipHolder.judge({ ...healthy, nodes })).toEqual({
     unknown: expect.stringContaining("fortress-cp-1"),

@@ -14,7 +14,7 @@ export const vipHolder: Check = {
     if (holders.length === 1) return [];
     if (holders.length === 0) {
       const candidates = examination.nodes
-        .filter(({ node, silent }) => node.role === "controlplane" && silent !== undefined)
+        .filter(({ node, unreachable }) => node.role === "controlplane" && unreachable !== undefined)
         .map(({ node }) => node.name)
         .filter((name) => !["stopped", "missing"].includes(examination.powers?.get(name) ?? "unknown"));
       if (candidates.length > 0)

@@ -5,13 +5,13 @@ import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../../../manifests/read/finding.ts";
 
-const UNREAD = { silent: "the claims were not read" };
+const UNREAD = { unreachable: "the claims were not read" };
 
 export const volumeHolds: Check = {
   id: "volume-holds",
   title: "No volume waits for an unfinished command",
   judge: ({ volumes = UNREAD }) =>
-    "silent" in volumes ? { unknown: volumes.silent } : volumes.holds.map(describeHold),
+    "unreachable" in volumes ? { unknown: volumes.unreachable } : volumes.holds.map(describeHold),
 };
 
 export function describeHold({ claim, command, recovery }: Hold): Finding & { readonly fix: string } {
@@ -34,7 +34,7 @@ export const volumeBackups: Check = {
     const { at, volumes = UNREAD } = examination;
     const hasFindings = explainSkip(examination) === false;
     const groups = new Map<string, readonly string[]>();
-    for (const state of "silent" in volumes ? [] : volumes.claims) {
+    for (const state of "unreachable" in volumes ? [] : volumes.claims) {
       if (state.protection === "backed-up" && state.reason === undefined) continue;
       if (state.finding !== undefined || (state.protection === "unprotected" && hasFindings)) continue;
       const text = describeProtection(state, at);
@@ -44,7 +44,7 @@ export const volumeBackups: Check = {
   },
   judge: (examination) => {
     const { at, volumes = UNREAD } = examination;
-    if ("silent" in volumes) return { unknown: volumes.silent };
+    if ("unreachable" in volumes) return { unknown: volumes.unreachable };
     const unprotected = volumes.claims
       .filter(({ protection }) => protection === "unprotected" && explainSkip(examination) === false)
       .map(
@@ -60,7 +60,7 @@ export const volumeBackups: Check = {
 };
 
 function listLosses({ volumes = UNREAD }: Examination): readonly Finding[] {
-  return ("silent" in volumes ? [] : volumes.claims).flatMap(({ claim, finding }) =>
+  return ("unreachable" in volumes ? [] : volumes.claims).flatMap(({ claim, finding }) =>
     finding === undefined
       ? []
       : { severity: "critical", object: `Volume ${claim}`, message: finding.message, fix: finding.hint },

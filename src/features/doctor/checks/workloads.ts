@@ -6,7 +6,7 @@ export const workloads: Check = {
   id: "workloads",
   title: "All workloads are ready",
   judge: ({ castle, cluster, objects }) => {
-    if (cluster.silent !== undefined) return { unknown: cluster.silent };
+    if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
     const system = listSystemWorkloads(castle.network, cluster);
     // Operations wait for `system-workloads`, so it only counts ready pods, and their rollouts are judged here.
     return cluster.workloads

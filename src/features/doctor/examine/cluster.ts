@@ -28,9 +28,9 @@ export function clusterState({
   version,
   objects,
   unread,
-}: ClusterObjects): ClusterExamination | { readonly silent: string } {
+}: ClusterObjects): ClusterExamination | { readonly unreachable: string } {
   const missing = NEEDED.find((kind) => unread.has(kind));
-  if (missing !== undefined) return { silent: unread.get(missing) ?? "" };
+  if (missing !== undefined) return { unreachable: unread.get(missing) ?? "" };
   const renewals = new Map(
     selectObjects(objects, Leases).map(({ metadata, spec }) => [metadata.name, spec.renewTime]),
   );

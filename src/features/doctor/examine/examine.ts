@@ -36,7 +36,7 @@ async function querySources(probes: Probes, api: KubernetesApi | undefined): Pro
   const timeout = questionTimeout(probes);
   const objects =
     api === undefined
-      ? Promise.resolve({ silent: "the secret store has no kubeconfig" })
+      ? Promise.resolve({ unreachable: "the secret store has no kubeconfig" })
       : examineCluster(api, probes);
   const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState, schedule] =
     await Promise.all([
@@ -46,12 +46,12 @@ async function querySources(probes: Probes, api: KubernetesApi | undefined): Pro
       answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
       examineServers(probes, timeout),
       git === undefined ? undefined : answerInTime({ signal, timeout }, git),
-      thorough ? answerInTime({ signal, timeout }, store) : { silent: "it was not queried" },
+      thorough ? answerInTime({ signal, timeout }, store) : { unreachable: "it was not queried" },
       examineSchedule(probes, api),
     ]);
-  const cluster = clusterObjects.silent === undefined ? clusterState(clusterObjects) : clusterObjects;
-  const pods = cluster.silent === undefined ? cluster.pods : [];
-  const pages = lan.silent === undefined ? lan.exposedPorts.flatMap((port) => port.pages) : [];
+  const cluster = clusterObjects.unreachable === undefined ? clusterState(clusterObjects) : clusterObjects;
+  const pods = cluster.unreachable === undefined ? cluster.pods : [];
+  const pages = lan.unreachable === undefined ? lan.exposedPorts.flatMap((port) => port.pages) : [];
   return {
     castle,
     at,
@@ -87,7 +87,7 @@ function questionTimeout({ thorough }: Pick<Probes, "thorough">): number {
 
 async function queryNode(probes: Probes, node: CastleNode): Promise<NodeExamination> {
   const { talos, thorough, signal } = probes;
-  if (talos === undefined) return { node, silent: "the secret store has no talosconfig" };
+  if (talos === undefined) return { node, unreachable: "the secret store has no talosconfig" };
   return examineNode(node, await talos.client(node), {
     deadline: questionTimeout(probes),
     signal,
@@ -101,7 +101,7 @@ async function examineSchedule(
 ): Promise<Examination["schedule"]> {
   const { castle, signal } = probes;
   if (castle.backup?.schedule === undefined) return undefined;
-  if (api === undefined) return { silent: "the secret store has no kubeconfig" };
+  if (api === undefined) return { unreachable: "the secret store has no kubeconfig" };
   const limit = { signal, timeout: questionTimeout(probes) };
   return answerInTime(limit, (until) => readScheduleStatus(api, until));
 }
@@ -109,7 +109,7 @@ async function examineSchedule(
 /** Reads the bound claims of every class, and the holds on them. */
 export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">) {
   const { castle, kubeconfig, signal } = probes;
-  if (kubeconfig === undefined) return { silent: "the secret store has no kubeconfig" };
+  if (kubeconfig === undefined) return { unreachable: "the secret store has no kubeconfig" };
   return withApi(kubeconfig, (api) =>
     answerInTime({ signal, timeout: questionTimeout(probes) }, async (until) => {
       const [claims, holds] = await Promise.all([
@@ -125,26 +125,26 @@ export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig"
 export async function examineCluster(
   api: KubernetesApi,
   { at, thorough, signal }: Pick<Probes, "at" | "thorough" | "signal">,
-): Promise<ClusterObjects | { readonly silent: string }> {
+): Promise<ClusterObjects | { readonly unreachable: string }> {
   const timeout = questionTimeout({ thorough });
   const read = await answerInTime({ signal, timeout }, (until) => readObjects(api, until, thorough));
-  if (!thorough || read.silent !== undefined) return read;
+  if (!thorough || read.unreachable !== undefined) return read;
   return { ...read, details: await readPodDetails(api, { manifests: read.objects, at }, signal) };
 }
 
-/** Marks a query that fails or times out as `silent`. Rethrows internal errors and interruptions. */
+/** Marks a query that fails or times out as `unreachable`. Rethrows internal errors and interruptions. */
 async function answerInTime<T extends object | undefined>(
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
   ask: (signal: AbortSignal) => Promise<T>,
-): Promise<T | { readonly silent: string }> {
+): Promise<T | { readonly unreachable: string }> {
   const deadline = AbortSignal.timeout(timeout);
   try {
     return await ask(AbortSignal.any([signal, deadline]));
   } catch (error) {
     if (signal.aborted) throw error;
     if (deadline.aborted || (error instanceof Error && error.name === "TimeoutError"))
-      return { silent: `no complete response within ${timeout / 1000} s` };
-    if (isFailure(error)) return { silent: error.message };
+      return { unreachable: `no complete response within ${timeout / 1000} s` };
+    if (isFailure(error)) return { unreachable: error.message };
     throw error;
   }
 }

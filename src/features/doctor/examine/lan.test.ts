@@ -25,15 +25,15 @@ async function probe(late: number) {
         dial: rejectConnection,
         holders: (addresses) => {
           questions.push(addresses);
-          const isSilent = (address: string) =>
+          const isUnreachable = (address: string) =>
             address === FREE || (address === INGRESS && questions.length < late);
           return Promise.resolve(
-            new Map(addresses.map((address) => [address, isSilent(address) ? [] : [MAC]])),
+            new Map(addresses.map((address) => [address, isUnreachable(address) ? [] : [MAC]])),
           );
         },
       },
     },
-    Promise.resolve({ silent: "not asked" }),
+    Promise.resolve({ unreachable: "not asked" }),
     new AbortController().signal,
   );
   return { holders, questions };
@@ -72,7 +72,7 @@ test.each<[string, () => Promise<undefined>, object]>([
     ...arp
   } = await examineLan(
     { castle, signal: new AbortController().signal, lan },
-    Promise.resolve({ silent: "not asked" }),
+    Promise.resolve({ unreachable: "not asked" }),
     new AbortController().signal,
   );
   expect(arp).toEqual({ holders: undefined, ...expected });
@@ -116,11 +116,11 @@ test("an unreachable load balancer that a slow API reports does not extend the o
 });
 
 test("only an API server that accepts connections and then does not respond is reported as hanging", async () => {
-  const silent = await startHangingServer();
+  const unreachable = await startHangingServer();
   const [refusing, hangingUp, hanging] = castle.nodes;
   const dial = async (address: string, port: number) => {
     if (address === refusing?.address && port === 6443) throw new Error("nobody accepts");
-    const socket = connect(silent.port, "127.0.0.1");
+    const socket = connect(unreachable.port, "127.0.0.1");
     await once(socket, "connect");
     return address === hangingUp?.address ? socket.end() : socket;
   };

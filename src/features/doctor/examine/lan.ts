@@ -23,7 +23,7 @@ const TLS_PORTS = { "kube-apiserver": API_PORT, etcd: 2379, kubelet: 10_250 } as
  */
 export async function examineLan(
   { castle, lan, onlyIngress, signal }: Pick<Probes, "castle" | "lan" | "onlyIngress" | "signal">,
-  cluster: Promise<ClusterObjects | { readonly silent: string }>,
+  cluster: Promise<ClusterObjects | { readonly unreachable: string }>,
   until: AbortSignal,
 ): Promise<LanExamination> {
   const ingressPorts = listIngressPorts(castle);
@@ -114,8 +114,9 @@ async function probeArp(
     if (first === undefined) return { holders: undefined };
     const holders = new Map(first);
     for (let time = 0; time < PROBE_RETRIES; time += 1) {
-      const silent = held.filter((address) => holders.get(address)?.length === 0);
-      const found = silent.length === 0 ? undefined : await lan.holders(silent, withTimeout(lan, until));
+      const unreachable = held.filter((address) => holders.get(address)?.length === 0);
+      const found =
+        unreachable.length === 0 ? undefined : await lan.holders(unreachable, withTimeout(lan, until));
       if (found === undefined) break;
       for (const [address, macs] of found) holders.set(address, macs);
     }
@@ -145,11 +146,11 @@ function listIngressPorts(castle: Castle): readonly KnownPort[] {
 }
 
 async function listLoadBalancerPorts(
-  cluster: Promise<ClusterObjects | { readonly silent: string }>,
+  cluster: Promise<ClusterObjects | { readonly unreachable: string }>,
   known: readonly KnownPort[],
 ): Promise<readonly KnownPort[]> {
   const objects = await cluster;
-  if (objects.silent !== undefined) return [];
+  if (objects.unreachable !== undefined) return [];
   return services(objects.objects).flatMap(({ manifest, addresses, ports }) =>
     addresses.flatMap((address) =>
       ports

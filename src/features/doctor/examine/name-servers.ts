@@ -16,13 +16,13 @@ const MIN_ANSWER_MS = 2_000;
 /** Queries each cluster DNS pod for the API server's name, from inside the pod's network. */
 export async function queryNameServers(
   api: KubernetesApi,
-  cluster: Promise<ClusterObjects | { readonly silent: string }>,
+  cluster: Promise<ClusterObjects | { readonly unreachable: string }>,
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
   domain = "cluster.local",
 ): Promise<readonly NameServerAnswer[]> {
   const deadline = abortAfter(signal, timeout);
   const objects = await cluster;
-  if (objects.silent !== undefined) return [];
+  if (objects.unreachable !== undefined) return [];
   return await Promise.all(
     listReadyDnsPods(objects.objects).map(({ pod }) =>
       queryNameServer(api, pod, domain, { signal, deadline }),

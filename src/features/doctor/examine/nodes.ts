@@ -37,7 +37,7 @@ export async function examineNode(
   settings: ExamineSettings,
 ): Promise<NodeExamination> {
   try {
-    // One call first: a silent node costs one timeout, not a dozen.
+    // One call first: an unreachable node costs one timeout, not a dozen.
     const running = await getVersion(client, settings);
     const [state, etcd, dataDisk] = await Promise.all([
       readNodeState(client, settings),
@@ -51,7 +51,7 @@ export async function examineNode(
     return { node, talos: running.talos, ...state, etcd, dataDisk };
   } catch (error) {
     if (isFailure(error)) {
-      return { node, silent: error.message };
+      return { node, unreachable: error.message };
     }
     throw error;
   }

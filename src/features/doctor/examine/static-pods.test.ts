@@ -9,7 +9,7 @@ const late = { id: `kube-system/${SCHEDULER}`, ready: false };
 /** The first control plane while Talos has not asked the kubelet again. */
 function lateNode(staticPods: NodeState["staticPods"], others: NodeState["state"]["unmet"] = []) {
   const [node] = healthyExamination().nodes;
-  if (node === undefined || node.silent !== undefined) throw new Error("a healthy node answers");
+  if (node === undefined || node.unreachable !== undefined) throw new Error("a healthy node answers");
   const unmet = [{ name: "staticPods", reason: `${late.id} not ready` }, ...others];
   return { ...node, staticPods, state: { stage: "running", ready: false, unmet } } satisfies NodeExamination;
 }

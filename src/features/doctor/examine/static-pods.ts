@@ -4,7 +4,7 @@ import type { NodeExamination, PodState } from "../examination.ts";
 
 /** Updates static pod status from the mirror pods, because Talos polls the kubelet only every 15 s. */
 export function refreshStaticPods(node: NodeExamination, pods: readonly PodState[]): NodeExamination {
-  if (node.silent !== undefined) return node;
+  if (node.unreachable !== undefined) return node;
   const ready = new Set(pods.flatMap((pod) => (pod.ready ? [`${pod.namespace}/${pod.name}`] : [])));
   const known = new Set(node.staticPods.map(({ id }) => id));
   const missed = CONTROL_PLANE_COMPONENTS.map(

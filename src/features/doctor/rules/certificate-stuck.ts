@@ -54,7 +54,7 @@ export const certificateStuck: Rule = {
 /** Checks what an HTTP challenge depends on: DNS, ARP and port 80. */
 function explainChallenge(input: DoctorInput, host: string): readonly string[] {
   const { examination } = input;
-  if (examination === undefined || examination.lan.silent !== undefined) return [];
+  if (examination === undefined || examination.lan.unreachable !== undefined) return [];
   const { castle, lan } = examination;
   const name = lan.names.find((one) => one.host === host);
   const astray =

@@ -53,7 +53,7 @@ function isExplainedByStore({ examination }: DoctorInput, kustomization: FluxObj
   if (kustomization.suspended || kustomization.verdict.kind !== "false") return false;
   const { words } = kustomization.verdict;
   const store = examination?.store;
-  if (store === undefined || store.silent !== undefined) return false;
+  if (store === undefined || store.unreachable !== undefined) return false;
   return store.pairs.some(
     ({ object, kept, live }) => kept !== live && words.includes(object.replace("Secret ", "")),
   );

@@ -28,7 +28,7 @@ export const kubeletEnded: Rule = {
 
 /** The workloads whose missing pods are all on this node. */
 function listAffectedWorkloads({ cluster }: Examination, node: string): readonly string[] {
-  if (cluster.silent !== undefined) return [];
+  if (cluster.unreachable !== undefined) return [];
   return cluster.workloads.flatMap(({ kind, namespace, name, wanted, ready }) => {
     const lost = cluster.pods.filter(
       (pod) =>

@@ -27,7 +27,7 @@ export const podNetwork: Rule = {
     const { at, castle, examination, manifests: objects } = input;
     if (at === undefined) return [];
     const cluster = examination?.cluster ?? clusterState({ version: "", objects, unread: new Map() });
-    if (cluster.silent !== undefined) return [];
+    if (cluster.unreachable !== undefined) return [];
     const network = castle?.network ?? ANY_NETWORK;
     if (lacksNetwork(network, cluster)) return [diagnoseAgent(input, cluster, undefined)];
     // Without a running kubelet, the network is not the cause.

@@ -77,7 +77,7 @@ function findForeignHolders(
   assigned: ReadonlySet<string>,
 ): readonly DiagnosisBody[] {
   const { lan, castle } = examination;
-  if (lan.silent !== undefined) return [];
+  if (lan.unreachable !== undefined) return [];
   const known = new Set([
     ...castle.nodes.map(({ address }) => address),
     castle.network.vip,

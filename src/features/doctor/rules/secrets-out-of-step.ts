@@ -5,10 +5,10 @@ import { fluxObjects } from "../../../manifests/read/objects/flux-objects.ts";
 export const secretsOutOfStep: Rule = {
   id: "secrets-out-of-step",
   title: "The secret store and the cluster are out of sync",
-  unknown: ({ store }) => store.silent,
+  unknown: ({ store }) => store.unreachable,
   diagnose: (input) => {
     const store = input.examination?.store;
-    if (store === undefined || store.silent !== undefined) return [];
+    if (store === undefined || store.unreachable !== undefined) return [];
     return [
       ...store.pairs
         .filter(({ kept, live }) => kept !== live)

@@ -19,7 +19,7 @@ export const serviceRules: Rule = {
   byArp: true,
   diagnose: (input) => {
     const { examination } = input;
-    if (examination === undefined || examination.lan.silent !== undefined) return [];
+    if (examination === undefined || examination.lan.unreachable !== undefined) return [];
     const { exposedPorts } = examination.lan;
     return services(input.manifests).flatMap((service) => {
       const unreachable = exposedPorts.filter(

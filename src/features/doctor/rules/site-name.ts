@@ -10,14 +10,14 @@ export const siteName: Rule = {
   id: "site-name",
   title: "A site's host does not resolve to the ingress",
   unknown: ({ lan, castle }) => {
-    if (lan.silent !== undefined) return lan.silent;
-    const silent = lan.names.find(({ failed }) => failed !== undefined);
-    return silent === undefined || (castle.sites ?? []).length === 0
+    if (lan.unreachable !== undefined) return lan.unreachable;
+    const failedQuery = lan.names.find(({ failed }) => failed !== undefined);
+    return failedQuery === undefined || (castle.sites ?? []).length === 0
       ? undefined
-      : `name server ${silent.server}: ${silent.failed}`;
+      : `name server ${failedQuery.server}: ${failedQuery.failed}`;
   },
   diagnose: ({ examination }) => {
-    if (examination === undefined || examination.lan.silent !== undefined) return [];
+    if (examination === undefined || examination.lan.unreachable !== undefined) return [];
     const { castle, lan } = examination;
     return lan.names.flatMap((name): DiagnosisBody[] => {
       const wrong = describeWrongTarget(castle, name);

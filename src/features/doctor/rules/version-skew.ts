@@ -43,7 +43,7 @@ export const versionSkew: Rule = {
 /** The API server's version; undefined when checking files. */
 function findServerVersion({ examination }: DoctorInput): string | undefined {
   const cluster = examination?.cluster;
-  return cluster === undefined || cluster.silent !== undefined ? undefined : cluster.version;
+  return cluster === undefined || cluster.unreachable !== undefined ? undefined : cluster.version;
 }
 
 function diagnoseNode(manifest: Manifest, server: string): DiagnosisBody[] {

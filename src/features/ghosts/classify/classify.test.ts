@@ -17,7 +17,7 @@ import type { MembershipReport } from "./membership-report.ts";
 const verdicts = (membership: MembershipReport) =>
   classify(membership).map(({ class: name, subject, state }) => `${name} ${subject} ${state.kind}`);
 
-const silentNode = (name: string) =>
+const unreachableNode = (name: string) =>
   changeReport(healthyReport(), { node: { name, machine: "stopped", answer: "silent" } });
 
 /** fortress-cp-2's machine is gone, and a new machine at its address is trying to join. */
@@ -52,8 +52,8 @@ describe("no ghost is reported", () => {
   it("in a healthy cluster", () => expect(verdicts(healthyReport())).toEqual([]));
 
   it("while a control plane is powered off", () => {
-    const { etcd: _, ...off } = { ...silentNode("fortress-cp-2").nodes[1] };
-    const membership = silentNode("fortress-cp-2");
+    const { etcd: _, ...off } = { ...unreachableNode("fortress-cp-2").nodes[1] };
+    const membership = unreachableNode("fortress-cp-2");
     expect(off.answer).toBe("silent");
     expect(verdicts({ ...membership, kubernetes: undefined })).toEqual([]);
   });

@@ -22,15 +22,15 @@ export function findNonVoters(membership: MembershipReport, except: ReadonlySet<
  * Describes the nodes that are powered on but did not report their state, and the control planes that did not report
  * their etcd status. On a busy machine, a response may miss one scan and arrive in time for the next.
  */
-export function findSilentNodes({ spec, nodes }: MembershipReport): readonly string[] {
+export function findUnreachableNodes({ spec, nodes }: MembershipReport): readonly string[] {
   return nodes.flatMap(({ name, machine, answer, kubelet, etcd }) => {
     if (machine !== "running") return [];
     const isControlPlane = spec.some((node) => node.name === name && node.role === "controlplane");
     if (!isControlPlane) {
-      const isSilent = answer === "silent" && kubelet === undefined;
-      return isSilent ? [`${name} is powered on but did not respond in time`] : [];
+      const isUnreachable = answer === "silent" && kubelet === undefined;
+      return isUnreachable ? [`${name} is powered on but did not respond in time`] : [];
     }
-    const isSilent = answer === "silent" || (answer === "trusted" && etcd === undefined);
-    return isSilent ? [`${name} is powered on but did not report its etcd status in time`] : [];
+    const isUnreachable = answer === "silent" || (answer === "trusted" && etcd === undefined);
+    return isUnreachable ? [`${name} is powered on but did not report its etcd status in time`] : [];
   });
 }

@@ -24,11 +24,11 @@ export function findRecoveryOptions(
     ({ machine, answer }) => machine === "running" && (answer === "silent" || answer === "foreign"),
   );
   const first = unresponsive.length > 0 ? "castle down && " : "";
-  const listSilent = (power: NodeReport["machine"]) =>
+  const listUnreachable = (power: NodeReport["machine"]) =>
     membership.nodes.flatMap(({ name, machine, answer }) =>
       machine === power && answer === "silent" ? [name] : [],
     );
-  const [silent, unknown] = [listSilent("running"), listSilent("unknown")];
+  const [unreachable, unknown] = [listUnreachable("running"), listUnreachable("unknown")];
   const machines = unresponsive.length > 0 ? "all machines with their system disks, and " : "";
   return [
     ...(enough
@@ -47,12 +47,12 @@ export function findRecoveryOptions(
             loses: `nothing: ${unknown.join(", ")} may only be off, so check the power first`,
           },
         ]),
-    ...(silent.length === 0
+    ...(unreachable.length === 0
       ? []
       : [
           {
             command: "castle ghosts",
-            loses: `nothing: ${silent.join(", ")} may only be slow, so restart the machine or check its network first`,
+            loses: `nothing: ${unreachable.join(", ")} may only be slow, so restart the machine or check its network first`,
           },
         ]),
     ...(backup === undefined

@@ -3,31 +3,31 @@ import { useManualClock } from "../../../../test/fixtures/manual-clock.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { pollCluster } from "./cluster-poll.ts";
 
-const silent = () => new CastleError("kubernetes/unreachable", { message: "nobody there" });
-const stayAway = () => Promise.reject(silent());
+const unreachableError = () => new CastleError("kubernetes/unreachable", { message: "nobody there" });
+const stayAway = () => Promise.reject(unreachableError());
 const options = { interval: 1, timeout: 10_000, onTimeout: () => new Error("late") };
 
 describe("polling a cluster", () => {
   it("retries after a brief outage, regardless of how long it has already run", async () => {
-    const silence = 20;
+    const timeout = 20;
     const advance = useManualClock();
     const began = performance.now();
     let wasAway = false;
     const answer = await pollCluster<string>(
       async () => {
         advance(5);
-        if (performance.now() - began <= 2 * silence) return { message: "waiting" };
+        if (performance.now() - began <= 2 * timeout) return { message: "waiting" };
         if (wasAway) return { result: "done" };
         wasAway = true;
-        throw silent();
+        throw unreachableError();
       },
-      { ...options, silenceTimeout: silence },
+      { ...options, unreachableTimeout: timeout },
     );
     expect(answer).toBe("done");
   });
 
   it("reports the release as unverified if the cluster stays unreachable", async () => {
-    await expect(pollCluster(stayAway, { ...options, silenceTimeout: 0 })).rejects.toMatchObject({
+    await expect(pollCluster(stayAway, { ...options, unreachableTimeout: 0 })).rejects.toMatchObject({
       code: "publish/unverified",
     });
     await expect(pollCluster(stayAway, { ...options, timeout: 0 })).rejects.toMatchObject({

@@ -2,7 +2,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { type Observation, waitForFlux, type WaitOptions } from "../../../clients/flux/wait.ts";
 
 /** Milliseconds without an answer that a restarting node or a moving address may cause. */
-const API_SILENCE_TIMEOUT_MS = 30_000;
+const API_UNREACHABLE_TIMEOUT_MS = 30_000;
 /** Milliseconds. */
 const POLL_INTERVAL_MS = 500;
 
@@ -13,16 +13,19 @@ const POLL_INTERVAL_MS = 500;
  */
 export function pollCluster<T>(
   observe: () => Promise<Observation<T>>,
-  { silenceTimeout = API_SILENCE_TIMEOUT_MS, ...options }: WaitOptions & { readonly silenceTimeout?: number },
+  {
+    unreachableTimeout = API_UNREACHABLE_TIMEOUT_MS,
+    ...options
+  }: WaitOptions & { readonly unreachableTimeout?: number },
 ): Promise<T> {
   return waitForFlux(observe, {
     ...options,
-    onSilence: (error, duration) => {
-      if (duration >= silenceTimeout) throw unverified(error);
+    onUnreachable: (error, duration) => {
+      if (duration >= unreachableTimeout) throw unverified(error);
       return undefined;
     },
-    onTimeout: (last, silence) =>
-      silence === undefined ? options.onTimeout(last, silence) : unverified(silence),
+    onTimeout: (last, unreachable) =>
+      unreachable === undefined ? options.onTimeout(last, unreachable) : unverified(unreachable),
   }).catch((error: unknown) => {
     throw error instanceof CastleError && error.code === "kubernetes/refused" ? unverified(error) : error;
   });
@@ -32,7 +35,7 @@ export function pollCluster<T>(
 export function queryCluster<T>(query: () => Promise<T>, signal: AbortSignal): Promise<T> {
   return pollCluster(async () => ({ result: await query() }), {
     interval: POLL_INTERVAL_MS,
-    timeout: API_SILENCE_TIMEOUT_MS,
+    timeout: API_UNREACHABLE_TIMEOUT_MS,
     signal,
     onTimeout: () => new Error("the cluster query timed out without an error"),
   });

@@ -75,13 +75,13 @@ async function* openDroppingServer(): AsyncGenerator<string> {
 describe("a site's public endpoint", () => {
   const served = { status: 200, header: () => undefined, bytes: Buffer.from(text) };
   const open: SiteEndpoint = { url: "http://blog.lan/", request: async () => served };
-  const silent: SiteEndpoint = {
+  const unreachable: SiteEndpoint = {
     url: "https://blog.lan/",
     request: () => Promise.reject(new CastleError("publish/no-answer", { message: "nobody there" })),
   };
 
   it("is the one that responds, if the ingress has no certificates", async () => {
-    expect(await provePublic({ endpoints: [silent, open], signal }, facts)).toEqual({
+    expect(await provePublic({ endpoints: [unreachable, open], signal }, facts)).toEqual({
       url: open.url,
       files: 1,
     });

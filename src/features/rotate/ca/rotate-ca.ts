@@ -1,5 +1,5 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreFailure, ignoreSilentApi } from "../../../support/errors/failure.ts";
+import { ignoreFailure, ignoreUnreachableApi } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { type Node, Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
@@ -60,7 +60,7 @@ export async function checkCaRotation(run: CastleRun, name: AuthorityName): Prom
   await withClusterAccess(run, async ({ api }) => {
     const nodes = api && list(api, Nodes, { signal: run.signal });
     // The Talos CA can be rotated while Kubernetes is down.
-    const found = await (name === "talos" ? nodes?.catch(ignoreSilentApi) : nodes);
+    const found = await (name === "talos" ? nodes?.catch(ignoreUnreachableApi) : nodes);
     assertNodesListed(run.castle, found ?? []);
     if (name === "kubernetes") assertNodesReady(run.castle, found ?? []);
   });

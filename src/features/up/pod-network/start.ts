@@ -1,5 +1,5 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreSilentApi } from "../../../support/errors/failure.ts";
+import { ignoreUnreachableApi } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { find } from "../../../clients/kubernetes/model/read.ts";
@@ -107,7 +107,7 @@ async function waitUntil(run: NetworkRun, api: KubernetesApi, isDone: () => Prom
     state = message;
     return undefined;
   };
-  await poll(() => check().catch(ignoreSilentApi), {
+  await poll(() => check().catch(ignoreUnreachableApi), {
     interval: 1_000,
     maxInterval: 3_000,
     timeout,

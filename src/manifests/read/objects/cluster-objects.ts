@@ -42,7 +42,7 @@ export type ObjectKind =
 
 /** The objects of a cluster. */
 export interface ClusterObjects {
-  readonly silent?: never;
+  readonly unreachable?: never;
   /** With the leading v. */
   readonly version: string;
   readonly objects: readonly Manifest[];

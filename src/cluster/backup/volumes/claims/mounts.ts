@@ -220,7 +220,7 @@ export async function whileResponding<T>(
 ): Promise<T> {
   const ended = new AbortController();
   const signal = AbortSignal.any([outer, ended.signal]);
-  const silence = setTimeout(() => ended.abort(), RESPONSE_TIMEOUT_MS + WATCH_INTERVAL_MS);
+  const idleTimer = setTimeout(() => ended.abort(), RESPONSE_TIMEOUT_MS + WATCH_INTERVAL_MS);
   const command = {
     node,
     via: { pod: via.pod },
@@ -228,7 +228,7 @@ export async function whileResponding<T>(
     args: [via.bind.source],
     signal,
   };
-  const ask = () => void Promise.allSettled([runInMover(api, command).then(() => silence.refresh())]);
+  const ask = () => void Promise.allSettled([runInMover(api, command).then(() => idleTimer.refresh())]);
   const asking = setInterval(ask, WATCH_INTERVAL_MS);
   try {
     return await work(signal);
@@ -239,7 +239,7 @@ export async function whileResponding<T>(
     });
   } finally {
     clearInterval(asking);
-    clearTimeout(silence);
+    clearTimeout(idleTimer);
     ended.abort();
   }
 }

@@ -13,7 +13,7 @@ const verdicts = (membership: MembershipReport) =>
   classify(membership).map(({ class: name, subject, state }) => `${name} ${subject} ${state.kind}`);
 
 /** A worker whose machine API does not respond. */
-const silent = (kubelet: "trusted" | "foreign") =>
+const unreachable = (kubelet: "trusted" | "foreign") =>
   changeReport(healthyReport(), { node: { name: "fortress-worker-1", answer: "silent", kubelet } });
 
 describe("G8: a disk from another cluster", () => {
@@ -23,8 +23,8 @@ describe("G8: a disk from another cluster", () => {
   });
 
   it("is detected on an unresponsive node whose kubelet does not trust the cluster's CA", () => {
-    expect(verdicts(silent("trusted"))).toEqual([]);
-    const [ghost] = classify(silent("foreign"));
+    expect(verdicts(unreachable("trusted"))).toEqual([]);
+    const [ghost] = classify(unreachable("foreign"));
     expect(ghost).toMatchObject({
       class: "G8",
       subject: "fortress-worker-1",

@@ -86,7 +86,7 @@ export class S3Client {
       if ("status" in answer && (answer.status < 300 || answer.status === 404)) return answer;
       const next = choosePause("status" in answer ? answer : undefined, retries, now());
       if (next === undefined || waited + next > maxWait)
-        throw "status" in answer ? this.#refused(request, answer) : this.#silent(answer.cause);
+        throw "status" in answer ? this.#refused(request, answer) : this.#unreachableError(answer.cause);
       waited += next;
       await pause(next);
     }
@@ -119,7 +119,7 @@ export class S3Client {
     return { status: response.statusCode, headers, bytes };
   }
 
-  #silent(cause: unknown): CastleError {
+  #unreachableError(cause: unknown): CastleError {
     return new CastleError("backup/place", {
       message: `${this.#place.endpoint} does not respond: ${errorReason(cause)}`,
       hint: "check AWS_ENDPOINT_URL_S3 and AWS_REGION; behind a proxy, list a local server in NO_PROXY",

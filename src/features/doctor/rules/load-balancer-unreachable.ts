@@ -14,7 +14,7 @@ import { objectName } from "../../../manifests/read/objects/manifest.ts";
 
 const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-export const loadBalancerSilent: Rule = {
+export const loadBalancerUnreachable: Rule = {
   id: "load-balancer-silent",
   title: "No node responds to ARP for a load balancer address",
   requiredKinds: ["Service", "EndpointSlice", "Node", "Pod", "IPAddressPool", "L2Advertisement"],
@@ -22,8 +22,8 @@ export const loadBalancerSilent: Rule = {
   diagnose: (input) =>
     services(input.manifests).flatMap((service) =>
       service.addresses.flatMap((address): DiagnosisBody[] => {
-        const silence = findSilence(input, address);
-        const cause = silence === undefined ? undefined : findCause(input, service, address, silence);
+        const noResponse = findNoResponse(input, address);
+        const cause = noResponse === undefined ? undefined : findCause(input, service, address, noResponse);
         if (cause === undefined) return [];
         const { manifest, ports } = service;
         const symptoms = [objectName(manifest), ...ports.map(({ port }) => `${address}:${port}`), address];
@@ -32,13 +32,13 @@ export const loadBalancerSilent: Rule = {
     ),
 };
 
-interface Silence {
+interface NoResponse {
   /** True if ARP confirmed that the address is unused. A failed connection alone can have other causes. */
   readonly proved: boolean;
   readonly evidence: readonly string[];
 }
 
-function findSilence(input: DoctorInput, address: string): Silence | undefined {
+function findNoResponse(input: DoctorInput, address: string): NoResponse | undefined {
   const holders = findHolders(input, address);
   // An external load balancer may route its addresses, so only a connection attempt is conclusive.
   const mayBeRouted = holders?.length === 0 && readProvider(input) === "external";
@@ -49,7 +49,7 @@ function findSilence(input: DoctorInput, address: string): Silence | undefined {
   }
   const lan = input.examination?.lan;
   const exposed =
-    lan?.silent === undefined
+    lan?.unreachable === undefined
       ? (lan?.exposedPorts ?? []).filter((refusing) => refusing.address === address)
       : [];
   if (exposed.length === 0 || exposed.some(({ refused }) => refused === undefined)) return undefined;
@@ -81,7 +81,7 @@ function findCause(
   input: DoctorInput,
   service: ServiceObject,
   address: string,
-  { proved, evidence }: Silence,
+  { proved, evidence }: NoResponse,
 ): Cause | undefined {
   const { manifest, externalTrafficPolicy } = service;
   const name = objectName(manifest);
