@@ -132,7 +132,7 @@ test("hints include the -f flag of the command line, in text and in JSON", async
   });
 });
 
-test("castle lab status fails with lab/none for a cluster on a rack", async () => {
+test("castle lab status fails with lab/none for a cluster on Proxmox", async () => {
   await castle({ cwd }, "init", "--proxmox", "-f", "rack.yaml");
   const { stderr, exit } = await castle({ cwd }, "lab", "status", "-f", "rack.yaml");
   expect(stderr).toContain("[lab/none]");

@@ -15,7 +15,7 @@ export interface LabFolders {
   /** What castle lab load stored. */
   readonly loadedImages: string;
   /** Exists once a Proxmox cluster's backup was restored into the lab. */
-  readonly restoredRack: string;
+  readonly restoredFromProxmox: string;
   /** Cleared when the host reboots. */
   readonly run: string;
   readonly lanRun: string;
@@ -41,7 +41,7 @@ export function labFolders(states: string, lab: string): LabFolders {
     descriptor: join(state, "descriptor.json"),
     log: join(state, "logs", "daemon.log"),
     loadedImages: join(state, "loaded-images"),
-    restoredRack: join(state, "restored-rack"),
+    restoredFromProxmox: join(state, "restored-rack"),
     run,
     lanRun: join(run, "lan"),
     sharedRun: join(run, ".."),

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { partsStore } from "../../test/fixtures/parts.ts";
-import { parseCastle } from "../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../test/fixtures/proxmox-spec.ts";
 import { UpstreamMirror } from "../../test/fixtures/upstream-mirror.ts";
 import { schematicId } from "../clients/talos/schematic.ts";
 import { applyPlan } from "./builder.ts";

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { expect, it } from "vitest";
 import { ALL_RECEIVERS, alertCastle, parseAlerts, SCHEDULE } from "../../test/fixtures/alert-spec.ts";
-import { RACK_SPEC } from "../../test/fixtures/rack-spec.ts";
+import { PROXMOX_SPEC } from "../../test/fixtures/proxmox-spec.ts";
 import { Secret } from "../support/secret.ts";
 import { detectService } from "./alerts.ts";
 import { formatFaults } from "./fault-text.ts";
@@ -37,7 +37,7 @@ it.each([
   ["backup: { ping: secret }", "castle secrets set BACKUP_PING < FILE"],
 ])("refuses a setting without quoting it: %#", (text, expected) => {
   const parsed = parseAlerts(text, { VALUE: TOKEN });
-  const output = formatFaults("faults" in parsed ? parsed.faults : [], RACK_SPEC + text);
+  const output = formatFaults("faults" in parsed ? parsed.faults : [], PROXMOX_SPEC + text);
   expect(output).toContain(expected);
   expect(output).not.toContain(TOKEN);
 });
@@ -58,7 +58,7 @@ it("inserts a value into a URL, without the line end of its file", () => {
 
 const parse = (locked: { isMissing?: true }, more = "") => {
   const file = { ...toValueFile(new Secret("")), locked: { problem: "is locked", hint: "", ...locked } };
-  const text = `${RACK_SPEC}backup: { ping: "\${PING}" }\n${more}`;
+  const text = `${PROXMOX_SPEC}backup: { ping: "\${PING}" }\n${more}`;
   const parsed = parseSpec(text, "castle.yaml", new Map([[`\${PING}`, file]]));
   if ("faults" in parsed) throw new Error(parsed.faults[0].message);
   return parsed.castle;

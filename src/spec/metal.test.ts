@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseCastle } from "../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../test/fixtures/proxmox-spec.ts";
 import { NO_VM_ID } from "./metal.ts";
 import { parseSpec } from "./parse.ts";
 import { warnings } from "./warnings.ts";

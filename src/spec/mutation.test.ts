@@ -8,14 +8,14 @@ import { parseSpec } from "./parse.ts";
  */
 
 interface Variant {
-  readonly kind: "lab" | "rack";
+  readonly kind: "lab" | "proxmox";
   readonly net: string;
   readonly controlPlanes: number;
   readonly workers: number;
 }
 
 const variant: fc.Arbitrary<Variant> = fc.record({
-  kind: fc.constantFrom("lab", "rack"),
+  kind: fc.constantFrom("lab", "proxmox"),
   net: fc.tuple(fc.integer({ min: 0, max: 255 }), fc.integer({ min: 0, max: 255 })).map(([b, c]) =>
     // 10.96 to 10.111 and 10.244 belong to services and pods.
     b === 244 || (b >= 96 && b <= 111) ? `192.168.${c}` : `10.${b}.${c}`,
@@ -127,14 +127,14 @@ const mutations: Readonly<Record<string, Mutation>> = {
   "network of the pods": set("cidr", "10.244.3.0/24"),
   "network of the services": set("cidr", "10.100.0.0/16"),
   "loopback network": set("cidr", "127.0.0.0/8"),
-  "network missing on a rack": drop("cidr", /^network:/m, "rack"),
-  "vip missing on a rack": { ...drop("vip", /^network:/m, "rack"), controlPlanes: 3 },
-  "gateway missing on a rack": drop("gateway", /^network:/m, "rack"),
-  "endpoint missing": drop("endpoint", /^ {2}proxmox:/m, "rack"),
-  "hosts missing on a rack": drop("nodes", /^ {2}proxmox:/m, "rack"),
-  "count missing on a rack": drop("count", /^ {2}controlPlanes:/m, "rack"),
-  "start missing on a rack": drop("from", /^ {2}controlPlanes:/m, "rack"),
-  "endpoint unencrypted": { ...set("endpoint", "http://pve.lan:8006"), only: "rack" },
+  "network missing on Proxmox": drop("cidr", /^network:/m, "proxmox"),
+  "vip missing on Proxmox": { ...drop("vip", /^network:/m, "proxmox"), controlPlanes: 3 },
+  "gateway missing on Proxmox": drop("gateway", /^network:/m, "proxmox"),
+  "endpoint missing": drop("endpoint", /^ {2}proxmox:/m, "proxmox"),
+  "hosts missing on Proxmox": drop("nodes", /^ {2}proxmox:/m, "proxmox"),
+  "count missing on Proxmox": drop("count", /^ {2}controlPlanes:/m, "proxmox"),
+  "start missing on Proxmox": drop("from", /^ {2}controlPlanes:/m, "proxmox"),
+  "endpoint unencrypted": { ...set("endpoint", "http://pve.lan:8006"), only: "proxmox" },
   "lab name with a space": { ...set("name", "my keep"), only: "lab" },
   "gateway outside": set("gateway", "172.31.9.1"),
   "gateway the network itself": set("gateway", ({ net }) => `${net}.0`),

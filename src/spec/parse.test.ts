@@ -69,13 +69,13 @@ nodes:
     expect(faultsOf("castle: fortress\nhypervisor: lab\ntalos: &t\n  patches: [*t]\n")).toHaveLength(1);
   });
 
-  test("defaults to no workers on a rack, and to two in a lab", () => {
-    const rack = `castle: fortress
+  test("defaults to no workers on Proxmox, and to two in a lab", () => {
+    const proxmox = `castle: fortress
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }
 nodes: { controlPlanes: { count: 3, from: 192.168.1.211 } }
 `;
-    expect(workersOf(rack)).toBe(0);
+    expect(workersOf(proxmox)).toBe(0);
     expect(workersOf("castle: fortress\nhypervisor: lab\n")).toBe(2);
   });
 });

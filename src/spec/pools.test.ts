@@ -1,23 +1,23 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseCastle } from "../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../test/fixtures/proxmox-spec.ts";
 import { deriveMac, derivePoolVmId } from "./identity.ts";
 import { parseSpec } from "./parse.ts";
 import { warnings } from "./warnings.ts";
 
 const LAB = "castle: home\nhypervisor: lab\n";
-const RACK = `castle: home
+const PROXMOX = `castle: home
 hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", nodes: [pve1, pve2] } }
 network: { cidr: 10.0.0.0/16, gateway: 10.0.0.1 }
 nodes:
   controlPlanes: { count: 1, from: 10.0.0.11 }
 `;
 const writePool = (keys: string, rest = "") =>
-  `${RACK}  pools:\n    db: { from: 10.0.0.31, names: [a, b], ${keys} }\n${rest}`;
+  `${PROXMOX}  pools:\n    db: { from: 10.0.0.31, names: [a, b], ${keys} }\n${rest}`;
 const resolvePool = (keys: string, rest = "") => parseCastle(writePool(keys, rest)).nodes.slice(1);
 const resolvePools = (pools: readonly (readonly [string, object])[]) =>
   parseCastle(
-    `${RACK}  workers: { count: 3, from: 10.0.0.21 }\n  pools: ${JSON.stringify(Object.fromEntries(pools))}`,
+    `${PROXMOX}  workers: { count: 3, from: 10.0.0.21 }\n  pools: ${JSON.stringify(Object.fromEntries(pools))}`,
   ).nodes;
 
 function listFaults(text: string): readonly string[] {

@@ -112,8 +112,8 @@ describe("resolve", () => {
     expect(wardenOf(`${SHORTEST}nodes: { controlPlanes: { count: 1 } }\n`)).toBeUndefined();
     expect(wardenOf(`${SHORTEST}network: { vipWarden: off }\n`)).toBeUndefined();
     expect(example("rack").network.vipWarden).toBeUndefined();
-    const rack = readFileSync(new URL("../../examples/rack/castle.yaml", import.meta.url), "utf8");
-    expect(wardenOf(`${rack}registry: registry.lan/example\n`)).toBe("registry.lan/example/vip-warden:v1");
+    const proxmox = readFileSync(new URL("../../examples/rack/castle.yaml", import.meta.url), "utf8");
+    expect(wardenOf(`${proxmox}registry: registry.lan/example\n`)).toBe("registry.lan/example/vip-warden:v1");
     const own = "registry.lan:5000/castle/vip-warden:v1";
     expect(wardenOf(`${SHORTEST}network: { vipWarden: "${own}" }\n`)).toBe(own);
   });
@@ -122,7 +122,7 @@ describe("resolve", () => {
     expect(castleOf(`${SHORTEST}talos: { extensions: [] }\n`).talos.extensions).toEqual([]);
   });
 
-  test("a rack's patches, IDs and extensions are applied", () => {
+  test("a Proxmox cluster's patches, IDs and extensions are applied", () => {
     const castle = example("rack");
     expect(castle.nodes.map(({ host }) => host)).toEqual(["pve1", "pve2", "pve3", "pve3", "pve2"]);
     expect(castle.nodes[3]).toMatchObject({
@@ -131,8 +131,8 @@ describe("resolve", () => {
       patches: [{ content: { machine: { nodeLabels: { disk: "fast" } } } }],
     });
     expect(castle.talos.extensions).toEqual(["siderolabs/qemu-guest-agent"]);
-    const rack = readFileSync(new URL("../../examples/rack/castle.yaml", import.meta.url), "utf8");
-    const numbered = castleOf(rack.replace("bridge: vmbr0", "bridge: vmbr0\n    vmIds: { from: 5000 }"));
+    const proxmox = readFileSync(new URL("../../examples/rack/castle.yaml", import.meta.url), "utf8");
+    const numbered = castleOf(proxmox.replace("bridge: vmbr0", "bridge: vmbr0\n    vmIds: { from: 5000 }"));
     expect(numbered.nodes.map(({ vmid }) => vmid)).toEqual([5000, 5001, 5002, 5100, 5101]);
   });
 });

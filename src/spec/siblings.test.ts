@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RACK_ENVIRONMENT } from "../clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../clients/talos/node-environment.ts";
 import { buildPatches } from "../clients/talos/patches.ts";
 import { withReplaced } from "./adoption.ts";
 import type { Castle } from "./castle.ts";
@@ -44,7 +44,7 @@ function scale(
 
 test("an added node takes no identity from shared patches", () => {
   const { castle } = scale(RELEASED, "controlPlanes", ["192.0.2.11", "192.0.2.12", "192.0.2.13"]);
-  const texts = castle.nodes.map((node) => JSON.stringify(buildPatches(castle, node, RACK_ENVIRONMENT)));
+  const texts = castle.nodes.map((node) => JSON.stringify(buildPatches(castle, node, PROXMOX_ENVIRONMENT)));
   expect(texts.map((text) => text.match(/north|south|west|made-up|tier/g))).toEqual([
     ["north", "tier", "made-up"],
     ["south", "tier"],

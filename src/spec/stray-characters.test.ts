@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCastle } from "../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../test/fixtures/proxmox-spec.ts";
 import { decodeText } from "../support/decode-text.ts";
 import { parseSpec } from "./parse.ts";
 import { warnings } from "./warnings.ts";

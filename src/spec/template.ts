@@ -10,19 +10,22 @@ import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
  */
 export function renderTemplate(name: string, kind: HypervisorKind): string {
   return (
-    (kind === "lab" ? labTemplate(name) : rackTemplate(name)) +
+    (kind === "lab" ? labTemplate(name) : proxmoxTemplate(name)) +
     sharedSections(name, kind, "192.168.1.230-192.168.1.239")
   );
 }
 
 /** The sections of castle.yaml that depend on a Proxmox cluster. */
-export interface RackSections extends Pick<Spec, "hypervisor" | "network" | "nodes"> {
+export interface ProxmoxSections extends Pick<Spec, "hypervisor" | "network" | "nodes"> {
   /** Unused addresses to suggest for the load balancer. */
   readonly pool: string | undefined;
 }
 
 /** The castle.yaml for a Proxmox cluster that castle has read. */
-export function renderRackSpec(name: string, { hypervisor, network, nodes, pool }: RackSections): string {
+export function renderProxmoxSpec(
+  name: string,
+  { hypervisor, network, nodes, pool }: ProxmoxSections,
+): string {
   return `# A cluster on Proxmox VE. The API token comes from PROXMOX_VE_API_TOKEN.
 castle: ${name}
 
@@ -63,7 +66,7 @@ nodes:
 `;
 }
 
-function rackTemplate(name: string): string {
+function proxmoxTemplate(name: string): string {
   return `# A cluster on Proxmox VE. Check the addresses, endpoint and node: they have no defaults.
 castle: ${name}
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCastle, RACK_SPEC } from "../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../test/fixtures/proxmox-spec.ts";
 import { warnings } from "./warnings.ts";
 
 const LAB = "castle: home\nhypervisor: lab\n";
@@ -14,7 +14,7 @@ it.each([
   ["https://ca.lan:9000/dir", "blog.lan", false],
   ["https://192.168.1.2/dir", "blog.lan", false],
 ])("%s cannot certify %s: %s", (acme, host, warns) => {
-  const tls = `${RACK_SPEC}ingress:\n  tls: { acme: "${acme}" }\n`;
+  const tls = `${PROXMOX_SPEC}ingress:\n  tls: { acme: "${acme}" }\n`;
   for (const use of [
     `  hosts: [${host}]`,
     `sites: [{ name: a, host: ${host}, source: a, image: registry.lan/a }]`,
@@ -29,7 +29,7 @@ it("a lab's own authority certifies private names", () => {
 
 it("kernel arguments in any patch get a warning", () => {
   const patches = "[{ machine: { install: { extraKernelArgs: [quiet] } } }]";
-  expect(find("kernel-args-ignored", `${RACK_SPEC}talos: { patches: ${patches} }`)).toContain(
+  expect(find("kernel-args-ignored", `${PROXMOX_SPEC}talos: { patches: ${patches} }`)).toContain(
     "imported image",
   );
   expect(find("kernel-args-ignored", `${LAB}nodes: { patches: { home-cp-1: ${patches} } }`)).toContain(

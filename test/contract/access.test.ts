@@ -9,10 +9,10 @@ import { issueCredentials } from "../../src/clients/talos/client-certificate.ts"
 import { splitDocuments } from "../../src/clients/talos/config-text.ts";
 import { generateSecrets } from "../../src/clients/talos/secrets.ts";
 import { castle } from "../fixtures/cli-context.ts";
-import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
+import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";
 
-const talosctl = await partOrSkip("talosctl", rackPartsStore);
-const RACK = `castle: home
+const talosctl = await partOrSkip("talosctl", proxmoxPartsStore);
+const PROXMOX = `castle: home
 hypervisor: { proxmox: { endpoint: "https://127.0.0.1:1", node: pve, datastore: d, imageDatastore: i, bridge: vmbr0 } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.10 }
 `;
@@ -26,7 +26,7 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
     vi.stubEnv("PATH", `${dirname(talosctl ?? "")}:${process.env["PATH"]}`);
     const page = await readFile(new URL("../../docs/access.md", import.meta.url), "utf8");
     const [, example = ""] = /```yaml\n(nodes:.*?)```/s.exec(page) ?? [];
-    await writeFile(join(cwd, "castle.yaml"), RACK + example);
+    await writeFile(join(cwd, "castle.yaml"), PROXMOX + example);
   });
   afterAll(async () => {
     vi.unstubAllEnvs();

@@ -20,7 +20,7 @@ import { known } from "../../src/spec/known.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { part } from "../fixtures/parts.ts";
 import type { Body } from "./hypervisor/lab.ts";
-import { editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import { editMachine, type TestProxmox, readOptions, startProxmox } from "./infra-hypervisor.ts";
 
 const signal = new AbortController().signal;
 const MACS = [
@@ -33,7 +33,7 @@ const MACS = [
 const NAMES = ["oak", "elm", "ash", "db-1", "db-2"];
 const STORAGE_MAC = "02:00:00:00:01:02";
 
-let rack: Rack;
+let proxmox: TestProxmox;
 let castle: Castle;
 
 const nodes = NAMES.map((name, index): LiveNode => {
@@ -65,11 +65,11 @@ const nodes = NAMES.map((name, index): LiveNode => {
 
 async function survey() {
   const [first, ...others] = nodes;
-  const found = await surveyMachines(rack.connection, nodes, signal);
+  const found = await surveyMachines(proxmox.connection, nodes, signal);
   const cluster = {
     nodes: [known(first), ...others] as const,
     survey: found,
-    proxmox: { endpoint: rack.connection.endpoint },
+    proxmox: { endpoint: proxmox.connection.endpoint },
   };
   const text = formatSpec(draftSections("home", cluster, new Map()));
   return { found, spec: parse(text), castle: parseDraft(text) };
@@ -77,15 +77,15 @@ async function survey() {
 
 const getNode = (name: string) => known(castle.nodes.find((node) => node.name === name));
 const ask = <T>(work: (query: ProxmoxQuery) => Promise<T>, asked = castle) =>
-  withProxmox(rack.connection, (client) =>
-    work({ castle: asked, connection: rack.connection, client, signal }),
+  withProxmox(proxmox.connection, (client) =>
+    work({ castle: asked, connection: proxmox.connection, client, signal }),
   );
 const findFaults = async (asked: Castle) =>
-  JSON.stringify(await ask(({ client }) => preflight(asked, rack.connection, { client })));
+  JSON.stringify(await ask(({ client }) => preflight(asked, proxmox.connection, { client })));
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
-  const { lab } = rack;
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
+  const { lab } = proxmox;
   const url = "https://factory.talos.dev/image/0/v1.11.5/metal-amd64.iso";
   await lab.task("POST", "nodes/pve1/storage/local/download-url", {
     content: "iso",
@@ -133,7 +133,7 @@ beforeAll(async () => {
   await create(900, 2, { name: "ash", start: false });
   lab.editAsRoot(4711, { usb0: "host=1-2" });
 });
-afterAll(() => rack.lab.remove());
+afterAll(() => proxmox.lab.remove());
 
 describe("machines that were made by hand, step by step", () => {
   it("are described by their MAC addresses, with overrides for those that differ from their pool", async () => {
@@ -156,10 +156,10 @@ describe("machines that were made by hand, step by step", () => {
   });
 
   it("are not adoptable with a pending change that castle up would restart for", async () => {
-    await editMachine(rack, getNode("oak"), { memory: 8192 });
+    await editMachine(proxmox, getNode("oak"), { memory: 8192 });
     const { found, castle: drafted } = await survey();
     expect(found.review(drafted).obstacles).toEqual([expect.stringContaining("memory 8192 (pending)")]);
-    await editMachine(rack, getNode("oak"), { revert: "memory" });
+    await editMachine(proxmox, getNode("oak"), { revert: "memory" });
   });
 
   it("are refused before they are tagged, with a hint that destroys nothing", async () => {
@@ -169,14 +169,14 @@ describe("machines that were made by hand, step by step", () => {
   });
 
   it("get two tags and nothing else, and then have an empty plan", async () => {
-    const { digest: _digest, ...before } = await readOptions(rack, getNode("oak"));
+    const { digest: _digest, ...before } = await readOptions(proxmox, getNode("oak"));
     await ask((query) => tagAdopted(query, castle.nodes));
-    expect(await readOptions(rack, getNode("oak"))).toMatchObject({
+    expect(await readOptions(proxmox, getNode("oak"))).toMatchObject({
       ...before,
       tags: "castle-home;castle.adopted;k8s",
     });
     expect(await findFaults(castle)).toBe("[]");
-    expect(await rack.terraform(castle).apply()).toMatchObject({ clean: true, notes: [] });
+    expect(await proxmox.terraform(castle).apply()).toMatchObject({ clean: true, notes: [] });
     expect((await ask(listTagged)).map(({ name }) => name).sort()).toEqual(NAMES.toSorted());
   });
 
@@ -192,7 +192,7 @@ describe("machines that were made by hand, step by step", () => {
       ...castle,
       nodes: castle.nodes.map((node) => (node.name === "elm" ? { ...node, ...edit } : node)),
     };
-    const { updates } = await rack.terraform(edited).plan();
+    const { updates } = await proxmox.terraform(edited).plan();
     expect(updates.map(describeChange)).toEqual([
       "cores 2 → 6, disk size 30G → 40G, data disk 1 size 100G → 150G",
     ]);
@@ -204,11 +204,11 @@ describe("machines that were made by hand, step by step", () => {
   });
 
   it("are replaced by machines that start with the same ID, MAC address and options", async () => {
-    rack.lab.editAsRoot(900, { name: "ash-copy" });
-    expect(await rack.terraform(castle).remove(["ash"])).toEqual(["ash"]);
+    proxmox.lab.editAsRoot(900, { name: "ash-copy" });
+    expect(await proxmox.terraform(castle).remove(["ash"])).toEqual(["ash"]);
     castle = withReplaced(castle, await ask(listReplaced));
-    await rack.terraform(castle).apply();
-    expect(await readOptions(rack, getNode("ash"))).toMatchObject({
+    await proxmox.terraform(castle).apply();
+    expect(await readOptions(proxmox, getNode("ash"))).toMatchObject({
       name: "ash",
       scsihw: "virtio-scsi-single",
       balloon: 2048,
@@ -218,16 +218,16 @@ describe("machines that were made by hand, step by step", () => {
       net0: expect.stringContaining(MACS[2] ?? ""),
       tags: "castle;castle-home;castle.inherited;k8s;worker",
     });
-    expect(await rack.terraform(castle).plan()).toMatchObject({ clean: true });
-    expect(await rack.lab.status(4711)).toBe("running");
+    expect(await proxmox.terraform(castle).plan()).toMatchObject({ clean: true });
+    expect(await proxmox.lab.status(4711)).toBe("running");
   });
 
   it("keep running without castle's tags after they are released, and castle no longer deletes them", async () => {
-    expect(await ask((query) => releaseMachines(query, { terraform: rack.directory }))).toHaveLength(
+    expect(await ask((query) => releaseMachines(query, { terraform: proxmox.directory }))).toHaveLength(
       NAMES.length,
     );
-    expect(await readOptions(rack, getNode("oak"))).toMatchObject({ tags: "k8s" });
-    expect(await rack.terraform(castle).destroy()).toEqual([]);
-    for (const { vmid } of castle.nodes) expect(await rack.lab.status(vmid)).toBe("running");
+    expect(await readOptions(proxmox, getNode("oak"))).toMatchObject({ tags: "k8s" });
+    expect(await proxmox.terraform(castle).destroy()).toEqual([]);
+    for (const { vmid } of castle.nodes) expect(await proxmox.lab.status(vmid)).toBe("running");
   });
 });

@@ -4,7 +4,7 @@ import { withNewMachines } from "../../src/spec/adoption.ts";
 import { minorOf } from "../../src/spec/versions.ts";
 import { splitDocuments } from "../../src/clients/talos/config-text.ts";
 import { installerImage } from "../../src/clients/talos/install-config.ts";
-import { RACK_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
 import { findConfigFaults } from "../../src/clients/talos/validate.ts";
 import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
 
@@ -128,7 +128,7 @@ describe("the patches of an adopted cluster", () => {
           taints: [{ key: "a", effect: "NoSchedule" as const }],
         })),
       };
-      expect(await findConfigFaults(tool, edited, RACK_ENVIRONMENT)).toEqual([]);
+      expect(await findConfigFaults(tool, edited, PROXMOX_ENVIRONMENT)).toEqual([]);
       const documents = splitDocuments(await render(edited, "oak"));
       expect(documents.find(({ kind }) => kind === "KubeNodeConfig")).toMatchObject({
         labels: { room: "attic" },

@@ -23,18 +23,18 @@ import {
   OTHER_MAC,
 } from "./hypervisor/handmade-machines.ts";
 import { POOL_GRANTS } from "./hypervisor/one-machine.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const signal = new AbortController().signal;
 const grants: Record<string, readonly string[]> = { "/": privileges };
-let rack: Rack;
+let proxmox: TestProxmox;
 let stored: SecretValues = {};
 let shapes = draftShapes();
 let original: { memberships: unknown; oak: object; elm: object };
 
-const getDatacenter = () => known(rack.lab.hypervisor.datacenter);
+const getDatacenter = () => known(proxmox.lab.hypervisor.datacenter);
 const getMachine = (vmid: number) => getDatacenter().fleet.get("pve1", vmid);
-const listWarnings = () => rack.events.flatMap((event) => (event.type === "warning" ? event.message : []));
+const listWarnings = () => proxmox.events.flatMap((event) => (event.type === "warning" ? event.message : []));
 
 interface Variant {
   readonly hasAsh?: boolean;
@@ -49,7 +49,7 @@ async function open({ hasAsh = false, hasShapes = true, pool }: Variant = {}) {
   const castle = parseDraft(
     stringify({
       castle: "home",
-      hypervisor: { proxmox: { endpoint: rack.connection.endpoint, node: "pve1", insecure: true } },
+      hypervisor: { proxmox: { endpoint: proxmox.connection.endpoint, node: "pve1", insecure: true } },
       network: { cidr: "192.0.2.0/24", gateway: "192.0.2.1" },
       talos: { version: "v1.11.5" },
       kubernetes: { version: "v1.34.4" },
@@ -74,7 +74,7 @@ async function open({ hasAsh = false, hasShapes = true, pool }: Variant = {}) {
       },
     }),
   );
-  const provider = createProxmoxProvider({ ...rack.connection, ...(pool !== undefined && { pool }) });
+  const provider = createProxmoxProvider({ ...proxmox.connection, ...(pool !== undefined && { pool }) });
   const manager = known(provider.manager);
   const run: MachineRun = {
     castle: withReplaced(castle, await manager.listReplaced({ castle, signal })),
@@ -83,9 +83,9 @@ async function open({ hasAsh = false, hasShapes = true, pool }: Variant = {}) {
       get: async (name) => stored[name],
       put: async (values) => void (stored = { ...stored, ...values }),
     },
-    report: (event) => rack.events.push(event),
-    home: { terraform: rack.directory },
-    programs: { terraform: await locateTerraform(), terraformConfig: rack.cliConfig },
+    report: (event) => proxmox.events.push(event),
+    home: { terraform: proxmox.directory },
+    programs: { terraform: await locateTerraform(), terraformConfig: proxmox.cliConfig },
     provideImages: () => Promise.resolve(),
   };
   const select = (name: string) => run.castle.nodes.filter((node) => node.name === name);
@@ -133,19 +133,19 @@ function readMemberships(): unknown {
 }
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"), {
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), {
     grants,
     bridges: ["vmbr0", "vmbr1"],
     bridgeOptions: { vmbr1: { bridge_vlan_aware: 1 } },
   });
-  const { lab } = rack;
+  const { lab } = proxmox;
   vi.spyOn(lab.driver, "hasBeenReady").mockResolvedValue(false);
   await createHandmadeMachines(lab);
   original = { memberships: readMemberships(), oak: readHardware(OAK), elm: readHardware(ELM) };
   lab.editAsRoot(ELM, { args: "-fw_cfg name=opt/key,string=private" });
 });
-afterEach(() => void rack.events.splice(0));
-afterAll(() => rack.lab.remove());
+afterEach(() => void proxmox.events.splice(0));
+afterAll(() => proxmox.lab.remove());
 
 it("describes the machines in a few lines, and names only what a new one cannot have", async () => {
   const nodes = Object.entries({ oak: OAK_MAC, elm: ELM_MAC }).map(([name, mac]) => ({
@@ -153,7 +153,7 @@ it("describes the machines in a few lines, and names only what a new one cannot 
     mac,
     cards: [{ mac, dhcp: false, address: undefined }],
   }));
-  const survey = await surveyMachines(rack.connection, nodes, signal);
+  const survey = await surveyMachines(proxmox.connection, nodes, signal);
   shapes = draftShapes(survey.machines);
   expect([shapes.shared, shapes.own.get("oak")]).toEqual([
     { scsihw: "virtio-scsi-single" },
@@ -176,8 +176,8 @@ it("needs castle.yaml only for the first card's network while the old machine is
 
 it("brings back lost machines with their hardware and memberships", async () => {
   for (const vmid of [OAK, ELM]) {
-    await rack.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/stop`);
-    await rack.lab.task("DELETE", `nodes/pve1/qemu/${vmid}?purge=1`);
+    await proxmox.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/stop`);
+    await proxmox.lab.task("DELETE", `nodes/pve1/qemu/${vmid}?purge=1`);
   }
   await up();
   expect([readHardware(OAK), readHardware(ELM)]).toMatchObject([original.oak, original.elm]);
@@ -190,7 +190,7 @@ it("brings back lost machines with their hardware and memberships", async () => 
 
 it("completes a replacement that was interrupted between two firewall rules, before the machine starts", async () => {
   await remove("elm");
-  const client = new ProxmoxClient(rack.connection);
+  const client = new ProxmoxClient(proxmox.connection);
   const write = client.write.bind(client);
   const spy = vi.spyOn(ProxmoxClient.prototype, "write").mockImplementation(async (...request) => {
     await write(...request);
@@ -199,7 +199,7 @@ it("completes a replacement that was interrupted between two firewall rules, bef
   await expect(up()).rejects.toThrow("killed");
   spy.mockRestore();
   await client.close();
-  expect(await rack.lab.status(ELM)).toBe("stopped");
+  expect(await proxmox.lab.status(ELM)).toBe("stopped");
   await up();
   expect(readHardware(ELM)).toMatchObject(original.elm);
   expect(readMemberships()).toEqual(original.memberships);
@@ -270,13 +270,13 @@ it("keeps a machine in its backup job with a pool token, and goes on without an 
     scsihw: "virtio-scsi-single",
     tags: "castle;castle-home;castle.inherited;controlplane",
   });
-  expect(await rack.lab.status(OAK)).toBe("running");
+  expect(await proxmox.lab.status(OAK)).toBe("running");
   expect(listWarnings()).toEqual([expect.stringContaining("oak did not inherit the option startup")]);
   expect(memberships.backups).toContainEqual(expect.objectContaining({ vmid: `100,${OAK},${ELM}` }));
 });
 
 it("leaves castle's defaults to a machine without the tag, until it is replaced", async () => {
-  rack.lab.editAsRoot(OAK, { tags: "castle;castle-home;controlplane" });
+  proxmox.lab.editAsRoot(OAK, { tags: "castle;castle-home;controlplane" });
   const { castle } = (await open()).run;
   const parsed = { ...castle, nodes: castle.nodes.map((node) => node.declared ?? node) };
   expect(keepReplaced(parsed, castle)).toEqual(castle);

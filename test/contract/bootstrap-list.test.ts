@@ -12,7 +12,7 @@ import { Secret } from "../../src/support/secret.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { buildAgents, writeDemoChart } from "../fixtures/demo-chart.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
-import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../fixtures/proxmox-spec.ts";
 
 const RECORD = "/api/v1/namespaces/kube-system/secrets/castle-bootstrap";
 const SECRET = "/api/v1/namespaces/tools/secrets/git";
@@ -47,7 +47,7 @@ async function install(castle: Castle) {
 }
 
 const installList = (...bootstrap: object[]) =>
-  install(parseCastle(`${RACK_SPEC}bootstrap: ${JSON.stringify(bootstrap)}\n`));
+  install(parseCastle(`${PROXMOX_SPEC}bootstrap: ${JSON.stringify(bootstrap)}\n`));
 
 describe.skipIf(!canRunLab)("the bootstrap list", () => {
   beforeAll(async () => {
@@ -113,7 +113,7 @@ describe.skipIf(!canRunLab)("the bootstrap list", () => {
       kind: "ConfigMap",
       metadata: { name: "a", labels: { a: `\${KEY}` } },
     };
-    const text = `${RACK_SPEC}bootstrap: [{ manifests: [${JSON.stringify(manifest)}] }]\n`;
+    const text = `${PROXMOX_SPEC}bootstrap: [{ manifests: [${JSON.stringify(manifest)}] }]\n`;
     const { castle } = parseOrThrow(
       text,
       "castle.yaml",

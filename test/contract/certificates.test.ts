@@ -26,7 +26,7 @@ import { type ApiServer, openApiServer, start } from "../fixtures/api-server.ts"
 import { serveSplitZone } from "../fixtures/name-servers.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
 import { startPebble } from "../fixtures/pebble.ts";
-import { parseCastle } from "../fixtures/rack-spec.ts";
+import { parseCastle } from "../fixtures/proxmox-spec.ts";
 import { readPlatformSources } from "../fixtures/read-platform-sources.ts";
 import { freePort, freePorts } from "../fixtures/free-ports.ts";
 

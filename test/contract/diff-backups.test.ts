@@ -22,17 +22,17 @@ let server: ApiServer;
 /** The virtual IP of each castle.yaml whose cluster was contacted. */
 const contacted: unknown[] = [];
 
-vi.mock(import("../../src/cluster/infrastructure/rack.ts"), async (load) => {
+vi.mock(import("../../src/cluster/infrastructure/proxmox.ts"), async (load) => {
   const real = await load();
-  const createRackInfrastructure: typeof real.createRackInfrastructure = (...args) => ({
-    ...real.createRackInfrastructure(...args),
+  const createProxmoxInfrastructure: typeof real.createProxmoxInfrastructure = (...args) => ({
+    ...real.createProxmoxInfrastructure(...args),
     api: async () => {
       contacted.push(args[0].network.vip);
       const { port } = new URL(String(currentEntries(server.kubeconfig)?.cluster["server"]));
       return [{ host: "127.0.0.1", port: Number(port) }];
     },
   });
-  return { createRackInfrastructure };
+  return { createProxmoxInfrastructure };
 });
 
 const SPEC = `castle: home

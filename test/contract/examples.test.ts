@@ -12,7 +12,9 @@ import { castle } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
-const RACKS = readdirSync(EXAMPLES).filter((name) => !["lab", "tour", "blog", "blog-src"].includes(name));
+const PROXMOX_EXAMPLES = readdirSync(EXAMPLES).filter(
+  (name) => !["lab", "tour", "blog", "blog-src"].includes(name),
+);
 const BY_DESIGN = new Set(["single-control-plane", "quorum-on-one-host"]);
 const validation = z.object({
   nodes: z.array(z.object({ name: z.string(), pool: z.string(), macs: z.array(z.string()) })).min(1),
@@ -34,7 +36,7 @@ async function runCastle(...words: readonly string[]): Promise<string> {
 
 const validate = async () => validation.parse(JSON.parse(await runCastle("validate", "-o", "json")));
 
-it.each(RACKS)("examples/%s is valid, also by Talos' strict rules", async (example) => {
+it.each(PROXMOX_EXAMPLES)("examples/%s is valid, also by Talos' strict rules", async (example) => {
   await cp(join(EXAMPLES, example), cwd, { recursive: true });
   const { nodes, warnings } = await validate();
   expect(warnings.filter(({ id }) => !BY_DESIGN.has(id))).toEqual([]);
@@ -63,7 +65,7 @@ const readRendered = (file: string) => readFile(join(cwd, "rendered", file), "ut
 const readConfig = async (node: string): Promise<unknown> =>
   parseAllDocuments(await readRendered(`${node}.yaml`))[0]?.toJS();
 
-describe("a rack with one control plane and a pool", () => {
+describe("a Proxmox cluster with one control plane and a pool", () => {
   it("renders each setting for the nodes that it is meant for", async () => {
     await writeFile(join(cwd, "room.yaml"), "machine: { nodeLabels: { room: den } }");
     await writeSpec('nics: [{ vlan: 7, dhcp: true }], patches: ["@room.yaml"]', "kernelArgs: [quiet]");

@@ -35,7 +35,7 @@ async function writeSpec(name: string, text: string): Promise<string> {
   return name;
 }
 
-function rack(endpoint: string): string {
+function proxmox(endpoint: string): string {
   return [
     "castle: siege",
     `hypervisor: {proxmox: {endpoint: "${endpoint}", nodes: [pve1], insecure: true}}`,
@@ -57,8 +57,8 @@ describe("before anything is created", () => {
     });
   });
 
-  test("a missing token and an unreachable rack are reported", async () => {
-    const file = await writeSpec("silent.yaml", rack(`https://127.0.0.1:${await freePort()}`));
+  test("a missing token and an unreachable Proxmox API are reported", async () => {
+    const file = await writeSpec("silent.yaml", proxmox(`https://127.0.0.1:${await freePort()}`));
     expect(await runFailing(["up", "-f", file], { PROXMOX_VE_API_TOKEN: "" })).toMatchObject({
       exit: 2,
       code: "infra/token-missing",
@@ -220,7 +220,7 @@ describe.skipIf(!canRunLab)("a lab", () => {
     });
     await rm(lock);
     const { api } = descriptorShape.parse(JSON.parse(await readFile(folders().descriptor, "utf8")));
-    const file = await writeSpec("wrong.yaml", rack(api.endpoint));
+    const file = await writeSpec("wrong.yaml", proxmox(api.endpoint));
     const wrong = "root@pam!castle=00000000-0000-0000-0000-000000000000";
     expect(await runFailing(["up", "-f", file], { PROXMOX_VE_API_TOKEN: wrong })).toMatchObject({
       exit: 1,

@@ -9,11 +9,11 @@ import { dashboards } from "../../src/manifests/platform/monitoring/dashboards.t
 import { grafana } from "../../src/manifests/platform/monitoring/grafana.ts";
 import { GRAFANA } from "../../src/manifests/platform/monitoring/monitoring.ts";
 import { installNpmPackage } from "../fixtures/conda.ts";
-import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../fixtures/proxmox-spec.ts";
 import { ROOT } from "../suite.ts";
 
 const modules = await installNpmPackage("@grafana/schema", GRAFANA);
-const [, configMap] = grafana(parseCastle(RACK_SPEC), "grafana");
+const [, configMap] = grafana(parseCastle(PROXMOX_SPEC), "grafana");
 const documents = Object.values(z.object({ data: z.record(z.string(), z.string()) }).parse(configMap).data);
 
 /** The schema is a set of types. Grafana fills in a panel's missing options, and JSON has an enum's value. */

@@ -10,16 +10,16 @@ import { withReplaced } from "../../src/spec/adoption.ts";
 import { known } from "../../src/spec/known.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const [VMID, HOLDER, MAC] = [301, 9_000_301, "02:00:00:00:00:01"];
 const UUID = "uuid=0b0e7a52-0000-4000-8000-000000000301";
 const extras = new Map<number, { snapshots: string[] }>();
-let rack: Rack;
+let proxmox: TestProxmox;
 let client: ProxmoxClient;
 
 function describeTerminal() {
-  const { folder, token } = rack.lab;
+  const { folder, token } = proxmox.lab;
   const { env } = fakeTerminal({ cwd: folder }).context;
   return { cwd: folder, env: { ...env, CASTLE_PARTS: partsStore.objects.root, PROXMOX_VE_API_TOKEN: token } };
 }
@@ -27,13 +27,13 @@ function describeTerminal() {
 const down = async (...flags: string[]): Promise<unknown> =>
   JSON.parse((await castle(describeTerminal(), "down", "-o", "json", ...flags)).stdout);
 const listIds = async () => (await client.machines()).map(({ vmid }) => vmid);
-const getFile = () => known(rack.lab.hypervisor.datacenter).file;
+const getFile = () => known(proxmox.lab.hypervisor.datacenter).file;
 
 function writeSpec({ host = "pve1", size = 200, more = "" } = {}): Promise<void> {
   return writeFile(
-    join(rack.lab.folder, "castle.yaml"),
+    join(proxmox.lab.folder, "castle.yaml"),
     `castle: home
-hypervisor: { proxmox: { endpoint: "${rack.connection.endpoint}", node: ${host}, insecure: true } }
+hypervisor: { proxmox: { endpoint: "${proxmox.connection.endpoint}", node: ${host}, insecure: true } }
 network: { cidr: 192.0.2.0/24, gateway: 192.0.2.1 }
 nodes:
   controlPlanes: { names: [oak], from: 192.0.2.11, workloads: true, disk: 32GiB, disks: [{ size: 10GiB }, { size: ${size}GiB }, { size: 30GiB }] }
@@ -46,7 +46,7 @@ ${more}`,
 
 async function openQuery(): Promise<ProxmoxQuery> {
   const spec = (await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml")).castle;
-  const query = { castle: spec, connection: rack.connection, client };
+  const query = { castle: spec, connection: proxmox.connection, client };
   return { ...query, castle: withReplaced(spec, await listReplaced(query)) };
 }
 
@@ -76,7 +76,7 @@ async function expectReturned(): Promise<void> {
 
 /** Ends the work after this number of changes in Proxmox. @returns whether it got that far */
 async function interrupt(changes: number, work: (query: ProxmoxQuery) => Promise<void>): Promise<boolean> {
-  const [dying, killed] = [new ProxmoxClient(rack.connection), new Error("killed")];
+  const [dying, killed] = [new ProxmoxClient(proxmox.connection), new Error("killed")];
   let left = changes;
   const count = () => ((left -= 1) === 0 ? Promise.reject(killed) : undefined);
   dying.changeMachine = (...request) => client.changeMachine(...request).then(count);
@@ -93,18 +93,18 @@ const giveBack = (query: ProxmoxQuery) => returnDisks(query, known(query.castle.
 // castle has no secrets of this machine, so it talks only to the hypervisor.
 beforeAll(async () => {
   const talosVersions: string[] = [];
-  rack = await startRack(await part("terraform-provider-proxmox"), { talosVersions, extras });
-  client = new ProxmoxClient(rack.connection);
-  vi.stubEnv("TF_CLI_CONFIG_FILE", rack.cliConfig);
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), { talosVersions, extras });
+  client = new ProxmoxClient(proxmox.connection);
+  vi.stubEnv("TF_CLI_CONFIG_FILE", proxmox.cliConfig);
   await writeSpec();
   const { version } = (await openQuery()).castle.talos;
   talosVersions.push(version);
-  await rack.lab.task("POST", "nodes/pve1/storage/local/download-url", {
+  await proxmox.lab.task("POST", "nodes/pve1/storage/local/download-url", {
     content: "import",
     filename: "talos.qcow2",
     url: `https://factory.talos.dev/image/0/${version}/nocloud-amd64.qcow2`,
   });
-  await rack.lab.task("POST", "nodes/pve1/qemu", {
+  await proxmox.lab.task("POST", "nodes/pve1/qemu", {
     vmid: VMID,
     name: "talos-one",
     tags: "castle-home;castle.adopted",
@@ -131,7 +131,7 @@ afterEach(async () => {
 afterAll(async () => {
   vi.unstubAllEnvs();
   await client.close();
-  await rack.lab.remove();
+  await proxmox.lab.remove();
 });
 
 it.each([
@@ -144,13 +144,13 @@ it.each([
     code: "infra/preflight",
     message: expect.stringContaining(text),
   });
-  expect(await rack.lab.status(VMID)).toBe("running");
+  expect(await proxmox.lab.status(VMID)).toBe("running");
 });
 
 it("down does not put disks into another VM that has the holder's ID", async () => {
-  await rack.lab.task("POST", "nodes/pve1/qemu", { vmid: HOLDER });
+  await proxmox.lab.task("POST", "nodes/pve1/qemu", { vmid: HOLDER });
   expect(await down("--yes")).toMatchObject({ message: expect.stringContaining(`VM ID ${HOLDER} is taken`) });
-  await rack.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);
+  await proxmox.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);
 });
 
 it("the disks count as destroyed with --delete-volumes, and if one of them may have EPHEMERAL", async () => {
@@ -183,7 +183,7 @@ it("a transfer that is interrupted after any change continues in either directio
 
 it("in a resource pool, a holder that an interruption has left without tags is used again", async () => {
   await client.makePool("talos", "");
-  const connection = { ...rack.connection, pool: "talos" };
+  const connection = { ...proxmox.connection, pool: "talos" };
   await interrupt(2, (query) => keep({ ...query, connection }));
   expect((await client.machines())[1]).toMatchObject({ vmid: HOLDER, pool: "talos", tags: [] });
   await keep({ ...(await openQuery()), connection });
@@ -193,8 +193,8 @@ it("in a resource pool, a holder that an interruption has left without tags is u
 
 it("up returns the disks to an old machine that was started without them", async () => {
   await interrupt(4, keep);
-  await rack.lab.task("POST", `nodes/pve1/qemu/${VMID}/status/start`);
-  await rack.terraform((await openQuery()).castle).apply();
+  await proxmox.lab.task("POST", `nodes/pve1/qemu/${VMID}/status/start`);
+  await proxmox.terraform((await openQuery()).castle).apply();
   expect(await readDisks()).toEqual(ORIGINAL);
 });
 
@@ -206,47 +206,47 @@ it("down keeps the disks in a protected VM", async () => {
   });
   expect(await listIds()).toEqual([HOLDER]);
   expect(await readDisks(HOLDER)).toEqual(ORIGINAL);
-  expect((await rack.lab.call("DELETE", `nodes/pve1/qemu/${HOLDER}`)).reason).toContain("protection");
+  expect((await proxmox.lab.call("DELETE", `nodes/pve1/qemu/${HOLDER}`)).reason).toContain("protection");
 });
 
 it("up refuses to create the machine on another host", async () => {
   await writeSpec({ host: "pve2" });
-  expect(await preflight((await openQuery()).castle, rack.connection, { client })).toContainEqual(
+  expect(await preflight((await openQuery()).castle, proxmox.connection, { client })).toContainEqual(
     expect.objectContaining({ hint: expect.stringContaining("nodes.overrides.oak.host: pve1") }),
   );
 });
 
 it("up attaches them to the new machine, without any state", async () => {
-  await rm(rack.directory, { recursive: true });
+  await rm(proxmox.directory, { recursive: true });
   const spec = (await openQuery()).castle;
-  await rack.terraform(spec).apply();
+  await proxmox.terraform(spec).apply();
   await expectReturned();
-  expect(await rack.lab.status(VMID)).toBe("running");
-  expect(await rack.terraform(spec).plan()).toMatchObject({ clean: true, notes: [], foreignDevices: [] });
+  expect(await proxmox.lab.status(VMID)).toBe("running");
+  expect(await proxmox.terraform(spec).plan()).toMatchObject({ clean: true, notes: [], foreignDevices: [] });
 });
 
 it("they survive the next machine too, if up is interrupted and its state is lost", async () => {
   const query = await openQuery();
   await keep(query);
-  await rack.terraform(query.castle).remove(["oak"]);
+  await proxmox.terraform(query.castle).remove(["oak"]);
   const change = vi.spyOn(ProxmoxClient.prototype, "changeMachine").mockRejectedValue(new Error("killed"));
-  await expect(rack.terraform(query.castle).apply()).rejects.toThrow("killed");
+  await expect(proxmox.terraform(query.castle).apply()).rejects.toThrow("killed");
   change.mockRestore();
-  expect(await rack.lab.status(VMID)).toBe("stopped");
-  await rm(rack.directory, { recursive: true });
-  await rack.terraform(query.castle).apply();
+  expect(await proxmox.lab.status(VMID)).toBe("stopped");
+  await rm(proxmox.directory, { recursive: true });
+  await proxmox.terraform(query.castle).apply();
   await expectReturned();
-  expect(await rack.lab.status(VMID)).toBe("running");
+  expect(await proxmox.lab.status(VMID)).toBe("running");
 });
 
 it("a holder is not deleted while it has a disk outside its slots", async () => {
   const query = await openQuery();
   await keep(query);
-  rack.lab.editAsRoot(HOLDER, { protection: "0" });
-  await rack.lab.call("PUT", `nodes/pve1/qemu/${HOLDER}/config`, { delete: "virtio3" });
+  proxmox.lab.editAsRoot(HOLDER, { protection: "0" });
+  await proxmox.lab.call("PUT", `nodes/pve1/qemu/${HOLDER}/config`, { delete: "virtio3" });
   await expect(giveBack(query)).rejects.toThrow("could not reassign");
   const { unused0 } = await client.options({ host: "pve1", vmid: HOLDER }, "next");
-  await rack.lab.call("PUT", `nodes/pve1/qemu/${HOLDER}/config`, { virtio3: known(unused0) });
+  await proxmox.lab.call("PUT", `nodes/pve1/qemu/${HOLDER}/config`, { virtio3: known(unused0) });
   await giveBack(query);
   await expectReturned();
 });

@@ -20,12 +20,18 @@ import { HealthyNodes } from "../fixtures/talos/healthy-nodes.ts";
 import { TEST_SEED } from "../fixtures/test-seed.ts";
 import type { Body } from "./hypervisor/lab.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
-import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import {
+  createVolume,
+  editMachine,
+  type TestProxmox,
+  readOptions,
+  startProxmox,
+} from "./infra-hypervisor.ts";
 
 const initial = testCastle({ nodes: testCastle().nodes.slice(0, 4) });
 const first = getNode({ castle: initial }, "fortress-cp-1");
 const createCastle = fakeCastles();
-let rack: Rack;
+let proxmox: TestProxmox;
 let castle: Castle;
 let datastore: string;
 let managed: Set<number>;
@@ -35,24 +41,24 @@ let foreign: Map<number, Record<string, unknown>>;
 
 beforeEach(async () => {
   const agents = new Set(initial.nodes.map(({ vmid }) => vmid));
-  rack = await startRack(await part("terraform-provider-proxmox"), {
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), {
     outages: { agents },
     hasAnyHardware: true,
     jobs: { highAvailability: (managed = new Set()) },
   });
-  [castle, datastore, foreign, clones] = [initial, rack.connection.datastore, new Map(), []];
+  [castle, datastore, foreign, clones] = [initial, proxmox.connection.datastore, new Map(), []];
   // Otherwise the hypervisor pauses between restarts, for the sake of real nodes.
-  vi.spyOn(rack.lab.driver, "hasBeenReady").mockResolvedValue(false);
-  await rack.terraform(castle).apply();
+  vi.spyOn(proxmox.lab.driver, "hasBeenReady").mockResolvedValue(false);
+  await proxmox.terraform(castle).apply();
 });
-afterEach(() => rack.lab.remove());
+afterEach(() => proxmox.lab.remove());
 
 async function openRun() {
   const nodes = new HealthyNodes(castle, first.name, "machine: {}\n");
   const { run, clients, reports } = await createCastle((node) => {
     const answers = nodes.answersOf(node);
     const Shutdown = respondWith(() => {
-      rack.lab.driver.exit(node.vmid, { kind: "shut-down" });
+      proxmox.lab.driver.exit(node.vmid, { kind: "shut-down" });
       return {};
     });
     return { ...answers, machine: { ...answers.machine, Shutdown } };
@@ -60,25 +66,29 @@ async function openRun() {
   setMaxListeners(0, run.signal);
   const infrastructure = {
     ...run.infrastructure,
-    provider: selectProviders({ ...rack.connection, datastore }),
+    provider: selectProviders({ ...proxmox.connection, datastore }),
     provideImages: () => Promise.resolve(),
     occupant: () => Promise.resolve(undefined),
   };
-  const programs = { ...run.programs, terraform: await locateTerraform(), terraformConfig: rack.cliConfig };
+  const programs = {
+    ...run.programs,
+    terraform: await locateTerraform(),
+    terraformConfig: proxmox.cliConfig,
+  };
   return {
-    run: { ...run, infrastructure, programs, home: { ...run.home, terraform: rack.directory } },
+    run: { ...run, infrastructure, programs, home: { ...run.home, terraform: proxmox.directory } },
     clients,
     reports,
   };
 }
 
 const ensure = async () => ensureMachines((await openRun()).run, Promise.resolve());
-const getMachine = ({ vmid }: CastleNode) => rack.lab.driver.machines.get(vmid);
+const getMachine = ({ vmid }: CastleNode) => proxmox.lab.driver.machines.get(vmid);
 const countStarts = () => castle.nodes.map((node) => getMachine(node)?.starts ?? 0);
 
 async function shutDown({ host, vmid }: CastleNode): Promise<void> {
-  await rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
-  await expect.poll(() => rack.lab.status(vmid, host), { timeout: 10_000 }).toBe("stopped");
+  await proxmox.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
+  await expect.poll(() => proxmox.lab.status(vmid, host), { timeout: 10_000 }).toBe("stopped");
 }
 
 function editNodes(edit: (node: CastleNode) => Partial<CastleNode>): void {
@@ -86,9 +96,9 @@ function editNodes(edit: (node: CastleNode) => Partial<CastleNode>): void {
 }
 
 async function addDevice(node: CastleNode, key: string, value: string): Promise<void> {
-  if (key.startsWith("hostpci")) rack.lab.editAsRoot(node.vmid, { [key]: value });
-  else await editMachine(rack, node, { [key]: value });
-  foreign.set(node.vmid, { ...foreign.get(node.vmid), [key]: (await readOptions(rack, node))[key] });
+  if (key.startsWith("hostpci")) proxmox.lab.editAsRoot(node.vmid, { [key]: value });
+  else await editMachine(proxmox, node, { [key]: value });
+  foreign.set(node.vmid, { ...foreign.get(node.vmid), [key]: (await readOptions(proxmox, node))[key] });
 }
 
 interface Edit {
@@ -108,7 +118,7 @@ function defineDevice(kind: string, value: string): Edit {
 function defineHandEdit(options: Body): Edit {
   return {
     name: JSON.stringify(options),
-    apply: (nodes) => Promise.all(nodes.map((node) => editMachine(rack, node, options))),
+    apply: (nodes) => Promise.all(nodes.map((node) => editMachine(proxmox, node, options))),
   };
 }
 
@@ -118,7 +128,7 @@ function defineSpecEdit(name: string, edit: (count: number) => Partial<Castle>):
 
 const LOSE_STATE: Edit = {
   name: "lose the state",
-  apply: () => rm(join(rack.directory, "terraform.tfstate"), { force: true }),
+  apply: () => rm(join(proxmox.directory, "terraform.tfstate"), { force: true }),
 };
 const EDITS: readonly Edit[] = [
   LOSE_STATE,
@@ -135,7 +145,7 @@ const EDITS: readonly Edit[] = [
         await addDevice(
           node,
           `virtio${count}`,
-          await createVolume(rack, node.host, 9999, `${node.name}-${count}`),
+          await createVolume(proxmox, node.host, 9999, `${node.name}-${count}`),
         );
       }
     },
@@ -145,7 +155,7 @@ const EDITS: readonly Edit[] = [
     name: "clone",
     apply: ([{ vmid, host, name } = first], count) => {
       clones.push(500 + count);
-      return rack.lab.clone(vmid, host, { newid: 500 + count, name: count === 1 ? "my-copy" : name });
+      return proxmox.lab.clone(vmid, host, { newid: 500 + count, name: count === 1 ? "my-copy" : name });
     },
   },
   {
@@ -153,8 +163,8 @@ const EDITS: readonly Edit[] = [
     mayRestart: true,
     apply: async ([node = first]) => {
       await ensure();
-      await editMachine(rack, node, { balloon: 512 });
-      const unlock = rack.lab.lockForBackup(node.vmid);
+      await editMachine(proxmox, node, { balloon: 512 });
+      const unlock = proxmox.lab.lockForBackup(node.vmid);
       const { run, clients } = await openRun();
       const rolled = rollChanges({ run, clients, configs: new Map(), stablePeriod: 0, quietPeriod: 0 });
       await expect(rolled).rejects.toMatchObject({ code: "infra/machine-locked" });
@@ -201,7 +211,7 @@ function sampleRounds() {
 }
 
 it(`never has two control planes off, leaves none off, and loses no foreign device, volume or clone (seed ${TEST_SEED})`, async () => {
-  const { driver } = rack.lab;
+  const { driver } = proxmox.lab;
   const [start, powerCuts] = [driver.start.bind(driver), vi.spyOn(driver, "powerOff")];
   let mostOff = 0;
   // The number of stopped machines falls only with a start.
@@ -225,7 +235,7 @@ it(`never has two control planes off, leaves none off, and loses no foreign devi
     for (const node of castle.nodes) {
       const { name, cores, memory, disk, vmid } = node;
       const scsi0 = expect.stringMatching(`^${datastore}:.*size=${disk}G`);
-      expect({ after, ...(await readOptions(rack, node)) }).toMatchObject({
+      expect({ after, ...(await readOptions(proxmox, node)) }).toMatchObject({
         after,
         name,
         scsi0,
@@ -242,15 +252,15 @@ it(`never has two control planes off, leaves none off, and loses no foreign devi
   expect(powerCuts).not.toHaveBeenCalled();
   expect(await ensure()).toMatchObject({ detail: "no changes" });
   await LOSE_STATE.apply([], 0);
-  await rack.terraform(castle).destroy();
+  await proxmox.terraform(castle).destroy();
   expect([...driver.machines.keys()]).toEqual(clones);
-  const volumes = rack.lab.hypervisor.datacenter?.file.state.volumes ?? [];
+  const volumes = proxmox.lab.hypervisor.datacenter?.file.state.volumes ?? [];
   expect(new Set(volumes.map(({ vmid }) => vmid))).toEqual(new Set([...clones, 9999]));
 });
 
 it("defers a disruptive change, writes it only while the machine is off, and keeps the options of others", async () => {
   const net0 = `virtio=${first.mac},bridge=vmbr0,firewall=1,mtu=1400`;
-  await editMachine(rack, first, { net0, tags: "castle-fortress;mine", description: "my notes" });
+  await editMachine(proxmox, first, { net0, tags: "castle-fortress;mine", description: "my notes" });
   editNodes(() => ({ disk: 60 }));
   castle = { ...castle, network: { ...castle.network, vlan: 7 } };
   const { run } = await openRun();
@@ -261,18 +271,21 @@ it("defers a disruptive change, writes it only while the machine is off, and kee
     "tags castle-fortress;mine → castle;castle-fortress;controlplane;mine",
     "net0 tag none → 7, disk size 20G → 60G",
   ]);
-  const { connection } = rack;
+  const { connection } = proxmox;
   const update = () =>
     withProxmox(connection, (client) =>
       updateStoppedMachine(client, { castle, node, connection, guestAgent: true }),
     );
   await expect(update()).rejects.toMatchObject({ code: "infra/machine-running" });
-  expect(await readOptions(rack, node)).toMatchObject({ net0, scsi0: expect.stringContaining("size=20G") });
+  expect(await readOptions(proxmox, node)).toMatchObject({
+    net0,
+    scsi0: expect.stringContaining("size=20G"),
+  });
   await shutDown(node);
   await update();
   expect(getMachine(node)?.power).toBe("stopped");
   expect(await ensure()).toMatchObject({ detail: "1 started, 3 waiting for a restart" });
-  expect(await readOptions(rack, node)).toMatchObject({
+  expect(await readOptions(proxmox, node)).toMatchObject({
     net0: `${net0},tag=7`,
     scsi0: expect.stringContaining("size=60G"),
     agent: expect.stringContaining("enabled=1"),
@@ -298,7 +311,7 @@ it("refuses a smaller disk, unless a machine has to come back, and starts none w
 });
 
 it("plans a change although Terraform warns of its configuration", async () => {
-  const { connection, directory } = rack;
+  const { connection, directory } = proxmox;
   const options = { connection, directory, program: await locateTerraform(), report: () => undefined };
   const terraform = new Terraform({
     ...options,

@@ -7,14 +7,20 @@ import { assertNoExtraDisks } from "../../src/cluster/infrastructure/data-disks.
 import { getNode } from "../../src/features/nodes/replace.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
-import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import {
+  createVolume,
+  editMachine,
+  type TestProxmox,
+  readOptions,
+  startProxmox,
+} from "./infra-hypervisor.ts";
 
 const node = "keep-worker-1";
-let rack: Rack;
+let proxmox: TestProxmox;
 let extraDisks: readonly { node: string; volume: string; key?: string }[];
 
 function describeTerminal() {
-  const { folder, token } = rack.lab;
+  const { folder, token } = proxmox.lab;
   const { env } = fakeTerminal({ cwd: folder }).context;
   return { cwd: folder, env: { ...env, CASTLE_PARTS: partsStore.objects.root, PROXMOX_VE_API_TOKEN: token } };
 }
@@ -26,12 +32,12 @@ const findUnnamed = (text: string) => extraDisks.filter(({ volume }) => !text.in
 // castle has no secrets of these machines, so it talks only to the hypervisor.
 beforeAll(async () => {
   const talosVersions: string[] = [];
-  rack = await startRack(await part("terraform-provider-proxmox"), { talosVersions });
-  vi.stubEnv("TF_CLI_CONFIG_FILE", rack.cliConfig);
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), { talosVersions });
+  vi.stubEnv("TF_CLI_CONFIG_FILE", proxmox.cliConfig);
   await writeFile(
-    join(rack.lab.folder, "castle.yaml"),
+    join(proxmox.lab.folder, "castle.yaml"),
     `castle: keep
-hypervisor: { proxmox: { endpoint: "${rack.connection.endpoint}", node: pve1, insecure: true } }
+hypervisor: { proxmox: { endpoint: "${proxmox.connection.endpoint}", node: pve1, insecure: true } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }
 nodes:
   controlPlanes: { count: 1, from: 192.168.1.211 }
@@ -40,23 +46,23 @@ nodes:
   );
   const context = await load();
   talosVersions.push(context.castle.talos.version);
-  await rack.terraform(context.castle).apply();
+  await proxmox.terraform(context.castle).apply();
   const worker = getNode(context, node);
   const { host, vmid } = worker;
-  const scsi3 = await createVolume(rack, host, 9999, "pvc");
-  await editMachine(rack, worker, { scsi1: "local-lvm:1", scsi2: "local-lvm:1", scsi3, cores: 3 });
-  await rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/reboot`);
-  await editMachine(rack, worker, { delete: "scsi2", serial0: "socket", onboot: 0 });
-  rack.lab.editAsRoot(vmid, { hostpci0: "0000:7f:00.0" });
+  const scsi3 = await createVolume(proxmox, host, 9999, "pvc");
+  await editMachine(proxmox, worker, { scsi1: "local-lvm:1", scsi2: "local-lvm:1", scsi3, cores: 3 });
+  await proxmox.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/reboot`);
+  await editMachine(proxmox, worker, { delete: "scsi2", serial0: "socket", onboot: 0 });
+  proxmox.lab.editAsRoot(vmid, { hostpci0: "0000:7f:00.0" });
   extraDisks = [
     { node, volume: `local-lvm:vm-${vmid}-disk-1`, key: "scsi1" },
     { node, volume: `local-lvm:vm-${vmid}-disk-2`, key: "unused0" },
-    { node, volume: await createVolume(rack, host, vmid, "loose") },
+    { node, volume: await createVolume(proxmox, host, vmid, "loose") },
   ];
 });
 afterAll(async () => {
   vi.unstubAllEnvs();
-  await rack.lab.remove();
+  await proxmox.lab.remove();
 });
 
 it("plan shows old and new values, restarts, and the devices that are not castle's", async () => {
@@ -107,19 +113,19 @@ it("a deletion without a question is refused only for the machine that has them"
 it("only the disks of proxmox-csi are detached after a wipe", async () => {
   const context = await load();
   const machine = getNode(context, node);
-  const before = Object.keys(await readOptions(rack, machine)).sort();
-  await editMachine(rack, machine, { scsi9: "local-lvm:vm-9999-pvc,backup=0,wwn=0x5056432d49443039" });
+  const before = Object.keys(await readOptions(proxmox, machine)).sort();
+  await editMachine(proxmox, machine, { scsi9: "local-lvm:vm-9999-pvc,backup=0,wwn=0x5056432d49443039" });
   const { disks } = await (await requireInfrastructure(context)).provider();
   await disks?.detachCsi(context, context.report);
-  expect(Object.keys(await readOptions(rack, machine)).sort()).toEqual(before);
+  expect(Object.keys(await readOptions(proxmox, machine)).sort()).toEqual(before);
 });
 
 it("down --yes warns of them and destroys no other, without a state and without waiting for the guests", async () => {
-  const shutdowns = vi.spyOn(rack.lab.driver, "shutdown");
+  const shutdowns = vi.spyOn(proxmox.lab.driver, "shutdown");
   const { stdout, stderr } = await run("down --yes -o json");
   expect(JSON.parse(stdout)).toMatchObject({ machines: ["keep-cp-1", node], extraDisks });
   expect(findUnnamed(stderr)).toEqual([]);
   expect(shutdowns).not.toHaveBeenCalled();
-  const left = await rack.lab.call("GET", "nodes/pve1/storage/local-lvm/content");
+  const left = await proxmox.lab.call("GET", "nodes/pve1/storage/local-lvm/content");
   expect(left.data).toMatchObject([{ volid: "local-lvm:vm-9999-pvc" }]);
 });

@@ -6,7 +6,13 @@ import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.t
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { part } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
-import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import {
+  createVolume,
+  editMachine,
+  type TestProxmox,
+  readOptions,
+  startProxmox,
+} from "./infra-hypervisor.ts";
 import { talosImage } from "../../src/clients/machines/proxmox/image.ts";
 
 const [plain] = testCastle().nodes;
@@ -23,56 +29,56 @@ let node: CastleNode = {
   pci: [{ mapping: "iGPU", pcie: true }],
   usb: [{ mapping: "zigbee" }],
 };
-let rack: Rack;
+let proxmox: TestProxmox;
 let foreign: Record<string, unknown> = {};
 
 const open = (edit: Partial<CastleNode> = {}) =>
-  rack.terraform(testCastle({ nodes: [{ ...node, ...edit }] }));
-const listImages = () => withProxmox(rack.connection, (client) => client.images("pve1", "local"));
+  proxmox.terraform(testCastle({ nodes: [{ ...node, ...edit }] }));
+const listImages = () => withProxmox(proxmox.connection, (client) => client.images("pve1", "local"));
 
 /** Applies an edit, which must wait until the machine is off. @returns what the plan said */
 async function change(edit: Partial<CastleNode>): Promise<readonly string[]> {
   node = { ...node, ...edit };
-  const before = await readOptions(rack, node);
+  const before = await readOptions(proxmox, node);
   const { updates } = await open().apply();
   expect(updates).toMatchObject([{ restarts: true }]);
-  expect(await readOptions(rack, node)).toEqual(before);
-  await rack.lab.task("POST", `nodes/pve1/qemu/${node.vmid}/status/shutdown`);
+  expect(await readOptions(proxmox, node)).toEqual(before);
+  await proxmox.lab.task("POST", `nodes/pve1/qemu/${node.vmid}/status/shutdown`);
   await open().apply();
   expect(await open().plan()).toMatchObject({ clean: true });
-  expect(await readOptions(rack, node)).toMatchObject(foreign);
+  expect(await readOptions(proxmox, node)).toMatchObject(foreign);
   return updates.flatMap((update) => describeChange(update).split(", "));
 }
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
 });
-afterAll(() => rack.lab.remove());
+afterAll(() => proxmox.lab.remove());
 
 describe("a machine with devices, step by step", () => {
   it("is created as the spec says, and boots only from its system disk", async () => {
     await open().apply();
     expect(await open().plan()).toMatchObject({ clean: true, foreignDevices: [] });
-    const options = await readOptions(rack, node);
+    const options = await readOptions(proxmox, node);
     expect(options).toMatchObject({ bios: "ovmf", boot: "order=scsi0", usb0: "mapping=zigbee,usb3=0" });
     expect(options["efidisk0"]).toMatch(/^fast:.*efitype=4m,pre-enrolled-keys=0/);
     expect(options["hostpci0"]).toContain("mapping=iGPU,pcie=1,rombar=1");
-    expect(rack.lab.driver.machines.get(node.vmid)).toMatchObject({
+    expect(proxmox.lab.driver.machines.get(node.vmid)).toMatchObject({
       config: { cards: [{}, { vlan: 40, mtu: 9000 }] },
     });
   });
 
   it("gets larger disks and more devices beside those of others, also without Terraform's state", async () => {
-    const volume = await createVolume(rack, "pve1", 9999, "pvc");
-    await editMachine(rack, node, {
+    const volume = await createVolume(proxmox, "pve1", 9999, "pvc");
+    await editMachine(proxmox, node, {
       scsi2: volume,
       scsi3: "local-lvm:1",
       net2: "virtio,bridge=vmbr0",
       usb1: "mapping=ups",
     });
-    const { scsi2, scsi3, net2, usb1 } = await readOptions(rack, node);
+    const { scsi2, scsi3, net2, usb1 } = await readOptions(proxmox, node);
     foreign = { scsi2, scsi3, net2, usb1 };
-    await rm(rack.directory, { recursive: true });
+    await rm(proxmox.directory, { recursive: true });
     expect(
       await change({
         cpuType: "host",
@@ -114,20 +120,20 @@ describe("a machine with devices, step by step", () => {
   });
 
   it("loses its own cards and devices, but no disk and no device that took their place", async () => {
-    rack.lab.editAsRoot(node.vmid, { hostpci1: "mapping=other" });
+    proxmox.lab.editAsRoot(node.vmid, { hostpci1: "mapping=other" });
     foreign = { ...foreign, hostpci1: "mapping=other" };
     await open().apply();
     await change({ machine: "i440fx", disks: [], nics: [], pci: [], usb: [] });
-    const options = await readOptions(rack, node);
+    const options = await readOptions(proxmox, node);
     const devices = Object.keys(options).filter((key) => /^(net|hostpci|usb)\d/.test(key));
     expect(devices.sort()).toEqual(["hostpci1", "net0", "net2", "usb1"]);
     expect(options).toMatchObject({ machine: "pc", tags: "castle;castle-fortress;controlplane" });
-    expect(JSON.stringify(rack.events)).toContain(`qm disk unlink ${node.vmid} --idlist scsi4`);
+    expect(JSON.stringify(proxmox.events)).toContain(`qm disk unlink ${node.vmid} --idlist scsi4`);
   });
 
   it("names the data disks that its deletion destroys", async () => {
     const context = { report: () => undefined, signal: new AbortController().signal };
-    const disks = await withProxmox(rack.connection, (client) =>
+    const disks = await withProxmox(proxmox.connection, (client) =>
       listExtraDisks(client, { ...node, tags: [] }, context),
     );
     expect(new Set(disks.map(({ key }) => key))).toEqual(new Set(["scsi1", "scsi3", "scsi4"]));
@@ -139,7 +145,7 @@ describe("a machine with devices, step by step", () => {
     const images = await listImages();
     expect(images).toHaveLength(1);
     for (const terraform of [
-      rack.terraform(withExtensions(testCastle({ nodes: [node] }), extensions)),
+      proxmox.terraform(withExtensions(testCastle({ nodes: [node] }), extensions)),
       open({ extensions }),
     ]) {
       expect(await terraform.apply()).toMatchObject({ creates: [], destroys: [] });
@@ -162,7 +168,7 @@ it.each<[string, Partial<CastleNode>]>([
     firmware: "uefi",
     secureBoot: true,
   };
-  const own = await startRack(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
+  const own = await startProxmox(await part("terraform-provider-proxmox"), { hasAnyHardware: true });
   onTestFinished(() => own.lab.remove());
   const castle = testCastle({ nodes: [secure] });
   await own.terraform(castle).apply();

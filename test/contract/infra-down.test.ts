@@ -17,31 +17,31 @@ import { Secret } from "../../src/support/secret.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
-import { editMachine, type Rack, startRack } from "./infra-hypervisor.ts";
+import { editMachine, type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const node = "keep-cp-1";
 const disks = [{ node, host: "pve1", volume: `local-lvm:vm-191099-data-${node}`, size: 10 }];
-let rack: Rack;
+let proxmox: TestProxmox;
 
 function describeTerminal() {
-  const { folder, token } = rack.lab;
+  const { folder, token } = proxmox.lab;
   const { env } = fakeTerminal({ cwd: folder }).context;
   return { cwd: folder, env: { ...env, CASTLE_PARTS: partsStore.objects.root, PROXMOX_VE_API_TOKEN: token } };
 }
 
 const down = async (...flags: string[]): Promise<unknown> =>
   JSON.parse((await castle(describeTerminal(), "down", "-o", "json", ...flags)).stdout);
-const list = async (path: string) => (await rack.lab.call("GET", `nodes/pve1/${path}`)).data;
+const list = async (path: string) => (await proxmox.lab.call("GET", `nodes/pve1/${path}`)).data;
 
 // castle has no secrets of these machines, so it talks only to the hypervisor.
 beforeAll(async () => {
   const talosVersions: string[] = [];
-  rack = await startRack(await part("terraform-provider-proxmox"), { talosVersions });
-  vi.stubEnv("TF_CLI_CONFIG_FILE", rack.cliConfig);
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), { talosVersions });
+  vi.stubEnv("TF_CLI_CONFIG_FILE", proxmox.cliConfig);
   await writeFile(
-    join(rack.lab.folder, "castle.yaml"),
+    join(proxmox.lab.folder, "castle.yaml"),
     `castle: keep
-hypervisor: { proxmox: { endpoint: "${rack.connection.endpoint}", node: pve1, insecure: true } }
+hypervisor: { proxmox: { endpoint: "${proxmox.connection.endpoint}", node: pve1, insecure: true } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.210 }
 nodes: { controlPlanes: { count: 1, from: 192.168.1.211, workloads: true }, workers: { count: 0 } }
 storage: { size: 10GiB }
@@ -50,21 +50,21 @@ storage: { size: 10GiB }
   const context = await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml");
   talosVersions.push(context.castle.talos.version);
   await createDataDisks(context.castle);
-  await rack.terraform(context.castle).apply();
+  await proxmox.terraform(context.castle).apply();
 });
 afterAll(async () => {
   vi.unstubAllEnvs();
-  await rack.lab.remove();
+  await proxmox.lab.remove();
 });
 
 it("down --yes refuses to destroy a data disk that was moved in Proxmox", async () => {
   const context = await loadCastle(fakeTerminal(describeTerminal()).context, "castle.yaml");
   const machine = known(context.castle.nodes[0]);
-  await rack.lab.task("POST", `nodes/pve1/qemu/${machine.vmid}/status/stop`);
-  await editMachine(rack, machine, { scsi30: `local-lvm:10,wwn=0x${STORAGE_WWN}` });
+  await proxmox.lab.task("POST", `nodes/pve1/qemu/${machine.vmid}/status/stop`);
+  await editMachine(proxmox, machine, { scsi30: `local-lvm:10,wwn=0x${STORAGE_WWN}` });
   expect(await down("--yes")).toMatchObject({ code: "infra/extra-disks" });
-  await editMachine(rack, machine, { scsi30: `${disks[0]?.volume},wwn=0x${STORAGE_WWN}` });
-  await editMachine(rack, machine, { delete: "unused0" });
+  await editMachine(proxmox, machine, { scsi30: `${disks[0]?.volume},wwn=0x${STORAGE_WWN}` });
+  await editMachine(proxmox, machine, { delete: "unused0" });
 });
 
 it("down names the machines before it asks, and with --dry-run", async () => {
@@ -137,7 +137,7 @@ it("no backup is taken until a restore has filled the new disks", async () => {
 });
 
 function createDataDisks(spec: Castle): Promise<void> {
-  const { connection } = rack;
+  const { connection } = proxmox;
   return withProxmox(connection, (client) =>
     ensureDataDisks({ castle: spec, connection, client }, () => undefined),
   );

@@ -12,7 +12,7 @@ import type { Castle } from "../../src/spec/castle.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { part } from "../fixtures/parts.ts";
-import { readOptions, startRack } from "./infra-hypervisor.ts";
+import { readOptions, startProxmox } from "./infra-hypervisor.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 const HOMES = readdirSync(EXAMPLES, { recursive: true, encoding: "utf8" }).filter(
@@ -51,25 +51,25 @@ function describeHosts({ hypervisor, nodes, talos }: Castle): Partial<Hypervisor
 
 /** Creates the machines. The hosts must suit them, and the next plan must be clean. */
 async function create(castle: Castle) {
-  const rack = await startRack(await part("terraform-provider-proxmox"), describeHosts(castle));
-  onTestFinished(() => rack.lab.remove());
+  const proxmox = await startProxmox(await part("terraform-provider-proxmox"), describeHosts(castle));
+  onTestFinished(() => proxmox.lab.remove());
   const { datastore, imageDatastore, bridge } = castle.hypervisor;
-  const connection = { ...rack.connection, datastore, imageDatastore, bridge };
-  await rack.terraform(castle, connection).apply();
+  const connection = { ...proxmox.connection, datastore, imageDatastore, bridge };
+  await proxmox.terraform(castle, connection).apply();
   // Only now, so that the free space of the machine that runs this test does not count.
   expect(await withProxmox(connection, (client) => preflight(castle, connection, { client }))).toEqual([]);
-  expect(await rack.terraform(castle, connection).plan()).toMatchObject({
+  expect(await proxmox.terraform(castle, connection).plan()).toMatchObject({
     clean: true,
     foreignDevices: [],
     notes: [],
   });
-  return rack;
+  return proxmox;
 }
 
 it.each(HOMES)("examples/%s is created, and plans clean", async (file) => {
   const { castle } = await loadCastle(fakeTerminal({ cwd: EXAMPLES }).context, file);
-  const rack = await create(castle);
-  for (const { vmid, host } of castle.nodes) expect(await rack.lab.status(vmid, host)).toBe("running");
+  const proxmox = await create(castle);
+  for (const { vmid, host } of castle.nodes) expect(await proxmox.lab.status(vmid, host)).toBe("running");
 });
 
 it("each pool gets its own hardware and image, which a lost state does not change", async () => {
@@ -97,8 +97,8 @@ nodes:
   );
   if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
   const { castle } = parsed;
-  const rack = await create(castle);
-  const [plane, worker, big] = await Promise.all(castle.nodes.map((node) => readOptions(rack, node)));
+  const proxmox = await create(castle);
+  const [plane, worker, big] = await Promise.all(castle.nodes.map((node) => readOptions(proxmox, node)));
   expect([plane, worker, big]).toMatchObject([
     { cpu: "x86-64-v2-AES" },
     { cpu: "host", machine: "q35" },
@@ -110,14 +110,14 @@ nodes:
   expect(worker?.["hostpci0"]).toContain("mapping=igpu");
   expect(worker?.["net1"]).toBe(`virtio=${castle.nodes[1]?.nics[0]?.mac},bridge=vmbr1,firewall=0,tag=40`);
   expect(big?.["scsi0"]).toMatch(/^fast:/);
-  const images = await withProxmox(rack.connection, (client) => client.images("pve1", "local"));
+  const images = await withProxmox(proxmox.connection, (client) => client.images("pve1", "local"));
   const ids = [[], ["siderolabs/qemu-guest-agent"]].map((names) =>
     schematicId(names, ["net.ifnames=0"]).slice(0, 12),
   );
   expect(new Set(images.map((volume) => volume.split("-")[2]))).toEqual(new Set(ids));
 
-  await rm(rack.directory, { recursive: true });
-  expect(await rack.terraform(castle).apply()).toMatchObject({
+  await rm(proxmox.directory, { recursive: true });
+  expect(await proxmox.terraform(castle).apply()).toMatchObject({
     creates: [],
     updates: [],
     replaces: [],

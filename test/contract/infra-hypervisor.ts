@@ -9,7 +9,7 @@ import { type Body, record, TestLab } from "./hypervisor/lab.ts";
 import { writeMirror } from "./hypervisor/terraform.ts";
 
 /** The lab's hypervisor over machines in memory, and the real provider in a file system mirror beside it. */
-export interface Rack {
+export interface TestProxmox {
   readonly lab: TestLab;
   readonly connection: ProxmoxConnection;
   /** Where Terraform works. */
@@ -20,7 +20,10 @@ export interface Rack {
   readonly terraform: (castle: Castle, connection?: ProxmoxConnection) => Terraform;
 }
 
-export async function startRack(provider: string, settings: Partial<HypervisorSettings> = {}): Promise<Rack> {
+export async function startProxmox(
+  provider: string,
+  settings: Partial<HypervisorSettings> = {},
+): Promise<TestProxmox> {
   const lab = await TestLab.start({
     talosVersions: ["v1.11.5", "v1.11.6"],
     ...settings,
@@ -49,18 +52,27 @@ export async function startRack(provider: string, settings: Partial<HypervisorSe
 }
 
 /** Edits a machine as its administrator does, through the API. */
-export async function editMachine({ lab }: Rack, { host, vmid }: CastleNode, options: Body): Promise<void> {
+export async function editMachine(
+  { lab }: TestProxmox,
+  { host, vmid }: CastleNode,
+  options: Body,
+): Promise<void> {
   const { status, reason } = await lab.call("PUT", `nodes/${host}/qemu/${vmid}/config`, options);
   if (status !== 200) throw new Error(`${JSON.stringify(options)}: ${reason}`);
 }
 
 /** With pending changes. */
-export async function readOptions({ lab }: Rack, { host, vmid }: CastleNode) {
+export async function readOptions({ lab }: TestProxmox, { host, vmid }: CastleNode) {
   return record((await lab.call("GET", `nodes/${host}/qemu/${vmid}/config`)).data);
 }
 
 /** Creates a volume that belongs to a VM ID and is attached to nothing. @returns its id */
-export async function createVolume({ lab }: Rack, host: string, vmid: number, name: string): Promise<string> {
+export async function createVolume(
+  { lab }: TestProxmox,
+  host: string,
+  vmid: number,
+  name: string,
+): Promise<string> {
   const body = { vmid, filename: `vm-${vmid}-${name}`, size: "1G" };
   return String((await lab.call("POST", `nodes/${host}/storage/local-lvm/content`, body)).data);
 }

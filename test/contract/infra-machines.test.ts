@@ -10,7 +10,7 @@ import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client
 import { partOrSkip } from "../fixtures/parts.ts";
 import { machineBody, record } from "./hypervisor/lab.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const plain = testCastle();
@@ -24,45 +24,45 @@ const isUnreachable = () => Promise.reject(new CastleError("talos/unreachable", 
 describe.skipIf(provider === undefined)("infra, on hosts that change outside of castle,", () => {
   const offline = new Set<string>();
   const unreachable = new Set(castle.nodes.map(({ vmid }) => vmid));
-  let rack: Rack;
+  let proxmox: TestProxmox;
   let client: ProxmoxClient;
 
   beforeAll(async () => {
-    rack = await startRack(provider ?? "", {
+    proxmox = await startProxmox(provider ?? "", {
       outages: { hosts: offline, agents: unreachable },
       containers: [{ vmid: 900, host: "pve1", name: "mail" }],
     });
-    client = new ProxmoxClient(rack.connection);
-    await rack.terraform(castle).apply();
+    client = new ProxmoxClient(proxmox.connection);
+    await proxmox.terraform(castle).apply();
   });
 
   afterAll(async () => {
     await client.close();
-    await rack.lab.remove();
+    await proxmox.lab.remove();
   });
 
-  const starts = () => [...rack.lab.driver.machines.values()].map((machine) => machine.starts);
+  const starts = () => [...proxmox.lab.driver.machines.values()].map((machine) => machine.starts);
 
   // The provider would wait 15 minutes for each machine's agent.
   it("adopts machines whose guest agents do not respond, without waiting for them", {
     timeout: 900_000,
   }, async () => {
-    await rm(rack.directory, { recursive: true });
-    const terraform = rack.terraform(castle);
+    await rm(proxmox.directory, { recursive: true });
+    const terraform = proxmox.terraform(castle);
     const plan = await terraform.plan();
     expect(plan).toMatchObject({ creates: [], replaces: [], destroys: [] });
     expect(plan.updates.filter(({ restarts }) => restarts)).toEqual([]);
     await terraform.apply();
-    expect(await rack.terraform(castle).plan()).toMatchObject({ clean: true });
+    expect(await proxmox.terraform(castle).plan()).toMatchObject({ clean: true });
     expect(starts()).toEqual([1, 1, 1, 1, 1]);
   });
 
   it("leaves a machine where it was migrated to, and finds it there", async () => {
     const { vmid = 0, host = "" } = second ?? {};
-    await rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/migrate`, { target: "pve3", online: true });
-    expect(await rack.terraform(castle).plan()).toMatchObject({ clean: true });
+    await proxmox.lab.task("POST", `nodes/${host}/qemu/${vmid}/migrate`, { target: "pve3", online: true });
+    expect(await proxmox.terraform(castle).plan()).toMatchObject({ clean: true });
     expect(await machinePower(client, { host, vmid })).toBe("running");
-    const askGuest = async () => rack.lab.driver.exit(vmid, { kind: "shut-down" });
+    const askGuest = async () => proxmox.lab.driver.exit(vmid, { kind: "shut-down" });
     expect(await shutDown(client, { host, vmid }, { askGuest, timeout: 5000 })).toBe(true);
     expect(await machinePower(client, { host, vmid })).toBe("stopped");
     await powerOn(client, { host, vmid });
@@ -71,9 +71,9 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
 
   it("cuts the power of a guest that does not shut down", async () => {
     const { vmid = 0 } = first ?? {};
-    rack.lab.driver.deaf.add(vmid);
+    proxmox.lab.driver.deaf.add(vmid);
     expect(await shutDown(client, { vmid }, { askGuest: isUnreachable, timeout: 1000 })).toBe(false);
-    rack.lab.driver.deaf.delete(vmid);
+    proxmox.lab.driver.deaf.delete(vmid);
     await powerOn(client, { host: "pve1", vmid });
     expect(await shutDown(client, { vmid }, { askGuest: async () => undefined, timeout: 100 })).toBe(false);
     await powerOn(client, { host: "pve1", vmid });
@@ -86,14 +86,14 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
       ...castle,
       nodes: castle.nodes.map((node) => (node.vmid === vmid ? { ...node, memory: 5120 } : node)),
     };
-    await rack.lab.call("PUT", `nodes/pve1/qemu/${vmid}/config`, { memory: 5120 });
-    expect((await rack.terraform(wanted).plan()).updates).toMatchObject([
+    await proxmox.lab.call("PUT", `nodes/pve1/qemu/${vmid}/config`, { memory: 5120 });
+    expect((await proxmox.terraform(wanted).plan()).updates).toMatchObject([
       { title: `machine ${name}`, attributes: ["memory"], restarts: true },
     ]);
-    await rack.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/reboot`);
-    expect(await rack.terraform(wanted).plan()).toMatchObject({ clean: true });
-    await rack.lab.call("PUT", `nodes/pve1/qemu/${vmid}/config`, { memory: 4096 });
-    await rack.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/reboot`);
+    await proxmox.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/reboot`);
+    expect(await proxmox.terraform(wanted).plan()).toMatchObject({ clean: true });
+    await proxmox.lab.call("PUT", `nodes/pve1/qemu/${vmid}/config`, { memory: 4096 });
+    await proxmox.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/reboot`);
   });
 
   it("reports an offline host and its nodes before it attempts anything", async () => {
@@ -102,8 +102,8 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
       code: "infra/host-offline",
       message: "Proxmox host pve1 is offline; it has fortress-cp-1 (VM 8101), fortress-worker-1 (VM 8104)",
     };
-    await expect(rack.terraform(castle).plan()).rejects.toMatchObject(named);
-    await expect(preflight(castle, rack.connection, { client })).rejects.toMatchObject(named);
+    await expect(proxmox.terraform(castle).plan()).rejects.toMatchObject(named);
+    await expect(preflight(castle, proxmox.connection, { client })).rejects.toMatchObject(named);
     expect(await machinePower(client, { host: "pve1", vmid: first?.vmid ?? 0 })).toBe("unknown");
     expect(await machinePower(client, { host: "pve3", vmid: second?.vmid ?? 0 })).toBe("running");
   });
@@ -127,12 +127,12 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
     });
     await forget("pve1");
     await assertHostsOnline(client, moved);
-    expect(await rack.terraform(moved).remove([node.name])).toEqual([]);
-    const terraform = rack.terraform(moved);
+    expect(await proxmox.terraform(moved).remove([node.name])).toEqual([]);
+    const terraform = proxmox.terraform(moved);
     expect((await terraform.plan()).refusal).toBeUndefined();
     await terraform.apply();
     expect(await machinePower(client, { host: "pve2", vmid: node.vmid })).toBe("running");
-    expect(await rack.terraform(moved).plan()).toMatchObject({ clean: true });
+    expect(await proxmox.terraform(moved).plan()).toMatchObject({ clean: true });
   });
 
   it("destroys the machines that it can reach, and reports those that remain", async () => {
@@ -140,39 +140,39 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
     offline.add("pve3");
     const stays = (await client.machines()).filter(({ host }) => host === "pve3").map(({ vmid }) => vmid);
     expect(stays.length).toBeGreaterThan(0);
-    await rack.terraform(castle).destroy();
-    expect(new Set(rack.lab.driver.machines.keys())).toEqual(new Set(stays));
-    const warnings = rack.events.filter(({ type }) => type === "warning");
+    await proxmox.terraform(castle).destroy();
+    expect(new Set(proxmox.lab.driver.machines.keys())).toEqual(new Set(stays));
+    const warnings = proxmox.events.filter(({ type }) => type === "warning");
     expect(JSON.stringify(warnings)).toContain(`VM ${stays[0]} was not deleted: its host pve3 is offline`);
     offline.clear();
-    await rack.terraform(castle).destroy();
-    expect(rack.lab.driver.machines.size).toBe(0);
+    await proxmox.terraform(castle).destroy();
+    expect(proxmox.lab.driver.machines.size).toBe(0);
   });
 
   it("waits for a machine with one of its IDs that is still being created", async () => {
     const { vmid = 0 } = first ?? {};
-    await rack.lab.image(vmid);
-    rack.lab.driver.hold("create");
-    await rack.lab.call("POST", "nodes/pve1/qemu", machineBody(vmid, { tags: "castle-fortress" }));
+    await proxmox.lab.image(vmid);
+    proxmox.lab.driver.hold("create");
+    await proxmox.lab.call("POST", "nodes/pve1/qemu", machineBody(vmid, { tags: "castle-fortress" }));
     const messages: string[] = [];
     const looked = guestsAtRest(client, castle, { onWait: (message) => messages.push(message) });
-    setTimeout(() => rack.lab.driver.release(), 100);
+    setTimeout(() => proxmox.lab.driver.release(), 100);
     expect((await looked).find((guest) => guest.vmid === vmid)).toMatchObject({ tags: ["castle-fortress"] });
     expect(messages).toContain(`pve1 is still creating VM ${vmid}`);
   });
 
   it("treats a task that ends with warnings as successful", async () => {
     const { vmid = 0 } = first ?? {};
-    rack.lab.driver.refusals.set("start", "WARNINGS: 2");
+    proxmox.lab.driver.refusals.set("start", "WARNINGS: 2");
     await powerOn(client, { host: "pve1", vmid });
-    rack.lab.driver.refusals.set("start", "no space left on device");
+    proxmox.lab.driver.refusals.set("start", "no space left on device");
     await expect(powerOn(client, { host: "pve1", vmid })).rejects.toThrow("no space left on device");
-    rack.lab.driver.refusals.clear();
+    proxmox.lab.driver.refusals.clear();
   });
 
   it("reports a VM ID that a container uses", async () => {
     const nodes = castle.nodes.map((node, index) => (index === 0 ? { ...node, vmid: 900 } : node));
-    const faults = await preflight({ ...castle, nodes }, rack.connection, { client });
+    const faults = await preflight({ ...castle, nodes }, proxmox.connection, { client });
     expect(faults).toContainEqual({
       message: "VM ID 900 is used by the container 900 (mail) on pve1",
       hint: expect.stringContaining("choose another ID"),
@@ -181,14 +181,14 @@ describe.skipIf(provider === undefined)("infra, on hosts that change outside of 
 
   /** What `rm /etc/pve/nodes/HOST/qemu-server/*.conf` does. */
   async function forget(host: string): Promise<void> {
-    const { port } = new URL(rack.lab.hypervisor.endpoint);
-    await rack.lab.close();
-    const path = join(rack.lab.folder, "hypervisor.json");
+    const { port } = new URL(proxmox.lab.hypervisor.endpoint);
+    await proxmox.lab.close();
+    const path = join(proxmox.lab.folder, "hypervisor.json");
     const state = record(JSON.parse(await readFile(path, "utf8")));
     const vms = Array.isArray(state["vms"]) ? state["vms"].map(record) : [];
     for (const { vmid } of vms.filter((vm) => vm["host"] === host))
-      rack.lab.driver.machines.delete(Number(vmid));
+      proxmox.lab.driver.machines.delete(Number(vmid));
     await writeFile(path, JSON.stringify({ ...state, vms: vms.filter((vm) => vm["host"] !== host) }));
-    await rack.lab.open(Number(port));
+    await proxmox.lab.open(Number(port));
   }
 });

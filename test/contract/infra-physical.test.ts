@@ -9,15 +9,15 @@ import { ensureMachines, listMachines, planMachines } from "../../src/cluster/in
 import { part } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { testCastle } from "./infra-castle.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const createCastle = fakeCastles();
-let rack: Rack;
+let proxmox: TestProxmox;
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"));
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"));
 });
-afterAll(() => rack.lab.remove());
+afterAll(() => proxmox.lab.remove());
 
 /** @param physical the nodes that are physical machines */
 async function open(...physical: readonly string[]): Promise<CastleRun> {
@@ -34,11 +34,11 @@ nodes: { controlPlanes: { names: [keep] }, workers: { names: [oak, anvil] }, ove
     ...run,
     infrastructure: {
       ...run.infrastructure,
-      provider: selectProviders(rack.connection),
+      provider: selectProviders(proxmox.connection),
       occupant: async () => undefined,
     },
-    home: { ...run.home, terraform: rack.directory },
-    programs: { ...run.programs, terraform: await locateTerraform(), terraformConfig: rack.cliConfig },
+    home: { ...run.home, terraform: proxmox.directory },
+    programs: { ...run.programs, terraform: await locateTerraform(), terraformConfig: proxmox.cliConfig },
   };
 }
 

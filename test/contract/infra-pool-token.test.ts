@@ -13,7 +13,7 @@ import { known } from "../../src/spec/known.ts";
 import { castle as runCastle, fakeTerminal } from "../fixtures/cli-context.ts";
 import { part, partsStore } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
-import { type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, readOptions, startProxmox } from "./infra-hypervisor.ts";
 
 const page = await readFile(new URL("../../docs/proxmox.md", import.meta.url), "utf8");
 const ROLE = [...ROLE_PRIVILEGES, "VM.GuestAgent.Audit"];
@@ -26,10 +26,10 @@ const worker = { ...known(nodes[4]), storage: { size: 2 } };
 const castle = testCastle({ nodes: [plane, worker] });
 const OTHER = 100;
 const highAvailability = new Set<number>();
-let rack: Rack;
+let proxmox: TestProxmox;
 let query: ProxmoxQuery;
 
-const terraform = () => rack.terraform(castle, query.connection);
+const terraform = () => proxmox.terraform(castle, query.connection);
 const listFaults = (asked = castle, connection = query.connection) =>
   preflight(asked, connection, { client: query.client });
 
@@ -43,14 +43,14 @@ async function asRoot(work: () => Promise<unknown>): Promise<void> {
 }
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"), {
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), {
     grants,
     jobs: { highAvailability },
     talosVersions: ["v1.11.5", versions.talos],
   });
-  const connection = { ...rack.connection, pool: "castle" };
+  const connection = { ...proxmox.connection, pool: "castle" };
   query = { castle, connection, client: new ProxmoxClient(connection) };
-  await asRoot(() => rack.lab.task("POST", "nodes/pve1/qemu", { vmid: OTHER, name: "photos" }));
+  await asRoot(() => proxmox.lab.task("POST", "nodes/pve1/qemu", { vmid: OTHER, name: "photos" }));
 });
 afterEach(() => {
   vi.restoreAllMocks();
@@ -58,18 +58,18 @@ afterEach(() => {
 });
 afterAll(async () => {
   await query.client.close();
-  await rack.lab.remove();
+  await proxmox.lab.remove();
 });
 
 describe("a token with only the documented permissions for a pool", () => {
   it("passes the preflight once the pool exists", async () => {
     expect(await listFaults()).toMatchObject([{ hint: expect.stringContaining("pveum pool add castle") }]);
-    await asRoot(() => rack.lab.call("POST", "pools", { poolid: "castle" }));
+    await asRoot(() => proxmox.lab.call("POST", "pools", { poolid: "castle" }));
     expect(await listFaults()).toEqual([]);
   });
 
   it("gets its pool from castle init, and castle plan accepts the result", async () => {
-    const { folder: cwd, token } = rack.lab;
+    const { folder: cwd, token } = proxmox.lab;
     const { env } = fakeTerminal({ cwd }).context;
     const terminal = {
       cwd,
@@ -77,7 +77,7 @@ describe("a token with only the documented permissions for a pool", () => {
     };
     const flags = [
       "--endpoint",
-      rack.connection.endpoint,
+      proxmox.connection.endpoint,
       "--insecure",
       "--gateway",
       "192.168.1.1/24",
@@ -86,14 +86,14 @@ describe("a token with only the documented permissions for a pool", () => {
     ];
     expect(await runCastle(terminal, "init", "--proxmox", ...flags)).toMatchObject({ exit: 0 });
     expect(await readFile(join(cwd, "castle.yaml"), "utf8")).toContain("    pool: castle\n");
-    vi.stubEnv("TF_CLI_CONFIG_FILE", rack.cliConfig);
+    vi.stubEnv("TF_CLI_CONFIG_FILE", proxmox.cliConfig);
     const { stdout } = await runCastle(terminal, "plan");
     expect(stdout).toContain("+ machine fortress-cp-1");
     expect(stdout).not.toContain("token");
   });
 
   it("is not told to get the role on / if a permission or the pool in castle.yaml is missing", async () => {
-    const [unnamed] = await listFaults(castle, rack.connection);
+    const [unnamed] = await listFaults(castle, proxmox.connection);
     expect(unnamed?.hint).toBe("set hypervisor.proxmox.pool: castle in castle.yaml");
     const [fault] = await listFaults(castle, { ...query.connection, datastore: "fast" });
     expect(fault?.hint.match(/acl modify \S+/g)).toEqual(["acl modify /storage/fast"]);
@@ -113,7 +113,7 @@ describe("a token with only the documented permissions for a pool", () => {
     const version = known(await lock.take("one", undefined));
     expect(await lock.take("other", undefined)).toBeUndefined();
     expect(await lock.renew("renewed", { text: "one", version })).toBe("castle/castle-fortress-lock-1");
-    const seen = await createPoolLock(castle.name, { ...query, connection: rack.connection }).read();
+    const seen = await createPoolLock(castle.name, { ...query, connection: proxmox.connection }).read();
     expect(seen).toEqual({ text: "renewed", version });
     await lock.release({ text: "two", version: known(await lock.take("two", seen)) });
     expect(await lock.read()).toBeUndefined();
@@ -138,7 +138,7 @@ describe("a token with only the documented permissions for a pool", () => {
     await tagNewMachines(query);
     await terraform().apply();
     expect(await terraform().plan()).toMatchObject({ clean: true });
-    expect(await readOptions(rack, worker)).toMatchObject({
+    expect(await readOptions(proxmox, worker)).toMatchObject({
       tags: "castle;castle-fortress;worker",
       description: expect.stringContaining("managed by castle"),
       scsi30: expect.stringContaining("data-fortress-worker-2"),

@@ -135,11 +135,11 @@ it("refuses to replace a machine until the Image Factory has its image", async (
 
   const nodes = testCastle().nodes.map((node) => ({ ...node, disk: 1, extensions }));
   const { run } = await createCastle(() => undefined, testCastle({ nodes }));
-  const onRack = {
+  const onProxmox = {
     ...run,
     infrastructure: { ...run.infrastructure, provider: selectProviders(lab.connection) },
   };
-  const replace = () => assertHypervisorReady(onRack, nodes.slice(4), nodes);
+  const replace = () => assertHypervisorReady(onProxmox, nodes.slice(4), nodes);
   await expect(replace()).rejects.toThrow("the factory has no such Talos image");
   await replace();
   expect(agent.pendingInterceptors()).toEqual([]);

@@ -7,7 +7,7 @@ import { Terraform } from "../../src/clients/machines/proxmox/terraform.ts";
 import { locateTerraform } from "../../src/clients/machines/terraform-program.ts";
 import { part } from "../fixtures/parts.ts";
 import { testCastle } from "./infra-castle.ts";
-import { startRack } from "./infra-hypervisor.ts";
+import { startProxmox } from "./infra-hypervisor.ts";
 
 const castle = testCastle({ nodes: testCastle().nodes.slice(0, 3) });
 const program = await locateTerraform();
@@ -15,9 +15,9 @@ const program = await locateTerraform();
 afterEach(() => vi.unstubAllEnvs());
 
 async function start() {
-  const rack = await startRack(await part("terraform-provider-proxmox"));
-  onTestFinished(() => rack.lab.remove());
-  return rack;
+  const proxmox = await startProxmox(await part("terraform-provider-proxmox"));
+  onTestFinished(() => proxmox.lab.remove());
+  return proxmox;
 }
 
 it("a cluster whose lab was removed is created again from the old state, without warnings", async () => {
@@ -29,14 +29,14 @@ it("a cluster whose lab was removed is created again from the old state, without
   expect(await terraform.plan()).toMatchObject({ clean: true });
 });
 
-it.each(["a rack", "a lab"])("%s moves on from the provider that an earlier castle pinned", async (kind) => {
+it.each(["Proxmox", "a lab"])("%s moves on from the provider that an earlier castle pinned", async (kind) => {
   const { directory, connection, cliConfig, terraform } = await start();
   await terraform(castle).init();
   for (const name of [".terraform.lock.hcl", "main.tf.json"]) {
     const text = await readFile(join(directory, name), "utf8");
     await writeFile(join(directory, name), text.replaceAll(PROVIDER.version, "0.100.0"));
   }
-  // A rack has no CLI configuration of castle's.
+  // A Proxmox cluster has no CLI configuration of castle's.
   vi.stubEnv("TF_CLI_CONFIG_FILE", cliConfig);
   const options = { directory, program, report: () => undefined, ...(kind === "a lab" && { cliConfig }) };
   if (kind === "a lab") await prefetchProvider(options);

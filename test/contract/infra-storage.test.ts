@@ -9,7 +9,13 @@ import type { Castle, CastleNode } from "../../src/spec/castle.ts";
 import { known } from "../../src/spec/known.ts";
 import { part } from "../fixtures/parts.ts";
 import { testCastle } from "./infra-castle.ts";
-import { createVolume, editMachine, type Rack, readOptions, startRack } from "./infra-hypervisor.ts";
+import {
+  createVolume,
+  editMachine,
+  type TestProxmox,
+  readOptions,
+  startProxmox,
+} from "./infra-hypervisor.ts";
 
 const HOLDER = 8200;
 const VOLUME = `local-lvm:vm-${HOLDER}-data-fortress-worker-2`;
@@ -17,27 +23,27 @@ const plane = known(testCastle().nodes[0]);
 const plain = known(testCastle().nodes[4]);
 const worker = { ...plain, storage: { size: 3 } };
 const offline = new Set<string>();
-let rack: Rack;
+let proxmox: TestProxmox;
 let client: ProxmoxClient;
 
 const specify = (edit: Partial<CastleNode> = {}) => testCastle({ nodes: [plane, { ...worker, ...edit }] });
-const query = (castle = specify()) => ({ castle, connection: rack.connection, client });
-const create = (castle?: Castle) => createDisks(query(castle), (event) => rack.events.push(event));
+const query = (castle = specify()) => ({ castle, connection: proxmox.connection, client });
+const create = (castle?: Castle) => createDisks(query(castle), (event) => proxmox.events.push(event));
 const listDisks = async (castle?: Castle) => (await readDiskInventory(query(castle))).disks;
-const shutDown = () => rack.lab.task("POST", `nodes/pve2/qemu/${worker.vmid}/status/shutdown`);
+const shutDown = () => proxmox.lab.task("POST", `nodes/pve2/qemu/${worker.vmid}/status/shutdown`);
 const removeVolume = (host: string) =>
   client.changeHost(host, `storage/local-lvm/content/${VOLUME}`, { method: "DELETE", signal: undefined });
 
 async function listFaults(castle = specify(), leaving: readonly CastleNode[] = []): Promise<string> {
-  const faults = await preflight(castle, rack.connection, { client, leaving });
+  const faults = await preflight(castle, proxmox.connection, { client, leaving });
   return faults.map(({ message }) => message).join("\n");
 }
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"), {
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"), {
     outages: { hosts: offline, agents: new Set() },
   });
-  client = new ProxmoxClient(rack.connection);
+  client = new ProxmoxClient(proxmox.connection);
 });
 afterEach(() => {
   offline.clear();
@@ -45,16 +51,16 @@ afterEach(() => {
 });
 afterAll(async () => {
   await client.close();
-  await rack.lab.remove();
+  await proxmox.lab.remove();
 });
 
 describe("a data disk, step by step", () => {
   it("is not created under the id of someone else's VM", async () => {
-    await rack.lab.task("POST", "nodes/pve1/qemu", { vmid: HOLDER });
+    await proxmox.lab.task("POST", "nodes/pve1/qemu", { vmid: HOLDER });
     await expect(create()).rejects.toThrow(`VM ID ${HOLDER} is taken`);
     await deleteDisks(query());
     expect(await client.guests()).toHaveLength(1);
-    await rack.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);
+    await proxmox.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);
   });
 
   it("is created once, also after an interruption", async () => {
@@ -70,23 +76,23 @@ describe("a data disk, step by step", () => {
   });
 
   it("is attached to an existing machine, and grows, only while that is off", async () => {
-    await rack.terraform(testCastle({ nodes: [plane, plain] })).apply();
-    const { updates } = await rack.terraform(specify()).apply();
+    await proxmox.terraform(testCastle({ nodes: [plane, plain] })).apply();
+    const { updates } = await proxmox.terraform(specify()).apply();
     expect(updates.map(describeChange)).toEqual(["data disk none → 3G"]);
-    expect(await readOptions(rack, worker)).not.toHaveProperty("scsi30");
+    expect(await readOptions(proxmox, worker)).not.toHaveProperty("scsi30");
     await shutDown();
-    await rack.terraform(specify()).apply();
+    await proxmox.terraform(specify()).apply();
     expect(await listDisks()).toMatchObject([{ size: 3 }]);
     expect(await listFaults()).toBe("");
   });
 
   it("outlives its machine and Terraform's state", async () => {
-    await rm(rack.directory, { recursive: true });
-    await rack.terraform(specify()).destroy();
+    await rm(proxmox.directory, { recursive: true });
+    await proxmox.terraform(specify()).destroy();
     expect(await client.guests()).toMatchObject([{ vmid: HOLDER }]);
-    await rack.terraform(specify()).apply();
-    expect((await readOptions(rack, worker))["scsi30"]).toContain(VOLUME);
-    expect(await rack.terraform(specify()).plan()).toMatchObject({ clean: true, foreignDevices: [] });
+    await proxmox.terraform(specify()).apply();
+    expect((await readOptions(proxmox, worker))["scsi30"]).toContain(VOLUME);
+    expect(await proxmox.terraform(specify()).plan()).toMatchObject({ clean: true, foreignDevices: [] });
   });
 
   it("is not left behind by an edit of the spec", async () => {
@@ -101,13 +107,13 @@ describe("a data disk, step by step", () => {
   });
 
   it("cannot be encrypted afterwards", async () => {
-    const hypervisor = { ...rack.connection, kind: "proxmox", insecure: false } as const;
+    const hypervisor = { ...proxmox.connection, kind: "proxmox", insecure: false } as const;
     const disks = { encryption: { key: "static", state: false } } as const;
     expect(await listFaults({ ...specify(), hypervisor, disks })).toContain("is not encrypted");
   });
 
   it("is one disk on shared storage, and ambiguous on local storage", async () => {
-    await createVolume(rack, "pve3", HOLDER, `data-${worker.name}`);
+    await createVolume(proxmox, "pve3", HOLDER, `data-${worker.name}`);
     expect(await listFaults()).toContain("has 2 data disks");
     const shared = (await client.storages("pve2")).map((storage) =>
       Object.assign(storage, { shared: storage.storage === "local-lvm" }),
@@ -119,17 +125,17 @@ describe("a data disk, step by step", () => {
 
   it("is neither attached twice nor deleted while attached", async () => {
     await shutDown();
-    await editMachine(rack, worker, { delete: "scsi30" });
-    await rack.lab.task("POST", "nodes/pve2/qemu", { vmid: 500, scsi1: VOLUME });
-    await expect(rack.terraform(specify()).apply()).rejects.toMatchObject({ code: "infra/disk-in-use" });
+    await editMachine(proxmox, worker, { delete: "scsi30" });
+    await proxmox.lab.task("POST", "nodes/pve2/qemu", { vmid: 500, scsi1: VOLUME });
+    await expect(proxmox.terraform(specify()).apply()).rejects.toMatchObject({ code: "infra/disk-in-use" });
     await expect(deleteDisks(query())).rejects.toMatchObject({ code: "infra/disk-in-use" });
-    await rack.lab.task("DELETE", "nodes/pve2/qemu/500");
+    await proxmox.lab.task("DELETE", "nodes/pve2/qemu/500");
   });
 
   it("is not confused with a copy that belongs to the machine", async () => {
-    await editMachine(rack, worker, { scsi30: "local-lvm:3,wwn=0x5000636173746c65" });
+    await editMachine(proxmox, worker, { scsi30: "local-lvm:3,wwn=0x5000636173746c65" });
     expect(await listFaults()).toContain("is not the data disk that castle manages");
-    await rack.lab.task("DELETE", `nodes/pve2/qemu/${worker.vmid}`);
+    await proxmox.lab.task("DELETE", `nodes/pve2/qemu/${worker.vmid}`);
   });
 
   it("is not replaced by an empty one while its host or datastore is away", async () => {
@@ -154,17 +160,17 @@ describe("a data disk, step by step", () => {
   });
 
   it("is found again after its holder was deleted", async () => {
-    await editMachine(rack, { ...plane, vmid: HOLDER }, { protection: 0 });
-    await rack.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);
+    await editMachine(proxmox, { ...plane, vmid: HOLDER }, { protection: 0 });
+    await proxmox.lab.task("DELETE", `nodes/pve1/qemu/${HOLDER}`);
     await create();
     expect((await readDiskInventory(query())).notes).toContain(VOLUME);
-    expect(JSON.stringify(rack.events)).not.toContain("empty data disk");
+    expect(JSON.stringify(proxmox.events)).not.toContain("empty data disk");
   });
 
   it("is replaced with a warning after it was deleted", async () => {
     await removeVolume("pve2");
     await create();
-    expect(JSON.stringify(rack.events)).toContain("gets an empty data disk");
+    expect(JSON.stringify(proxmox.events)).toContain("gets an empty data disk");
   });
 
   it("is deleted by its node's name, and the holder with the last one", async () => {

@@ -4,7 +4,7 @@ import { ProxmoxClient } from "../../src/clients/machines/proxmox/proxmox-client
 import { preflight } from "../../src/clients/machines/proxmox/preflight.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const plain = testCastle();
@@ -14,24 +14,24 @@ const castle = {
   network: { ...plain.network, vlan: 42 },
 };
 
-async function faultsOf(rack: Rack) {
-  const client = new ProxmoxClient(rack.connection);
+async function faultsOf(proxmox: TestProxmox) {
+  const client = new ProxmoxClient(proxmox.connection);
   try {
-    return await preflight(castle, rack.connection, { client });
+    return await preflight(castle, proxmox.connection, { client });
   } finally {
     await client.close();
   }
 }
 
 describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
-  const racks: Rack[] = [];
+  const hypervisors: TestProxmox[] = [];
   afterEach(async () => {
-    await Promise.all(racks.splice(0).map(({ lab }) => lab.remove()));
+    await Promise.all(hypervisors.splice(0).map(({ lab }) => lab.remove()));
   });
   const start = async (grants: Readonly<Record<string, readonly string[]>>) => {
-    const rack = await startRack(provider ?? "", { grants });
-    racks.push(rack);
-    return rack;
+    const proxmox = await startProxmox(provider ?? "", { grants });
+    hypervisors.push(proxmox);
+    return proxmox;
   };
 
   it("without privileges is reported as such, not as a missing storage or bridge", async () => {
@@ -48,23 +48,23 @@ describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
     const granted = printed
       .flatMap(([, many, one]) => (many ?? one ?? "").split(" "))
       .filter((name) => name !== "VM.Monitor");
-    const rack = await start({ "/": granted });
-    expect(await faultsOf(rack)).toEqual([]);
+    const proxmox = await start({ "/": granted });
+    expect(await faultsOf(proxmox)).toEqual([]);
 
     const lock = createPoolLock(castle.name, {
-      connection: rack.connection,
-      client: new ProxmoxClient(rack.connection),
+      connection: proxmox.connection,
+      client: new ProxmoxClient(proxmox.connection),
     });
     const version = await lock.take("held", undefined);
     expect(version).toBeDefined();
-    await rack.terraform(castle).apply();
+    await proxmox.terraform(castle).apply();
     const nodes = castle.nodes.map((node) => ({ ...node, memory: node.memory + 1024 }));
     const changed = { ...castle, nodes, talos: { ...castle.talos, version: "v1.11.6" } };
     for (const { host, vmid } of nodes)
-      await rack.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
-    await rack.terraform(changed).apply();
-    expect(await rack.terraform(changed).plan()).toMatchObject({ clean: true });
-    expect(await rack.terraform(changed).destroy()).toHaveLength(5);
+      await proxmox.lab.task("POST", `nodes/${host}/qemu/${vmid}/status/shutdown`);
+    await proxmox.terraform(changed).apply();
+    expect(await proxmox.terraform(changed).plan()).toMatchObject({ clean: true });
+    expect(await proxmox.terraform(changed).destroy()).toHaveLength(5);
     await lock.release({ text: "held", version: version ?? "" });
     expect(await lock.read()).toBeUndefined();
   });
@@ -72,11 +72,11 @@ describe.skipIf(provider === undefined)("a token of the hypervisor", () => {
   it("whose grant on a deeper path hides the role gets the line that extends that grant", async () => {
     const [first] = await faultsOf(await start({}));
     const role = /--privs "([^"]+)"/.exec(first?.hint ?? "")?.[1]?.split(" ") ?? [];
-    const rack = await start({
+    const proxmox = await start({
       "/": [...role, "VM.GuestAgent.Audit"],
       "/storage/local": ["Datastore.Audit"],
     });
-    const faults = await faultsOf(rack);
+    const faults = await faultsOf(proxmox);
     expect(faults).toHaveLength(1);
     expect(faults[0]?.message).toContain("lacks Datastore.Allocate, Datastore.AllocateTemplate");
     expect(faults[0]?.hint).toContain("pveum acl modify /storage/local");

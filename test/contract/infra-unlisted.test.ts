@@ -17,7 +17,7 @@ import { ZONE_LABEL } from "../../src/spec/node-labels.ts";
 import { part } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { testCastle } from "./infra-castle.ts";
-import { editMachine, type Rack, startRack } from "./infra-hypervisor.ts";
+import { editMachine, type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const POOL = "db: { from: 192.168.1.30, names: [oak, elm, ash] }";
 const SPEC = `castle: fortress
@@ -25,18 +25,18 @@ hypervisor: lab
 nodes: { controlPlanes: { names: [keep] }, workers: { count: 0 }, pools: { ${POOL} } }`;
 const parse = (text: string) => testCastle({ nodes: parseOrThrow(text, "castle.yaml").castle.nodes });
 const createCastle = fakeCastles();
-let rack: Rack;
+let proxmox: TestProxmox;
 
 beforeAll(async () => {
-  rack = await startRack(await part("terraform-provider-proxmox"));
-  await rack.terraform(parse(SPEC)).apply();
+  proxmox = await startProxmox(await part("terraform-provider-proxmox"));
+  await proxmox.terraform(parse(SPEC)).apply();
 });
-afterAll(() => rack.lab.remove());
+afterAll(() => proxmox.lab.remove());
 
 async function edit(from: string, to: string): Promise<CastleRun> {
   const { run } = await createCastle(() => undefined, parse(SPEC.replace(from, to)));
-  const infrastructure = { ...run.infrastructure, provider: selectProviders(rack.connection) };
-  return { ...run, infrastructure, home: { ...run.home, terraform: rack.directory } };
+  const infrastructure = { ...run.infrastructure, provider: selectProviders(proxmox.connection) };
+  return { ...run, infrastructure, home: { ...run.home, terraform: proxmox.directory } };
 }
 
 it.each([
@@ -73,8 +73,12 @@ it("prunes nodes at their present addresses, and records how to resume", async (
 it("accepts a new node, a machine that was renamed in Proxmox, and a clone with the cluster's tag", async () => {
   const run = await edit("ash", "ash, yew");
   const node = getNode(run, "oak");
-  await editMachine(rack, node, { name: "mine" });
-  await rack.lab.task("POST", `nodes/${node.host}/qemu`, { vmid: 900, name: "elm", tags: "castle-fortress" });
+  await editMachine(proxmox, node, { name: "mine" });
+  await proxmox.lab.task("POST", `nodes/${node.host}/qemu`, {
+    vmid: 900,
+    name: "elm",
+    tags: "castle-fortress",
+  });
   expect(await findUnlistedMachines(run)).toEqual([]);
 });
 
@@ -95,7 +99,7 @@ async function listRefusals(run: CastleRun, effects: readonly Effect[]): Promise
 
 it("neither rebuilds nor shifts a cluster that its hosts could not create again", async () => {
   const listed = await edit("ash]", "ash], pci: [{ mapping: typo }]");
-  const hypervisor = { ...rack.connection, kind: "proxmox", insecure: false } as const;
+  const hypervisor = { ...proxmox.connection, kind: "proxmox", insecure: false } as const;
   const report = vi.fn<CastleRun["report"]>();
   const run = { ...listed, report, castle: { ...listed.castle, hypervisor } };
   const { nodes } = run.castle;

@@ -5,11 +5,11 @@ import { pushOwnImages } from "../../src/features/up/own-images.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
-import { parseRack } from "../fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../fixtures/proxmox-castle.ts";
 import { openRegistry, type TestRegistry } from "../fixtures/registry.ts";
 
-/** What no public registry has, on its way to the nodes of a rack. */
-describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
+/** What no public registry has, on its way to the nodes of a Proxmox cluster. */
+describe.skipIf(!canRunLab)("castle's own images and a Proxmox cluster's registry", () => {
   let registry: TestRegistry;
 
   beforeAll(async () => {
@@ -18,7 +18,7 @@ describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
   afterAll(() => registry.close());
 
   async function images(folder: string) {
-    const { castle, infrastructure } = parseRack(`${registry.host}/${folder}`);
+    const { castle, infrastructure } = parseProxmoxCastle(`${registry.host}/${folder}`);
     const { context } = fakeTerminal({ cwd: tmpdir() });
     const found = await resolveCastleImages(context, castle, infrastructure, partsStore);
     if (found === undefined) throw new Error("no images");
@@ -37,7 +37,7 @@ describe.skipIf(!canRunLab)("castle's own images and a rack's registry", () => {
     const { url, requests } = await serveOnLoopback((_, response) => response.writeHead(404).end());
     // A short form of 127.0.0.1, which castle does not treat as the loopback.
     const host = `127.1:${new URL(url).port}`;
-    const { castle, infrastructure } = parseRack(`${host}/tazlab`);
+    const { castle, infrastructure } = parseProxmoxCastle(`${host}/tazlab`);
     const ask = async (insecureRegistries: string[]) => {
       const { context } = fakeTerminal({ cwd: tmpdir(), insecureRegistries });
       const found = await resolveCastleImages(context, castle, infrastructure, partsStore);

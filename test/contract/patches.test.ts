@@ -18,12 +18,12 @@ import {
 import { splitDocuments, withoutVip } from "../../src/clients/talos/config-text.ts";
 import { generateRoles } from "../../src/clients/talos/config.ts";
 import { findConflicts } from "../../src/clients/talos/conflicts.ts";
-import { RACK_ENVIRONMENT as rack } from "../../src/clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT as proxmox } from "../../src/clients/talos/node-environment.ts";
 import { buildPatches } from "../../src/clients/talos/patches.ts";
 import { generateSecrets } from "../../src/clients/talos/secrets.ts";
 import { versions } from "../../src/support/versions.ts";
 import { partOrSkip } from "../fixtures/parts.ts";
-import { fortressNode, fortressOnRack as fortress } from "../fixtures/talos/castle.ts";
+import { fortressNode, fortressOnProxmox as fortress } from "../fixtures/talos/castle.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "castle-patches-"));
 afterAll(() => rm(folder, { recursive: true }));
@@ -50,7 +50,7 @@ function withPatches(text: string): Castle {
 }
 
 async function render(castle: Castle, node = plane): Promise<string> {
-  const { stdout, rejections } = await patchRole(tool, folder, node, buildPatches(castle, node, rack));
+  const { stdout, rejections } = await patchRole(tool, folder, node, buildPatches(castle, node, proxmox));
   expect(rejections).toEqual([]);
   return stdout;
 }

@@ -19,7 +19,7 @@ import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { startFlux } from "../fixtures/flux-controllers.ts";
 import { serveOnLoopback } from "../fixtures/loopback-server.ts";
 import { canRunLab, part } from "../fixtures/parts.ts";
-import { parseCastle, RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../fixtures/proxmox-spec.ts";
 import { openRegistry } from "../fixtures/registry.ts";
 import { buildAgents, writeDemoChart } from "../fixtures/demo-chart.ts";
 
@@ -37,7 +37,7 @@ const insecureRegistries: string[] = [];
 async function createRun(network: object) {
   return {
     castle: parseCastle(
-      RACK_SPEC.replace("network: {", `network: { ${JSON.stringify(network).slice(1, -1)},`),
+      PROXMOX_SPEC.replace("network: {", `network: { ${JSON.stringify(network).slice(1, -1)},`),
     ),
     charts: {
       folder,

@@ -5,15 +5,15 @@ import { afterAll, expect, it } from "vitest";
 import { getAt, getList } from "../../src/spec/config-tree.ts";
 import { splitDocuments } from "../../src/clients/talos/config-text.ts";
 import { renderConfigs } from "../../src/clients/talos/config.ts";
-import { RACK_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
 import { generateSecrets } from "../../src/clients/talos/secrets.ts";
-import { buildRack } from "../fixtures/mistakes.ts";
-import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
-import { parseCastle } from "../fixtures/rack-spec.ts";
+import { buildProxmoxCastle } from "../fixtures/mistakes.ts";
+import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";
+import { parseCastle } from "../fixtures/proxmox-spec.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "castle-pod-security-"));
 afterAll(() => rm(folder, { recursive: true }));
-const tool = { path: (await partOrSkip("talosctl", rackPartsStore)) ?? "talosctl", folder };
+const tool = { path: (await partOrSkip("talosctl", proxmoxPartsStore)) ?? "talosctl", folder };
 const bundle = await generateSecrets(tool, "v1.6");
 
 const plugin = (lists: string) => `name: PodSecurity, configuration: { exemptions: { ${lists} } }`;
@@ -31,11 +31,11 @@ it.each([
   `${section(LISTS)}, [{ op: add, path: ${POINTER}, value: kube-system }]`,
   `${document("namespaces: [kube-system, longhorn], usernames: [ci]")}, ${AUTHORIZER}`,
 ])("renders each exemption once after %s", async (patches) => {
-  const castle = parseCastle(buildRack({ patches }));
+  const castle = parseCastle(buildProxmoxCastle({ patches }));
   const { nodes } = await renderConfigs(
     tool,
     { ...castle, nodes: castle.nodes.slice(0, 1) },
-    RACK_ENVIRONMENT,
+    PROXMOX_ENVIRONMENT,
     { bundle },
   );
   const exemptions = splitDocuments(nodes.get("attic-cp-1")?.reveal() ?? "")

@@ -10,7 +10,7 @@ import { RENOVATE_COMMENTS } from "../../src/spec/renovate.ts";
 import { versions } from "../../src/support/versions.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { installCondaPackage, installNpmPackage } from "../fixtures/conda.ts";
-import { serveRack } from "../fixtures/stub-rack.ts";
+import { serveProxmox } from "../fixtures/stub-proxmox.ts";
 
 const RENOVATE = "44.121.2";
 const INSTALL_TIMEOUT_MS = 900_000;
@@ -68,20 +68,20 @@ function listDependencies({ talos, kubernetes }: { readonly talos: string; reado
 }
 
 test("Renovate finds both versions in every castle.yaml that castle writes, unless they are commented out", async () => {
-  const { endpoint } = await serveRack(cwd, { hosts: { pve: {} } });
+  const { endpoint } = await serveProxmox(cwd, { hosts: { pve: {} } });
   const context = { cwd, env: { PROXMOX_VE_API_TOKEN: "castle@pve!castle=s3cret" } };
   const init = async (folder: string, ...flags: readonly string[]) => {
     await castle(context, "init", "-f", `${folder}/castle.yaml`, ...flags);
     return readFile(join(cwd, folder, "castle.yaml"), "utf8");
   };
   const older = { talos: "v1.13.9", kubernetes: "v1.36.8" };
-  const rack = await init(".", "--proxmox");
+  const proxmox = await init(".", "--proxmox");
   await init("inspected", "--proxmox", "--endpoint", endpoint, "--ca", "tls.pem");
   const lab = await init("lab");
   const files = {
     "pinned-lab": lab.replaceAll(/# (talos:|kubernetes:|version:)/g, "$1"),
-    edited: editVersions(rack, "castle.yaml", older).text,
-    windows: rack.replaceAll("\n", "\r\n"),
+    edited: editVersions(proxmox, "castle.yaml", older).text,
+    windows: proxmox.replaceAll("\n", "\r\n"),
     adopted: formatSpec({
       castle: "home",
       talos: { version: older.talos, discovery: "off" },

@@ -10,7 +10,7 @@ import { partOrSkip } from "../fixtures/parts.ts";
 import { fakeCastles } from "../fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../fixtures/talos/healthy-nodes.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
-import { type Rack, startRack } from "./infra-hypervisor.ts";
+import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
 const provider = await partOrSkip("terraform-provider-proxmox");
 const castle = testCastle();
@@ -19,34 +19,38 @@ const [OLD, NEW] = ["machine: { kubelet: { a: 1 } }\n", "machine: { kubelet: { a
 /** The real terraform on machines in memory, as `castle up` drives it where an edit restarts machines. */
 describe.skipIf(provider === undefined)("machines of an edited spec", () => {
   const createCastle = fakeCastles();
-  let rack: Rack;
+  let proxmox: TestProxmox;
 
   beforeEach(async () => {
-    rack = await startRack(provider ?? "");
+    proxmox = await startProxmox(provider ?? "");
   });
-  afterEach(() => rack.lab.remove());
+  afterEach(() => proxmox.lab.remove());
 
   async function runOf(edited: Castle, holder: string) {
     const nodes = new HealthyNodes(edited, holder, OLD);
     const { run, clients, reports } = await createCastle((node) => nodes.answersOf(node), edited);
     const infrastructure = {
       ...run.infrastructure,
-      provider: selectProviders(rack.connection),
+      provider: selectProviders(proxmox.connection),
       provideImages: () => Promise.resolve(),
       occupant: () => Promise.resolve(undefined),
     };
-    const home = { ...run.home, terraform: rack.directory };
-    const programs = { ...run.programs, terraform: await locateTerraform(), terraformConfig: rack.cliConfig };
+    const home = { ...run.home, terraform: proxmox.directory };
+    const programs = {
+      ...run.programs,
+      terraform: await locateTerraform(),
+      terraformConfig: proxmox.cliConfig,
+    };
     return { run: { ...run, infrastructure, home, programs }, clients, reports, nodes };
   }
 
   const machines = () =>
-    [...rack.lab.driver.machines]
+    [...proxmox.lab.driver.machines]
       .toSorted(([one], [other]) => one - other)
       .map(([vmid, { starts, config }]) => [vmid, starts, config?.memory]);
 
   it("are created first, and then restart one at a time, the holder of the VIP last", async () => {
-    await rack.terraform({ ...castle, nodes: castle.nodes.slice(0, 4) }).apply();
+    await proxmox.terraform({ ...castle, nodes: castle.nodes.slice(0, 4) }).apply();
     const before = machines();
     const nodes = castle.nodes.map((node) =>
       node.role === "controlplane" ? { ...node, memory: node.memory + 1024 } : node,
@@ -65,7 +69,7 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
     );
     expect(restarted).toEqual(["fortress-cp-2", "fortress-cp-3", "fortress-cp-1"]);
     expect(machines().map(([, , memory]) => memory)).toEqual([5120, 5120, 5120, 8192, 8192]);
-    expect(await rack.terraform(edited).plan()).toMatchObject({ clean: true });
+    expect(await proxmox.terraform(edited).plan()).toMatchObject({ clean: true });
   });
 
   /** Without machines, only the configurations differ. */
@@ -122,7 +126,7 @@ describe.skipIf(provider === undefined)("machines of an edited spec", () => {
     const plain = withExtensions({ ...castle, nodes: castle.nodes.slice(0, 1) }, []);
     const [node] = plain.nodes;
     if (node === undefined) throw new Error("the castle has no node");
-    await rack.terraform(plain).apply();
+    await proxmox.terraform(plain).apply();
     const { run, clients, nodes } = await runOf(plain, node.name);
     const planned = async () => (await planNodeChange(run, clients, node, {})).machine?.values;
     await syncGuestAgent(run, clients, node, true);

@@ -29,20 +29,20 @@ import {
 } from "../../src/clients/talos/authorities.ts";
 import { clusterIdentity } from "../../src/clients/talos/cluster-identity.ts";
 import { renderConfigs } from "../../src/clients/talos/config.ts";
-import { RACK_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
 import { generateSecrets } from "../../src/clients/talos/secrets.ts";
 import type { Talosctl } from "../../src/clients/talos/talosctl.ts";
 import { DEFAULT_TALOS } from "../../src/spec/versions.ts";
 import { talosComponents } from "../../src/support/versions.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
-import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
+import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";
 import { kubeconfigFor } from "../fixtures/stub-api.ts";
-import { fortressNode, fortressOnRack } from "../fixtures/talos/castle.ts";
+import { fortressNode, fortressOnProxmox } from "../fixtures/talos/castle.ts";
 
-const talosctl = await partOrSkip("talosctl", rackPartsStore);
+const talosctl = await partOrSkip("talosctl", proxmoxPartsStore);
 
 const created: Castle = {
-  ...fortressOnRack,
+  ...fortressOnProxmox,
   nodes: [fortressNode("controlplane", 1), fortressNode("controlplane", 2), fortressNode("worker", 1)],
 };
 /** Its configurations have the newest contract, in which the Kubernetes CA has its own document. */
@@ -161,10 +161,12 @@ describe.skipIf(talosctl === undefined)("the rotation of a CA", () => {
     beforeAll(async () => {
       const [old, next] = [readAuthority(bundle, name), readAuthority(newer, name)];
       first = { cluster: clusterIdentity(bundle).id, name, phase: "trust", old, next };
-      const { nodes, talosconfig } = await renderConfigs(tool, castle, RACK_ENVIRONMENT, { bundle });
+      const { nodes, talosconfig } = await renderConfigs(tool, castle, PROXMOX_ENVIRONMENT, { bundle });
       before = new Map([...nodes].map(([node, config]) => [node, config.reveal()]));
       after = (
-        await renderConfigs(tool, castle, RACK_ENVIRONMENT, { bundle: replaceAuthority(bundle, name, next) })
+        await renderConfigs(tool, castle, PROXMOX_ENVIRONMENT, {
+          bundle: replaceAuthority(bundle, name, next),
+        })
       ).nodes;
       const issuer = readAuthority(bundle, "kubernetes");
       const admin = issueAdmin("kubernetes", issuer, [issuer], new Date());

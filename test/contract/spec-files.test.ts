@@ -19,12 +19,12 @@ import { findConfigFaults } from "../../src/clients/talos/validate.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { part } from "../fixtures/parts.ts";
-import { RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { PROXMOX_SPEC } from "../fixtures/proxmox-spec.ts";
 import { createThrowawaySpec } from "../../src/features/backup/verify/throwaway-castle.ts";
 
 const PATH = await installCondaPackage("go-sops");
 const [key, identity] = [await generateIdentity(), await generateIdentity()];
-const SPEC = `${RACK_SPEC}talos: { patches: ["@../p.yaml"] }\n`;
+const SPEC = `${PROXMOX_SPEC}talos: { patches: ["@../p.yaml"] }\n`;
 const FILE = "site/castle.yaml";
 const STATE = "site/.castle/home/terraform/terraform.tfstate";
 const CONFIG = "site/.castle/home/talos/home-cp-1.yaml";
@@ -171,9 +171,9 @@ describe("a restore", () => {
     ["a new checkout", {}, "v1.11.5 v1.34.4"],
     ["a cluster that is down", { [STATE]: "{}", [CONFIG]: "/kubelet:v1.37.3" }, "v1.11.5 v1.34.4"],
     ["existing machines", { [STATE]: "talos-v1.13.9-0123456789ab-home" }, "v1.13.9 v1.34.4"],
-    ["a pinned version", { [FILE]: `${RACK_SPEC}talos: { version: v1.13.9 }\n` }, "v1.13.9 v1.34.4"],
+    ["a pinned version", { [FILE]: `${PROXMOX_SPEC}talos: { version: v1.13.9 }\n` }, "v1.13.9 v1.34.4"],
   ])("takes the versions that are not fixed from the backup: %s", async (_, files, expected) => {
-    for (const [name, text] of Object.entries({ [FILE]: RACK_SPEC, ...files })) await write(name, text);
+    for (const [name, text] of Object.entries({ [FILE]: PROXMOX_SPEC, ...files })) await write(name, text);
     const { spec, missing } = await openRestore(createContext(), backup, { file: FILE });
     expect(`${spec.castle.talos.version} ${spec.castle.kubernetes.version}`).toBe(expected);
     expect(missing.size).toBe(0);

@@ -13,7 +13,7 @@ import {
 } from "../../src/cluster/volumes/persistent-volumes.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { canRunLab } from "../fixtures/parts.ts";
-import { parseCastle } from "../fixtures/rack-spec.ts";
+import { parseCastle } from "../fixtures/proxmox-spec.ts";
 
 const CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims";
 const PODS = "/api/v1/namespaces/default/pods";

@@ -14,15 +14,15 @@ import {
   createSnapshotCredentials,
 } from "../../src/clients/talos/etcd-credentials.ts";
 import type { NodeEnvironment } from "../../src/clients/talos/node-environment.ts";
-import { labEnvironment, RACK_ENVIRONMENT as rack } from "../../src/clients/talos/node-environment.ts";
+import { labEnvironment, PROXMOX_ENVIRONMENT as proxmox } from "../../src/clients/talos/node-environment.ts";
 import { generateSecrets } from "../../src/clients/talos/secrets.ts";
 import type { Talosctl } from "../../src/clients/talos/talosctl.ts";
 import { withTargets, readCredentials } from "../../src/clients/talos/talosconfig.ts";
-import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
+import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";
 import { versions } from "../../src/support/versions.ts";
-import { fortress, fortressNode, fortressOnRack } from "../fixtures/talos/castle.ts";
+import { fortress, fortressNode, fortressOnProxmox } from "../fixtures/talos/castle.ts";
 
-const found = await partOrSkip("talosctl", rackPartsStore);
+const found = await partOrSkip("talosctl", proxmoxPartsStore);
 const path = found ?? "talosctl";
 
 const lab = labEnvironment({ registry: "http://192.168.1.1:5000", discovery: "http://192.168.1.1:3000" });
@@ -62,12 +62,12 @@ describe.skipIf(found === undefined)("talosctl", () => {
 
   it.each<[string, NodeEnvironment]>([
     ["container", lab],
-    ["metal", rack],
-    ["cloud", rack],
+    ["metal", proxmox],
+    ["cloud", proxmox],
   ])("validates every node's configuration in %s mode", async (mode, environment) => {
     const folder = join(tool.folder, mode);
     const castle = {
-      ...(environment === lab ? fortress : fortressOnRack),
+      ...(environment === lab ? fortress : fortressOnProxmox),
       network: { ...fortress.network, ntp: ["192.168.1.2"] },
     };
     await writeConfigs(folder, await renderConfigs(tool, castle, environment, { bundle: secrets }));
@@ -94,9 +94,9 @@ describe.skipIf(found === undefined)("talosctl", () => {
     ["a KMS", { key: { kms: "https://kms.lan:4443" }, state: true }],
   ])("validates disks that are unlocked by %s in metal mode", async (_what, encryption) => {
     const folder = await mkdtemp(join(tool.folder, "disks-"));
-    const castle = { ...fortressOnRack, disks: { encryption }, nodes: [fortressNode("controlplane", 1)] };
+    const castle = { ...fortressOnProxmox, disks: { encryption }, nodes: [fortressNode("controlplane", 1)] };
     const keys = { bundle: secrets, diskKey: new Secret("only in the store") };
-    await writeConfigs(folder, await renderConfigs(tool, castle, rack, keys));
+    await writeConfigs(folder, await renderConfigs(tool, castle, proxmox, keys));
     const file = join(folder, "fortress-cp-1.yaml");
     const result = await run(path, ["validate", "--strict", "--mode", "metal", "--config", file]);
     expect(result.stderr + result.stdout).toContain("is valid for metal mode");
@@ -115,7 +115,7 @@ describe.skipIf(found === undefined)("talosctl", () => {
     const talos = { ...fortress.talos, version: DEFAULT_TALOS };
     await writeConfigs(
       folder,
-      await renderConfigs(tool, { ...fortressOnRack, talos, disks, nodes }, rack, keys),
+      await renderConfigs(tool, { ...fortressOnProxmox, talos, disks, nodes }, proxmox, keys),
     );
     const file = join(folder, "fortress-cp-1.yaml");
     await run(path, ["validate", "--strict", "--mode", "metal", "--config", file]);

@@ -5,7 +5,7 @@ import { loadPlatformInputs } from "../../src/cluster/context/platform-inputs.ts
 import { loadCastle } from "../../src/cluster/context/spec-file.ts";
 import type { CastleRun } from "../../src/cluster/infrastructure/castle-run.ts";
 import { castleHome } from "../../src/cluster/infrastructure/home.ts";
-import { createRackInfrastructure } from "../../src/cluster/infrastructure/rack.ts";
+import { createProxmoxInfrastructure } from "../../src/cluster/infrastructure/proxmox.ts";
 import { getNode } from "../../src/features/nodes/replace.ts";
 import { planScaleEdit } from "../../src/cluster/node/spec-edit.ts";
 import { openRepository } from "../../src/cluster/platform/gitops/git-access.ts";
@@ -20,11 +20,11 @@ import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { GitRemote, gitEnvironment } from "../fixtures/git-remote.ts";
 import { memoryStore } from "../fixtures/memory-store.ts";
 import { canRunLab, partsStore } from "../fixtures/parts.ts";
-import { RACK_SPEC } from "../fixtures/rack-spec.ts";
+import { PROXMOX_SPEC } from "../fixtures/proxmox-spec.ts";
 import { StubApi } from "../fixtures/stub-api.ts";
 import { talosconfig } from "../fixtures/talos/node.ts";
 
-const SPEC = RACK_SPEC.replace("11 } }", "11 }, workers: { count: 1, from: 192.168.1.21 } }");
+const SPEC = PROXMOX_SPEC.replace("11 } }", "11 }, workers: { count: 1, from: 192.168.1.21 } }");
 
 const refusal = (command: string) => ({
   code: "platform/hand-edited",
@@ -57,8 +57,8 @@ describe.skipIf(!canRunLab)("an upgrade with manual changes in castle's folder",
     if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("expected Proxmox and gitops");
     const castle = { ...loaded.castle, gitops: { ...gitops, repository: remote.url } };
     const context = { ...loaded, castle };
-    const rack = createRackInfrastructure(castle, hypervisor, () => new Secret(""));
-    const proxmox = await rack.provider(undefined);
+    const real = createProxmoxInfrastructure(castle, hypervisor, () => new Secret(""));
+    const proxmox = await real.provider(undefined);
     const disks = { ...known(proxmox.disks), listExtra: async () => extraDisks, listAdopted: async () => [] };
     const provider = { ...proxmox, disks };
     kubernetes = await StubApi.open((_, url) =>
@@ -67,7 +67,7 @@ describe.skipIf(!canRunLab)("an upgrade with manual changes in castle's folder",
         : undefined,
     );
     const infrastructure = {
-      ...rack,
+      ...real,
       provider: async () => provider,
       api: async () => [{ host: "127.0.0.1", port: kubernetes.port }] as const,
       // The real one probes the host's network.

@@ -4,18 +4,18 @@ import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { versions } from "../../src/support/versions.ts";
 import { castle } from "../fixtures/cli-context.ts";
-import { buildRack } from "../fixtures/mistakes.ts";
-import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
+import { buildProxmoxCastle } from "../fixtures/mistakes.ts";
+import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";
 
 const [helm, chart] = await Promise.all(
-  ["helm", "cilium-chart"].map((name) => partOrSkip(name, rackPartsStore)),
+  ["helm", "cilium-chart"].map((name) => partOrSkip(name, proxmoxPartsStore)),
 );
 const cwd = await mkdtemp(join(tmpdir(), "castle-cilium-"));
 afterAll(() => rm(cwd, { recursive: true }));
 const { env } = process;
 
 async function run(network: string, { command = "validate", rest = "", variables = env } = {}) {
-  await writeFile(join(cwd, "castle.yaml"), buildRack({ network, rest }));
+  await writeFile(join(cwd, "castle.yaml"), buildProxmoxCastle({ network, rest }));
   const { exit, stdout, stderr } = await castle({ cwd, env: variables }, command);
   return { exit, output: stdout + stderr };
 }

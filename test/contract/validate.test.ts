@@ -6,13 +6,13 @@ import { loadCastle } from "../../src/cluster/context/spec-file.ts";
 import { assertConfigsValid } from "../../src/cluster/context/validate-configs.ts";
 import { changeCastle } from "../../src/cluster/change/change-castle.ts";
 import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
-import { partOrSkip, rackPartsStore } from "../fixtures/parts.ts";
+import { partOrSkip, proxmoxPartsStore } from "../fixtures/parts.ts";
 import { execa } from "execa";
 
-const talosctl = await partOrSkip("talosctl", rackPartsStore);
+const talosctl = await partOrSkip("talosctl", proxmoxPartsStore);
 const labTalosctl = await partOrSkip("talosctl");
 const PASSWORD = "hunter2-Zq8";
-const RACK = `castle: home
+const PROXMOX = `castle: home
 hypervisor: { proxmox: { endpoint: "https://127.0.0.1:1", node: pve, datastore: d, imageDatastore: i, bridge: vmbr0 } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.10 }
 nodes:
@@ -27,7 +27,7 @@ const UNKNOWN_KEY = `
       enabled: true
     nodeLabels: { a: b }`;
 
-const withPatches = (patches: string, spec = RACK) =>
+const withPatches = (patches: string, spec = PROXMOX) =>
   `${spec}talos:\n  patches:${patches.replaceAll("\n", "\n    ")}\n`;
 
 describe.skipIf(talosctl === undefined)("Talos' validator", () => {
@@ -109,7 +109,7 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
       "nodes.patches.home-worker-30[0].machine.netwrok for home-worker-30",
       withPatches(
         '\n- machine: { sysctls: { a: "1" } }',
-        `${RACK}  patches:\n    home-worker-30:\n      - machine: { netwrok: {} } # here\n`,
+        `${PROXMOX}  patches:\n    home-worker-30:\n      - machine: { netwrok: {} } # here\n`,
       ),
     ],
   ])("points at the line, says %s, and shows no value", async (words, spec) => {
@@ -128,12 +128,12 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
       join(cwd, "p.yaml"),
       "debug: true\n---\napiVersion: v1alpha1\nkind: HostnameConfig\nhostname: home-worker-1\n",
     );
-    const { stderr } = await run(RACK.replace("count: 47", 'count: 2, patches: ["@p.yaml"]'), "validate");
+    const { stderr } = await run(PROXMOX.replace("count: 47", 'count: 2, patches: ["@p.yaml"]'), "validate");
     expect(stderr).toMatch(/p\.yaml:5:\d+: castle rejects .* for home-worker-2: the host name/);
   });
 
   it("render overwrites no file of the user's, and Git stages no key", async () => {
-    const spec = RACK.replace("count: 47", "count: 1");
+    const spec = PROXMOX.replace("count: 47", "count: 1");
     await writeFile(join(cwd, "README.md"), "mine");
     expect((await run(spec, "render", "--to", ".")).stderr).toContain("would overwrite README.md");
     expect(await readFile(join(cwd, "README.md"), "utf8")).toBe("mine");
@@ -146,9 +146,9 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
   });
 
   it.each([
-    ["larger than 1 MiB", `${RACK}${"#".repeat(1024 ** 2)}`],
-    ["too many aliases", `${RACK}a: &a [1]\nb: [${"*a, ".repeat(5000)}]\n`],
-    ["https://HOST:8006", RACK.replace("127.0.0.1", () => "${x}")],
+    ["larger than 1 MiB", `${PROXMOX}${"#".repeat(1024 ** 2)}`],
+    ["too many aliases", `${PROXMOX}a: &a [1]\nb: [${"*a, ".repeat(5000)}]\n`],
+    ["https://HOST:8006", PROXMOX.replace("127.0.0.1", () => "${x}")],
   ])("refuses a castle.yaml: %s", async (reason, spec) => {
     expect(await run(spec, "validate")).toMatchObject({ exit: 2, stderr: expect.stringContaining(reason) });
   });
@@ -185,8 +185,8 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
   });
 
   it.each([
-    ["render --to out", RACK],
-    ["plan", RACK],
+    ["render --to out", PROXMOX],
+    ["plan", PROXMOX],
     ["plan", LAB],
   ])("stops %s before it creates secrets or files", async (command, spec) => {
     const { stderr } = await run(withPatches(UNKNOWN_KEY, spec), ...command.split(" "));
@@ -203,10 +203,10 @@ describe.skipIf(talosctl === undefined)("Talos' validator", () => {
   });
 
   it("runs twice for 50 nodes, and not again until a configuration changes", async () => {
-    await assertConfigsValid(await load(RACK));
+    await assertConfigsValid(await load(PROXMOX));
     const calls = await readCalls();
     expect(calls.match(/^validate/gm)).toHaveLength(2);
-    await assertConfigsValid(await load(`${RACK}# a comment\n`));
+    await assertConfigsValid(await load(`${PROXMOX}# a comment\n`));
     expect(await readCalls()).toBe(calls);
     await expect(assertConfigsValid(await load(withPatches("\n- machine: { netwrok: {} }")))).rejects.toThrow(
       "Talos rejects",

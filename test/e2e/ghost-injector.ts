@@ -23,7 +23,7 @@ const memberList = z.object({
 });
 
 /**
- * Makes ghosts of real members on real nodes of a lab, each by what makes it on a rack: power cuts, disks that are
+ * Makes ghosts of real members on real nodes of a lab, each by what makes it on Proxmox: power cuts, disks that are
  * wiped or come from elsewhere, members added and removed without the other nodes' knowledge.
  */
 export class GhostInjector {

@@ -20,7 +20,7 @@ const PROGRAM = `require("node:http").createServer((request, response) => {
   request.on("end", () => { console.log(JSON.stringify(JSON.parse(text))); response.end(); });
 }).listen(Number(process.argv[1]), "0.0.0.0");`;
 
-/** A webhook on the lab's LAN, as a person's would stand beside a rack. */
+/** A webhook on the lab's LAN, as a person's would stand beside the Proxmox hosts. */
 export class AlertListener {
   readonly alerts: ReceivedAlert[] = [];
   readonly #process;

@@ -113,7 +113,7 @@ describe("the installed package, for an ordinary user with only Node and git", (
     expect(mirror.requests.filter(({ path }) => !/\.mod$|sha256sum/i.test(path))).toEqual([]);
   });
 
-  test("plans a rack with its platform, although the Image Factory is unreachable", async () => {
+  test("plans a Proxmox cluster with its platform, although the Image Factory is unreachable", async () => {
     const { stdout, stderr } = await castle(3, "plan", "--install-tools");
     expect(stdout.match(/fortress-(cp|worker)-\d.* would be created/g)).toHaveLength(5);
     expect(stdout).not.toContain("✗");

@@ -2,7 +2,7 @@ import { relative } from "node:path";
 import type { TestProject } from "vitest/node";
 import { buildParts } from "../fixtures/build-parts.ts";
 import { buildProbe } from "../fixtures/open-loop/open-loop.ts";
-import { canRunLab, partsStore, rackPartsStore } from "../fixtures/parts.ts";
+import { canRunLab, partsStore, proxmoxPartsStore } from "../fixtures/parts.ts";
 import { listTests, ROOT, type Suite } from "../suite.ts";
 import { suites } from "../suites.ts";
 import { listParts, provideTools } from "./provide-tools.ts";
@@ -22,7 +22,7 @@ export async function buildSuiteParts(running: readonly Suite[]): Promise<void> 
   const names = running.flatMap(listParts);
   const options = { keepsDownloads: running.every(({ acceptsDownloads }) => acceptsDownloads === true) };
   await buildParts(partsStore, names, options);
-  if (names.includes("talosctl")) await buildParts(rackPartsStore, ["talosctl"], options);
+  if (names.includes("talosctl")) await buildParts(proxmoxPartsStore, ["talosctl"], options);
   const origins = await Promise.all(names.map((part) => partsStore.origin(part)));
   // Nothing is missing now, so castle asks no server. With "build", it would compile the downloaded parts again.
   if (options.keepsDownloads && origins.includes("pulled")) process.env["CASTLE_PARTS_SOURCE"] = "download";

@@ -15,7 +15,7 @@ import {
 } from "../../src/parts/tool-requirements.ts";
 import { reportBuild } from "../fixtures/build-parts.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
-import { canRunLab, partsStore, rackPartsStore } from "../fixtures/parts.ts";
+import { canRunLab, partsStore, proxmoxPartsStore } from "../fixtures/parts.ts";
 import { ROOT, type Suite } from "../suite.ts";
 
 /** What the tests of labs call, and their Debian packages. */
@@ -69,7 +69,7 @@ export function listParts({ sets, parts = [] }: Suite): readonly string[] {
 export async function downloadParts(suite: Suite, host: HostContext): Promise<void> {
   for (const [store, names] of [
     [partsStore, listParts(suite)],
-    [rackPartsStore, ["talosctl"]],
+    [proxmoxPartsStore, ["talosctl"]],
   ] as const) {
     const plan = await planRequiredParts(host, store, names);
     await ensureTools([...unpackTools, ...(await buildTools(plan.builds, store.modules))], true);

@@ -6,13 +6,13 @@ import { parse } from "yaml";
 import { SCHEDULE } from "../../../test/fixtures/alert-spec.ts";
 import { castle } from "../../../test/fixtures/cli-context.ts";
 import { serveOnLoopback } from "../../../test/fixtures/loopback-server.ts";
-import { RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { documentShape } from "../documents.ts";
 
 async function run(sections: string, ...words: string[]) {
   const cwd = await mkdtemp(join(tmpdir(), "castle-alerts-"));
   onTestFinished(() => rm(cwd, { recursive: true }));
-  await writeFile(join(cwd, "castle.yaml"), RACK_SPEC + sections);
+  await writeFile(join(cwd, "castle.yaml"), PROXMOX_SPEC + sections);
   return castle({ cwd }, "alerts", ...words);
 }
 

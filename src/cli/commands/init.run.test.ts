@@ -8,10 +8,10 @@ import {
   createStorage,
   LOCAL,
   LOCAL_LVM,
-  serveRack,
+  serveProxmox,
   type StubHost,
-  type StubRack,
-} from "../../../test/fixtures/stub-rack.ts";
+  type StubProxmox,
+} from "../../../test/fixtures/stub-proxmox.ts";
 import { ROLE_PRIVILEGES } from "../../clients/machines/proxmox/privileges.ts";
 import { vmId } from "../../spec/identity.ts";
 import { parseSpec } from "../../spec/parse.ts";
@@ -27,8 +27,8 @@ const NAS = createStorage("nas", "nfs", "images,import", 110);
 beforeEach(() => rm(file, { force: true }));
 afterAll(() => rm(cwd, { recursive: true }));
 
-async function init(rack: StubRack, flags: readonly string[] = CA) {
-  const { endpoint, methods } = await serveRack(cwd, rack);
+async function init(proxmox: StubProxmox, flags: readonly string[] = CA) {
+  const { endpoint, methods } = await serveProxmox(cwd, proxmox);
   const env = { PROXMOX_VE_API_TOKEN: "castle@pve!castle=s3cret" };
   const result = await castle({ cwd, env }, "init", "--proxmox", "--endpoint", endpoint, ...flags);
   const text = await readFile(file, "utf8").catch(() => "");
@@ -37,8 +37,8 @@ async function init(rack: StubRack, flags: readonly string[] = CA) {
   return { ...result, text, methods };
 }
 
-async function fit(rack: StubRack, flags?: readonly string[]) {
-  const { text, stderr } = await init(rack, flags);
+async function fit(proxmox: StubProxmox, flags?: readonly string[]) {
+  const { text, stderr } = await init(proxmox, flags);
   const parsed = parseSpec(text, file);
   if ("faults" in parsed) throw new Error(stderr);
   const sizes = parsed.castle.nodes.map(
@@ -69,21 +69,21 @@ test("a lab's spec pins no version", async () => {
 });
 
 test("each of three unequal hosts gets a control plane, and the larger ones get the workers", async () => {
-  const rack = await fit({
+  const proxmox = await fit({
     hosts: { Big: {}, mid: { freeGib: 10, cores: 3 }, nuc: { freeGib: 6, cores: 2 } },
   });
-  expect(rack.sizes).toEqual(["nuc 2/4/20", "mid 2/4/20", "Big 2/4/20", "Big 3/4/50", "mid 3/4/50"]);
-  expect(rack.network).toMatchObject({
+  expect(proxmox.sizes).toEqual(["nuc 2/4/20", "mid 2/4/20", "Big 2/4/20", "Big 3/4/50", "mid 3/4/50"]);
+  expect(proxmox.network).toMatchObject({
     cidr: "192.0.2.0/24",
     gateway: "192.0.2.254",
     vip: "192.0.2.210",
     dns: ["192.0.2.53"],
   });
-  expect(rack.hypervisor).toMatchObject({
+  expect(proxmox.hypervisor).toMatchObject({
     datastore: "local-lvm",
     ca: expect.stringContaining("BEGIN CERTIFICATE"),
   });
-  expect(rack.stderr).toBe("");
+  expect(proxmox.stderr).toBe("");
 });
 
 test.each([
@@ -154,7 +154,7 @@ test("a token without Sys.Audit gets the default sizes and a warning", async () 
   expect(stderr).toContain("lacks Sys.Audit");
 });
 
-test.each<[string, StubRack, string[]?]>([
+test.each<[string, StubProxmox, string[]?]>([
   ["pvesm set local --content iso,import", repeat({ storages: [{ ...LOCAL, content: "iso" }, NAS] })],
   ["has no privileges yet", { ...ONE, privileges: [] }],
   ["lacks SDN.Use", without("SDN.Use")],
@@ -175,8 +175,8 @@ test.each<[string, StubRack, string[]?]>([
   ["prefix length", ONE, [...CA, "--gateway", "192.0.2.0/24"]],
   ["cannot use the --ca file", ONE, ["--ca", "missing.pem"]],
   ["cannot be used together", ONE, [...CA, "--insecure"]],
-])("nothing is written, and the error says: %s", async (message, rack, flags) => {
-  const { exit, text, stderr } = await init(rack, flags);
+])("nothing is written, and the error says: %s", async (message, proxmox, flags) => {
+  const { exit, text, stderr } = await init(proxmox, flags);
   expect(stderr).toContain(message);
   expect(exit).toBeGreaterThan(0);
   expect(text).toBe("");

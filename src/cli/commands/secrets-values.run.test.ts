@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, expect, test } from "vitest";
 import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
-import { RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 
 const cwd = await mkdtemp(join(tmpdir(), "castle-secrets-"));
-await writeFile(join(cwd, "castle.yaml"), `${RACK_SPEC}talos: { patches: ["\${secret:patch}"] }\n`);
+await writeFile(join(cwd, "castle.yaml"), `${PROXMOX_SPEC}talos: { patches: ["\${secret:patch}"] }\n`);
 afterAll(() => rm(cwd, { recursive: true }));
 
 async function set(name: string, input: string | Buffer): Promise<string> {
@@ -75,7 +75,7 @@ test("validate names a byte order mark in a variable", async () => {
   const folder = await mkdtemp(join(cwd, "variable-"));
   await writeFile(
     join(folder, "castle.yaml"),
-    `${RACK_SPEC}talos: { patches: [{ machine: { env: { A: "\${KEY}" } } }] }\n`,
+    `${PROXMOX_SPEC}talos: { patches: [{ machine: { env: { A: "\${KEY}" } } }] }\n`,
   );
   const env = { ...fakeTerminal({ cwd: folder }).context.env, KEY: "\uFEFFhunter2" };
   const { stdout } = await castle({ cwd: folder, env }, "validate");

@@ -51,7 +51,7 @@ export async function prefetchTerraform(...args: Parameters<typeof prefetchProvi
 
 /** Reads a Proxmox cluster, and returns a spec that fits it. */
 export async function draftSpec(access: ApiAccess, options: DraftOptions) {
-  return (await import("./proxmox/fit/draft-spec.ts")).draftRackSpec(access, options);
+  return (await import("./proxmox/fit/draft-spec.ts")).draftProxmoxSpec(access, options);
 }
 
 /** Finds the machines of a running cluster on Proxmox. */

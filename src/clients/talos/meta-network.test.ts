@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { fortressOnRack as castle } from "../../../test/fixtures/talos/castle.ts";
+import { fortressOnProxmox as castle } from "../../../test/fixtures/talos/castle.ts";
 import type { Adoption, MachinePatch } from "../../spec/castle.ts";
 import { known } from "../../spec/known.ts";
 import { buildMetaNetwork } from "./meta-network.ts";

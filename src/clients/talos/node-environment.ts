@@ -9,7 +9,7 @@ export interface NodeEnvironment {
 }
 
 /** On Proxmox, nodes use the public services. */
-export const RACK_ENVIRONMENT: NodeEnvironment = { mirrors: {} };
+export const PROXMOX_ENVIRONMENT: NodeEnvironment = { mirrors: {} };
 
 /** Matches every registry, including those for castle's images and sites. */
 const EVERY_REGISTRY = "*";

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { fortress, fortressNode, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
+import { fortress, fortressNode, fortressOnProxmox } from "../../../test/fixtures/talos/castle.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
-import { labEnvironment, RACK_ENVIRONMENT as rack } from "./node-environment.ts";
+import { labEnvironment, PROXMOX_ENVIRONMENT as proxmox } from "./node-environment.ts";
 import { callOwnApiServer } from "./config-text.ts";
 import { buildPatches } from "./patches.ts";
 
@@ -173,8 +173,8 @@ describe("patches", () => {
     expect(ours(fortress, controlPlane)).not.toHaveProperty("machine.pods");
   });
 
-  it("install on a rack, from the factory, and leave the kubelet's thresholds and the clock alone", () => {
-    const patch = ours(fortressOnRack, controlPlane, rack);
+  it("install on Proxmox, from the factory, and leave the kubelet's thresholds and the clock alone", () => {
+    const patch = ours(fortressOnProxmox, controlPlane, proxmox);
     expect(patch).toMatchObject({
       machine: {
         install: {
@@ -191,19 +191,21 @@ describe("patches", () => {
     expect(patch).not.toHaveProperty("machine.kubelet.extraConfig.evictionHard");
   });
 
-  it("configure a lab's virtual machine as on a rack, but with the lab's services", () => {
+  it("configure a lab's virtual machine as on Proxmox, but with the lab's services", () => {
     const vm = ours(fortress, { ...worker, driver: "qemu" });
-    const onRack = ours(fortressOnRack, worker, rack);
+    const onProxmox = ours(fortressOnProxmox, worker, proxmox);
     for (const path of ["machine.install", "machine.kubelet", "machine.network"])
-      expect(getAt(vm, path)).toEqual(getAt(onRack, path));
+      expect(getAt(vm, path)).toEqual(getAt(onProxmox, path));
     expect(getAt(vm, "machine.time")).toEqual({ servers: ["192.168.1.1"] });
     expect(getAt(vm, "machine.registries")).toEqual(getAt(ours(fortress, worker), "machine.registries"));
   });
 
-  it("describe the card in the same way on a rack as in a lab", () => {
+  it("describe the card in the same way on Proxmox as in a lab", () => {
     const inLab = ours(fortress, worker);
     expect(inLab).toHaveProperty("machine.network.interfaces");
-    expect(ours(fortressOnRack, worker, rack)).toMatchObject({ machine: { network: machineNetwork(inLab) } });
+    expect(ours(fortressOnProxmox, worker, proxmox)).toMatchObject({
+      machine: { network: machineNetwork(inLab) },
+    });
   });
 
   it("use the spec's time servers even if the environment has none", () => {
@@ -224,7 +226,7 @@ describe("patches", () => {
   });
 
   it("keep Talos' public discovery service if no other is configured", () => {
-    expect(ours(fortressOnRack, worker, rack)).toMatchObject({
+    expect(ours(fortressOnProxmox, worker, proxmox)).toMatchObject({
       cluster: { discovery: { registries: { service: { disabled: false } } } },
     });
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { fortress, fortressNode, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
+import { fortress, fortressNode, fortressOnProxmox } from "../../../test/fixtures/talos/castle.ts";
 import type { DiskEncryption, MachinePatch } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import {
@@ -48,7 +48,7 @@ describe("encrypted volumes", () => {
   });
 
   it("need the stored key only if the key is static and the node is not a container", () => {
-    const { hypervisor } = fortressOnRack;
+    const { hypervisor } = fortressOnProxmox;
     expect(needsDiskKey({ ...encrypted("static"), hypervisor })).toBe(true);
     expect(needsDiskKey(encrypted("static"))).toBe(false);
     expect(needsDiskKey({ ...encrypted("tpm"), hypervisor })).toBe(false);

@@ -4,8 +4,8 @@ import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { fortress, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
-import { createRackInfrastructure } from "../infrastructure/rack.ts";
+import { fortress, fortressOnProxmox } from "../../../test/fixtures/talos/castle.ts";
+import { createProxmoxInfrastructure } from "../infrastructure/proxmox.ts";
 import { Secret } from "../../support/secret.ts";
 import { FILES } from "../backup/volumes/schedule/settings.ts";
 import { confirmScheduleEarly, resolveAccess } from "./backup-schedule.ts";
@@ -75,13 +75,13 @@ describe("before a running node is changed", () => {
     onTestFinished(() => api.close());
     const secrets = memoryStore();
     await secrets.put({ kubeconfig: api.kubeconfig, "backup-credentials": await store.get() });
-    const { hypervisor } = fortressOnRack;
-    if (hypervisor.kind !== "proxmox") throw new Error("expected a rack");
-    const rack = createRackInfrastructure(fortressOnRack, hypervisor, () => new Secret(""));
+    const { hypervisor } = fortressOnProxmox;
+    if (hypervisor.kind !== "proxmox") throw new Error("expected Proxmox");
+    const proxmox = createProxmoxInfrastructure(fortressOnProxmox, hypervisor, () => new Secret(""));
     const run = {
-      castle: { ...fortressOnRack, ...(section && { backup: section }) },
+      castle: { ...fortressOnProxmox, ...(section && { backup: section }) },
       store: secrets,
-      infrastructure: { ...rack, api: async () => [{ host: "127.0.0.1", port: api.port }] as const },
+      infrastructure: { ...proxmox, api: async () => [{ host: "127.0.0.1", port: api.port }] as const },
       signal: new AbortController().signal,
     };
     return confirmScheduleEarly(run, access);

@@ -23,7 +23,7 @@ import { castleHome, type CastleHome, homeOf, withScratchHome } from "../infrast
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { resolveReplaced } from "../infrastructure/adopted-machines.ts";
 import { createLabInfrastructure } from "../infrastructure/lab.ts";
-import { createRackInfrastructure } from "../infrastructure/rack.ts";
+import { createProxmoxInfrastructure } from "../infrastructure/proxmox.ts";
 import type { DrainingRun } from "../node/drain/draining-run.ts";
 import type { PlatformRun } from "../platform/platform-run.ts";
 import { withCastleLock } from "./lock/castle-lock.ts";
@@ -49,7 +49,7 @@ interface ChangeOptions {
   readonly timeout?: number | undefined;
 }
 
-/** Milliseconds: the firmware and the disks of a rack are slow. */
+/** Milliseconds: the firmware and the disks of real hosts are slow. */
 const DEFAULT_TIMEOUT_MS = 300_000;
 /** For a lab whose virtual machines run without KVM. */
 const EMULATION_FACTOR = 4;
@@ -260,7 +260,7 @@ async function prepareTerraform(
 ): Promise<string | undefined> {
   const { castle, report, signal } = context;
   const cliConfig = await writeTerraformConfig(context, home);
-  // A rack has no start to wait for, so there is nothing to gain.
+  // A Proxmox cluster has no start to wait for, so there is nothing to gain.
   if (getLab(castle) !== undefined)
     await prefetchTerraform({ directory: home.terraform, program, cliConfig, report }, signal);
   return cliConfig;
@@ -288,7 +288,12 @@ async function openInfrastructure(
     case "proxmox": {
       // Read first, so that a missing token is reported before anything changes.
       const token = readProxmoxToken(context);
-      return createRackInfrastructure(castle, hypervisor, () => token, homeOf(context.folder, castle.name));
+      return createProxmoxInfrastructure(
+        castle,
+        hypervisor,
+        () => token,
+        homeOf(context.folder, castle.name),
+      );
     }
     case "none":
       return requireInfrastructure(context);

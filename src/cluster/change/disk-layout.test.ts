@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
+import { fortressOnProxmox } from "../../../test/fixtures/talos/castle.ts";
 import { known } from "../../spec/known.ts";
 import { listSurvivingMounts } from "./disk-layout.ts";
 
@@ -28,8 +28,8 @@ it.each([
       volume("locked", "!system_disk", { nodeID: {}, lockToState: true }),
     ];
     const isOnSystemDisk = new Map(Object.entries({ "u-located": false, "u-edited": true }));
-    const layout = { node: known(fortressOnRack.nodes[0]), isLive: true, documents, isOnSystemDisk };
-    expect(listSurvivingMounts(fortressOnRack, layout, lost)).toEqual(
+    const layout = { node: known(fortressOnProxmox.nodes[0]), isLive: true, documents, isOnSystemDisk };
+    expect(listSurvivingMounts(fortressOnProxmox, layout, lost)).toEqual(
       names.map((name) => `/var/mnt/${name}`),
     );
   },

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
-import { parseRack } from "../../../test/fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../../../test/fixtures/proxmox-castle.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { backupFileName, volumesFileName } from "../backup/files/file-name.ts";
 import { openBackupStorage } from "../context/backups.ts";
@@ -66,7 +66,7 @@ it("the record says where the volumes were, and a backup adds later ones", async
   const store = memoryStore();
   await store.put({ kubeconfig: stub.kubeconfig });
   const api = () => Promise.resolve([{ host: "127.0.0.1", port: stub.port }] as const);
-  const infrastructure = { ...parseRack("registry.lan/castle").infrastructure, api };
+  const infrastructure = { ...parseProxmoxCastle("registry.lan/castle").infrastructure, api };
   const run = { ...context, store, infrastructure, home: await castleHome(cwd, "home") };
   await recordVolumes(run).finally(() => stub.close());
   // An API that is down does not empty the record.

@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(cwd, { recursive: true }));
 
-test("a rack's kubeconfig needs spec and store, and no login to the hypervisor", async () => {
+test("a Proxmox cluster's kubeconfig needs spec and store, and no login to the hypervisor", async () => {
   const terminal = fakeTerminal({ cwd });
   await copyFile(new URL("../../../examples/rack/castle.yaml", import.meta.url), join(cwd, "castle.yaml"));
   const context = await loadCastle(terminal.context, "castle.yaml");

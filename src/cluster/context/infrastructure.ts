@@ -11,8 +11,8 @@ export async function findInfrastructure(context: CastleContext): Promise<Infras
   const { hypervisor } = castle;
   if (hypervisor.kind !== "lab") {
     // Loaded on demand, because commands for a lab do not need it.
-    const { createRackInfrastructure } = await import("../infrastructure/rack.ts");
-    return createRackInfrastructure(
+    const { createProxmoxInfrastructure } = await import("../infrastructure/proxmox.ts");
+    return createProxmoxInfrastructure(
       castle,
       hypervisor,
       () => readProxmoxToken(context),

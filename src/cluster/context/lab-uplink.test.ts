@@ -35,7 +35,7 @@ it.each([
   },
 );
 
-it("a lab restored from a rack's backup can only pull images, unless the spec allows more", async () => {
+it("a lab restored from a Proxmox cluster's backup can only pull images, unless the spec allows more", async () => {
   await isolateRestoredLab(context, LAB, "hypervisor: lab");
   expect(await resolveUplink(context, LAB)).toMatchObject({ internet: true });
   await isolateRestoredLab(context, LAB, "hypervisor: { proxmox: { node: pve } }");

@@ -27,7 +27,7 @@ export async function resolveUplink(
   const cache = [env["CASTLE_IMAGE_CACHE"], saved?.cache].find(Boolean);
   const inherited = Object.keys(env).filter((name) => INHERITED.test(name));
   return {
-    internet: internet ?? ((await exists(folders.restoredRack)) ? "images" : true),
+    internet: internet ?? ((await exists(folders.restoredFromProxmox)) ? "images" : true),
     upstreams,
     cache: resolve(cache ?? join(resolvePaths(context).parts, "..", "images")),
     loaded: resolve(folders.loadedImages),
@@ -47,7 +47,7 @@ export async function isolateRestoredLab(
   spec: string,
 ): Promise<void> {
   if (hypervisor.kind !== "lab" || labShape.safeParse(parse(spec, { merge: true })).success) return;
-  await writeFileAtomic(labFoldersFor(context, hypervisor.lab).restoredRack, "");
+  await writeFileAtomic(labFoldersFor(context, hypervisor.lab).restoredFromProxmox, "");
   if (hypervisor.internet !== undefined) return;
   context.report({
     type: "warning",

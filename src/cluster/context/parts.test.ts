@@ -9,7 +9,7 @@ import { openParts, selectParts } from "./parts.ts";
 
 const cwd = fileURLToPath(new URL("../../../examples/rack", import.meta.url));
 
-test("a rack's parts always include talosctl and kubectl", async () => {
+test("a Proxmox cluster's parts always include talosctl and kubectl", async () => {
   const { context } = fakeTerminal({ cwd });
   const { names } = await selectParts(context, { all: false });
   expect(names).toEqual(["talosctl", "kubectl"]);

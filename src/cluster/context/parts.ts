@@ -6,7 +6,7 @@ import { listReleaseParts, listRenderParts } from "../../parts/manifest-parts.ts
 import { allPartSets, partSets } from "../../parts/part-sets.ts";
 import { isBuildable, type Part, type PartSet } from "../../parts/part.ts";
 import { omitUnpackedImages, type PartsPlan, planParts } from "../../parts/plan.ts";
-import { needsHelm, rackParts, rackPrograms } from "../../parts/rack-parts.ts";
+import { needsHelm, proxmoxParts, proxmoxPrograms } from "../../parts/proxmox-parts.ts";
 import { findReleases, listReleases } from "../../parts/releases.ts";
 import { PartsStore } from "../../parts/store.ts";
 import { listVmImageParts, resolveVmImages } from "../../parts/vm-images.ts";
@@ -112,7 +112,7 @@ export async function selectParts(
   const { castle } = await readSpecFile(context, found);
   // Independent of PATH: the parts may be meant for another machine.
   const store = openCastleParts(context, castle);
-  const programs = [...rackPrograms(castle), ...(needsHelm(castle) ? ["helm"] : [])];
+  const programs = [...proxmoxPrograms(castle), ...(needsHelm(castle) ? ["helm"] : [])];
   return {
     store,
     sets: partSets(castle),
@@ -121,7 +121,7 @@ export async function selectParts(
   };
 }
 
-/** These programs, and for a lab all of its parts; for a rack the few that castle itself needs. */
+/** These programs, and for a lab all of its parts; for a Proxmox cluster the few that castle itself needs. */
 export function listRequiredParts(
   context: HostContext,
   castle: Castle,
@@ -137,10 +137,10 @@ export function listRequiredParts(
     return [...new Set([...parts, ...releases, ...programs])];
   }
   const provider = needsProviderPart(context, castle) ? ["proxmox-provider-mirror"] : [];
-  return [...rackParts(castle, store.catalogue), ...releases, ...provider, ...programs];
+  return [...proxmoxParts(castle, store.catalogue), ...releases, ...provider, ...programs];
 }
 
-/** For a rack, Terraform gets the provider from its own registry, unless downloads go through a mirror. */
+/** For a Proxmox cluster, Terraform gets the provider from its own registry, unless downloads go through a mirror. */
 export function needsProviderPart({ env }: Pick<HostContext, "env">, castle: Castle): boolean {
   const { kind } = castle.hypervisor;
   return kind === "lab" || (kind === "proxmox" && (env["CASTLE_MIRROR"] ?? "") !== "");

@@ -5,7 +5,7 @@ import type { ImageRecipe } from "../../clients/registry/recipe.ts";
 import { RegistryClient } from "../../clients/registry/registry-client.ts";
 import { listRenderParts } from "../../parts/manifest-parts.ts";
 import { partSets } from "../../parts/part-sets.ts";
-import { ownImageParts } from "../../parts/rack-parts.ts";
+import { ownImageParts } from "../../parts/proxmox-parts.ts";
 import type { PartsStore } from "../../parts/store.ts";
 import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { type LabPlatformParts, REGISTRY_PORT } from "../infrastructure/lab.ts";

@@ -22,7 +22,7 @@ function load(env: Record<string, string> = {}) {
   return loadCastle({ ...context, env: { ...context.env, ...env } }, "castle.yaml");
 }
 
-test("a rack's missing token is reported before anything is built", async () => {
+test("a Proxmox cluster's missing token is reported before anything is built", async () => {
   await copyFile(new URL("../../../examples/rack/castle.yaml", import.meta.url), join(cwd, "castle.yaml"));
   await expect(ensurePrerequisites(await load(), false)).rejects.toMatchObject({
     code: "infra/token-missing",

@@ -16,7 +16,7 @@ import { startPlan } from "../../parts/builder.ts";
 import { isNeededFirst } from "../../parts/part-sets.ts";
 import { isBuildable, isOptional } from "../../parts/part.ts";
 import type { PartsPlan } from "../../parts/plan.ts";
-import { needsHelm } from "../../parts/rack-parts.ts";
+import { needsHelm } from "../../parts/proxmox-parts.ts";
 import type { PartsStore } from "../../parts/store.ts";
 import {
   buildTools,
@@ -49,11 +49,11 @@ export async function ensurePrerequisites(
   const programs = isLab || (await hasTalosctl(context, castle)) ? [] : ["talosctl"];
   if (needsHelm(castle) && !(await hasHelm(context))) programs.push("helm");
   const diskTools = listStorageNodes(castle).some((node) => isContainer(castle, node)) ? dataDiskTools : [];
-  const rackTools = castle.gitops === undefined ? [] : [gitTool];
+  const proxmoxTools = castle.gitops === undefined ? [] : [gitTool];
   return prepareMachine(context, {
     store: openCastleParts(context, castle),
     names: listRequiredParts(context, castle, programs),
-    tools: isLab ? [...labTools, ...diskTools, ...listVmTools(listLabVms(castle))] : rackTools,
+    tools: isLab ? [...labTools, ...diskTools, ...listVmTools(listLabVms(castle))] : proxmoxTools,
     problems: await findHostProblems(context),
     runsTerraform: needsTerraform(castle),
     installTools,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { fakeTerminal } from "../../../test/fixtures/cli-context.ts";
-import { RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { saveValues } from "../../clients/secrets/values.ts";
 import { assertUnlocked, listLocked } from "../../spec/locked-files.ts";
 import { Secret } from "../../support/secret.ts";
@@ -14,7 +14,7 @@ import { openSecretStore } from "./secret-store.ts";
 import { loadCastle } from "./spec-file.ts";
 
 const identity = await generateIdentity();
-const SPEC = `${RACK_SPEC}talos:
+const SPEC = `${PROXMOX_SPEC}talos:
   patches:
     - { machine: { env: { A: "\${KEY}" } }, cluster: { proxy: { disabled: true } } }
 `;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildRack, type Additions } from "../../../test/fixtures/mistakes.ts";
-import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
+import { buildProxmoxCastle, type Additions } from "../../../test/fixtures/mistakes.ts";
+import { parseCastle } from "../../../test/fixtures/proxmox-spec.ts";
 import { assertNoMistakes } from "./validate-configs.ts";
 
 it.each<[Additions, string, number]>([
@@ -16,7 +16,7 @@ it.each<[Additions, string, number]>([
     8,
   ],
 ])("rejects %j at %s", (additions, path, line) => {
-  const text = buildRack(additions);
+  const text = buildProxmoxCastle(additions);
   const context = { castle: parseCastle(text), text, path: "/a/castle.yaml", folder: "/a", cwd: "/a" };
   expect(() => assertNoMistakes(context)).toThrow(
     expect.objectContaining({

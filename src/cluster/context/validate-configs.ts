@@ -17,7 +17,7 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 import {
   labEnvironment,
   type NodeEnvironment,
-  RACK_ENVIRONMENT,
+  PROXMOX_ENVIRONMENT,
 } from "../../clients/talos/node-environment.ts";
 import { findShapeFaults } from "../../clients/talos/patch-shapes.ts";
 import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../../clients/talos/validate.ts";
@@ -171,7 +171,7 @@ export function predictEnvironment(castle: Castle): NodeEnvironment {
   const gateway = `http://${castle.network.gateway}`;
   return hasLabServices(castle)
     ? labEnvironment({ registry: gateway, discovery: gateway })
-    : RACK_ENVIRONMENT;
+    : PROXMOX_ENVIRONMENT;
 }
 
 function placeFault(context: CastleContext, fault: ConfigFault): Fault {

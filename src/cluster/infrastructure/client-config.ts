@@ -8,7 +8,7 @@ import { withTargets } from "../../clients/talos/talosconfig.ts";
 import type { Infrastructure } from "./infrastructure.ts";
 
 /**
- * The kubeconfig for this machine: on a rack it points to the VIP, in a lab to a forwarded port on the loopback
+ * The kubeconfig for this machine: on Proxmox it points to the VIP, in a lab to a forwarded port on the loopback
  * interface.
  */
 export async function localKubeconfig(run: Pick<CastleRun, "infrastructure">, lan: Secret): Promise<Secret> {
@@ -24,7 +24,7 @@ function server({ host, port }: Endpoint): string {
 export const APID_PORT = 50_000;
 
 /**
- * The talosconfig with the nodes' own addresses, as used on a rack. Without -n, talosctl asks the first control plane.
+ * The talosconfig with the nodes' own addresses, as used on Proxmox. Without -n, talosctl asks the first control plane.
  */
 export function lanTalosconfig(castle: Castle, talosconfig: Secret): Secret {
   const addresses = controlPlanes(castle).map(({ address }) => address);
@@ -32,7 +32,7 @@ export function lanTalosconfig(castle: Castle, talosconfig: Secret): Secret {
 }
 
 /**
- * The talosconfig for this machine: on a rack it points to the control planes, in a lab to forwarded ports on the
+ * The talosconfig for this machine: on Proxmox it points to the control planes, in a lab to forwarded ports on the
  * loopback interface.
  */
 export async function localTalosconfig(

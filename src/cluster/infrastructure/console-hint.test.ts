@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { parseCastle, RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { describeConsole } from "./console-hint.ts";
 
 it.each([
-  [RACK_SPEC, "open the console of home-cp-1 in Proxmox"],
+  [PROXMOX_SPEC, "open the console of home-cp-1 in Proxmox"],
   ["castle: home\nhypervisor: lab", "castle lab logs home-cp-1 shows its console"],
 ])("the hint fits the hypervisor (%#)", (spec, hint) => {
   const castle = parseCastle(spec);
@@ -19,7 +19,7 @@ const LAB_ONLY = [
   /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|rules\/image-pull)\.ts/,
 ];
 
-it("no message that can appear on a rack suggests castle lab", () => {
+it("no message that can appear on Proxmox suggests castle lab", () => {
   const root = new URL("../../", import.meta.url);
   const files = readdirSync(root, { recursive: true, encoding: "utf8" }).filter(
     (file) => /(?<!\.test)\.ts$/.test(file) && !LAB_ONLY.some((pattern) => pattern.test(file)),

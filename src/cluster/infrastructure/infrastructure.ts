@@ -37,7 +37,7 @@ export interface PlatformEndpoints {
 /** What a cluster runs on: the providers of its machines, its network, and the services there. */
 export interface Infrastructure {
   readonly provider: SelectProvider;
-  /** The lab's daemon, for operations that the Proxmox API lacks; undefined on a rack. */
+  /** The lab's daemon, for operations that the Proxmox API lacks; undefined on Proxmox. */
   readonly lab?: LabControl;
   /** What the nodes' configurations need to know about it. */
   readonly nodes: NodeEnvironment;

@@ -151,7 +151,7 @@ export async function startLabPlatform(
 /** The lab's registry listens on this port of the gateway, regardless of the host in an image reference. */
 export const REGISTRY_PORT = 5000;
 
-/** The aspects of a rack that this cluster's lab only simulates, and therefore does not test. */
+/** The aspects of Proxmox that this cluster's lab only simulates, and therefore does not test. */
 export function listLabDifferences(castle: Castle): readonly string[] {
   return [
     ...LAB_DIFFERENCES,

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { serveOnLoopback } from "../../../test/fixtures/loopback-server.ts";
 import { memoryStore } from "../../../test/fixtures/memory-store.ts";
-import { parseRack } from "../../../test/fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../../../test/fixtures/proxmox-castle.ts";
 import { refusal, StubApi } from "../../../test/fixtures/stub-api.ts";
 import { RegistryClient } from "../../clients/registry/registry-client.ts";
 import type { Report } from "../../support/journal/step.ts";
@@ -11,7 +11,10 @@ import { SourceObjects } from "../../manifests/platform/sources.ts";
 import { vipWarden } from "../../clients/talos/vip-warden.ts";
 import { omitMissingImages } from "./missing-images.ts";
 
-const { castle: spec, infrastructure } = parseRack("registry.lan/tazlab", "monitoring: { prometheus: true }");
+const { castle: spec, infrastructure } = parseProxmoxCastle(
+  "registry.lan/tazlab",
+  "monitoring: { prometheus: true }",
+);
 
 /** @param status the registry's response for an image */
 async function omit({ castle = spec, hasParts = false, status = 404, cluster = "new", isPushing = true }) {

@@ -53,7 +53,7 @@ async function isMissing(run: ImageRun, workload: Workload, image: string): Prom
   const { imageSources, ownImages, infrastructure, store, signal } = run;
   if (imageSources === undefined || (await imageSources.hasPart(`image-${workload}`))) return false;
   const isPushing = ownImages !== undefined;
-  // The plan for a new rack creates everything in either case, so it does not ask the registry.
+  // The plan for a new Proxmox cluster creates everything in either case, so it does not ask the registry.
   if (!isPushing && infrastructure.lab === undefined && (await store.get("kubeconfig")) === undefined)
     return false;
   const { name, tag = "" } = splitReference(image);

@@ -9,7 +9,7 @@ import type { StepEvent } from "../../support/journal/step.ts";
 import { labels } from "../../manifests/platform/labels.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { Secret } from "../../support/secret.ts";
-import { createRackInfrastructure } from "../infrastructure/rack.ts";
+import { createProxmoxInfrastructure } from "../infrastructure/proxmox.ts";
 import { castleHome } from "../infrastructure/home.ts";
 import { confirmLossesEarly, preparePlatform } from "./prepare-platform.ts";
 import { renderForRepository, renderManifests } from "./gitops/manifests.ts";
@@ -32,12 +32,12 @@ beforeEach(async () => {
 });
 afterEach(() => remote.remove());
 
-/** A cluster on a rack whose repository is this one. */
+/** A cluster on Proxmox whose repository is this one. */
 async function runOn(repository: string, overwrite = false, more = "") {
   const parsed = parseSpec(SPEC + more, "castle.yaml");
   if ("faults" in parsed) throw new Error("the spec has faults");
   const { hypervisor, gitops } = parsed.castle;
-  if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("the spec is a rack's");
+  if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("the spec is for Proxmox");
   const castle = { ...parsed.castle, gitops: { ...gitops, repository } };
   for (const [path, text] of Object.entries(smallSources)) {
     await mkdir(dirname(join(remote.folder, path)), { recursive: true });
@@ -47,7 +47,7 @@ async function runOn(repository: string, overwrite = false, more = "") {
   return {
     castle,
     home: await castleHome(remote.folder, castle.name),
-    infrastructure: createRackInfrastructure(castle, hypervisor, () => new Secret("")),
+    infrastructure: createProxmoxInfrastructure(castle, hypervisor, () => new Secret("")),
     store: memoryStore(),
     programs: { talosctl: "", terraform: { command: "", version: "" } },
     timeout: 60_000,

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../test/fixtures/proxmox-spec.ts";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
 import { waitForExternalAddress } from "./wait-for-address.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { fortressOnRack as castle } from "../../../test/fixtures/talos/castle.ts";
+import { fortressOnProxmox as castle } from "../../../test/fixtures/talos/castle.ts";
 import type { Adoption, CastleNode, MachinePatch } from "../../spec/castle.ts";
 import { known } from "../../spec/known.ts";
 import { Secret } from "../../support/secret.ts";

@@ -17,7 +17,7 @@ import { locateRole } from "../../clients/talos/apply-patches.ts";
 import { keepComponentVersions } from "../../clients/talos/component-images.ts";
 import { generateRoles, renderConfigs } from "../../clients/talos/config.ts";
 import { listEdits, locateEdit, locateSection } from "../../clients/talos/config-edits.ts";
-import { RACK_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
 import { extractSecrets } from "../../clients/talos/secrets.ts";
 import { type Talosctl, withScratchFolder } from "../../clients/talos/talosctl.ts";
 import { draftPatches, type PatchDraft } from "./draft-patches.ts";
@@ -86,7 +86,7 @@ export async function draftAdoption(
     const patches = draftPatches(`${outline.name}.patches`, edited);
     const text = formatSpec(draftSections(outline.name, cluster, contracts), patches.references);
     const castle = parseDraft(text, patches);
-    const configs = await renderConfigs(tool, castle, RACK_ENVIRONMENT, { bundle });
+    const configs = await renderConfigs(tool, castle, PROXMOX_ENVIRONMENT, { bundle });
     const left = nodes.map(({ name, active }) => {
       const wanted = keepComponentVersions(
         keepInstaller(getNodeConfig({ configs }, { name }), active),

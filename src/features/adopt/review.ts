@@ -15,7 +15,7 @@ import { normalizeConfig } from "../../clients/talos/adopted-config.ts";
 import { renderConfigs } from "../../clients/talos/config.ts";
 import { type ConfigEdit, listEdits, locateEdit, toPatches } from "../../clients/talos/config-edits.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
-import { RACK_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
 import { buildPatches } from "../../clients/talos/patches.ts";
 import type { Talosctl } from "../../clients/talos/talosctl.ts";
 import { findConfigFaults } from "../../clients/talos/validate.ts";
@@ -54,7 +54,7 @@ export async function reviewAdoption(
     castle,
     castle.nodes.filter(({ metal }) => !metal).map(({ name }) => name),
   );
-  const faults = await findConfigFaults(tool, replaced, RACK_ENVIRONMENT);
+  const faults = await findConfigFaults(tool, replaced, PROXMOX_ENVIRONMENT);
   const hasWarden = castle.network.vip === undefined || controlPlanes(castle).length < 2;
   return {
     obstacles: [...draft.obstacles, ...(ofMachines?.obstacles ?? [])],
@@ -113,7 +113,7 @@ function listNotes(
 
 /** The settings that a machine of castle's would get, and that the node lacks. */
 function listDefaults(castle: Castle, node: CastleNode, live: LiveNode): Findings {
-  const [own] = buildPatches(castle, dropAdoption(castle, node), RACK_ENVIRONMENT);
+  const [own] = buildPatches(castle, dropAdoption(castle, node), PROXMOX_ENVIRONMENT);
   const isMissing = ({ path }: ConfigEdit) => {
     const parent = readSetting(live, path.slice(0, -1).join("."));
     return !isMapping(parent) || !(String(path.at(-1)) in parent);
@@ -139,7 +139,7 @@ async function compareSuccessors(
   cluster: LiveCluster,
   { castle, bundle }: AdoptionDraft,
 ): Promise<Findings> {
-  const configs = await renderConfigs(tool, castle, RACK_ENVIRONMENT, { bundle });
+  const configs = await renderConfigs(tool, castle, PROXMOX_ENVIRONMENT, { bundle });
   const findings = await mapLimit(castle.nodes, availableParallelism(), async (node) => {
     const state = known(cluster.nodes.find(({ name }) => name === node.name));
     const active = new Secret(await normalizeConfig(tool, state.config.reveal()));

@@ -6,12 +6,12 @@ import {
   labelOwner,
   serveObjects,
 } from "../../../test/fixtures/app-cluster.ts";
-import { parseRack } from "../../../test/fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../../../test/fixtures/proxmox-castle.ts";
 import { readClusterObjects } from "../../cluster/platform/apps/cluster-objects.ts";
 import { assertHostFree, assertNameFree, REMOVAL_ANNOTATION } from "./ownership.ts";
 import { describeRemoval, planRemoval, PRUNE } from "./plan-removal.ts";
 
-const { castle } = parseRack("registry.lan/castle");
+const { castle } = parseProxmoxCastle("registry.lan/castle");
 const { signal } = new AbortController();
 
 /** Every cluster serves these, even without objects. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { serveObjects } from "../../../test/fixtures/app-cluster.ts";
-import { parseRack } from "../../../test/fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../../../test/fixtures/proxmox-castle.ts";
 import { metadataShape } from "../../clients/kubernetes/model/meta.ts";
 import { serverCertificate } from "../../lab/hypervisor/certificate.ts";
 import { listenOnLoopback } from "../../lab/lan/loopback.ts";
@@ -28,7 +28,7 @@ async function visit(status: number, body: string, direct = 200, host = "shop.la
       fetch: async () => ({ status: direct, headers: {}, bytes: Buffer.from(body) }),
     },
     infrastructure: { roots: certificate, reach: async () => ({ host: "127.0.0.1", port }) },
-    castle: parseRack("registry.lan/castle").castle,
+    castle: parseProxmoxCastle("registry.lan/castle").castle,
     name: "shop",
     folder: "apps/shop",
     report: () => {},

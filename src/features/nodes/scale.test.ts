@@ -4,7 +4,7 @@ import {
   openScalableCluster,
   SCALABLE_SPEC,
 } from "../../../test/fixtures/scalable-cluster.ts";
-import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../test/fixtures/proxmox-spec.ts";
 import { readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { resumeCommand } from "../../cluster/infrastructure/ledger/unfinished.ts";
 import { known } from "../../spec/known.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { UserPatch } from "../../spec/castle.ts";
 import { selectPortable } from "./portable-patches.ts";
 
-test("a rack's twin keeps only the Kubernetes settings from patches of every format", () => {
+test("a Proxmox cluster's twin keeps only the Kubernetes settings from patches of every format", () => {
   const kubelet = { apiVersion: "v1alpha1", kind: "KubeletConfig", config: { maxPods: 200 } };
   const label = { op: "add", path: "/machine/nodeLabels/disk", value: "ssd" } as const;
   const features = { kubePrism: { port: 7446 } };

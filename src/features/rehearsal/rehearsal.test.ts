@@ -137,7 +137,7 @@ test("a workload counts as broken only if it was ready before", async () => {
   expect(findBrokenWorkloads(crashing, ready)).toEqual([]);
 });
 
-test("a rack's twin is a lab with the same nodes and addresses, and only the portable patches", () => {
+test("a Proxmox cluster's twin is a lab with the same nodes and addresses, and only the portable patches", () => {
   const [first, ...others] = fortress.nodes;
   if (first === undefined) throw new Error("a castle has nodes");
   const machine = { disks: [], kubelet: { extraArgs: { v: 4 } } };
@@ -146,7 +146,7 @@ test("a rack's twin is a lab with the same nodes and addresses, and only the por
   );
   const castle = { ...fortress, nodes: [{ ...first, patches }, ...others] };
   const running = { talos: "v1.13.9", kubernetes: "v1.36.8" };
-  const rack = {
+  const proxmox = {
     kind: "proxmox",
     endpoint: "https://pve:8006",
     hosts: ["pve"],
@@ -155,7 +155,7 @@ test("a rack's twin is a lab with the same nodes and addresses, and only the por
     bridge: "vmbr1",
     insecure: false,
   } as const;
-  const twin = createTwinSpec({ ...castle, hypervisor: rack }, running);
+  const twin = createTwinSpec({ ...castle, hypervisor: proxmox }, running);
   expect(twin.nodes).toEqual([
     {
       ...first,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { stringify } from "yaml";
-import { fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
+import { fortressOnProxmox } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles, respondWith, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
 import { wipeNode } from "./wipe-node.ts";
@@ -53,7 +53,7 @@ it.each([
         ),
       },
     }),
-    fortressOnRack,
+    fortressOnProxmox,
   );
   const power = new PowerControl(run);
   for (const node of run.castle.nodes.slice(0, 1)) await wipeNode({ run, clients, power }, node);

@@ -15,7 +15,7 @@ import { ignoreFailure, ignoreUnreachableApi } from "../../support/errors/failur
 import { getServiceHistory } from "../../clients/talos/service-history.ts";
 import { firstSuccess } from "../../support/errors/first-success.ts";
 
-/** Kubernetes gets this multiple of the run's timeout, because a slow rack first has to pull its images. */
+/** Kubernetes gets this multiple of the run's timeout, because a slow Proxmox cluster first has to pull its images. */
 const PULL_TIMEOUT_FACTOR = 2;
 
 /** Waits until the Kubernetes API responds at the address that the nodes use. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../test/fixtures/proxmox-spec.ts";
 import { planNewCastle } from "./plan.ts";
 
 test("the plan of a lab that is down creates only the data disks that it has not kept", () => {

@@ -14,7 +14,7 @@ import { lanTalosconfig } from "../../cluster/infrastructure/client-config.ts";
 import { castleHome } from "../../cluster/infrastructure/home.ts";
 import type { Infrastructure } from "../../cluster/infrastructure/infrastructure.ts";
 import { askProviders } from "../../cluster/infrastructure/providers.ts";
-import { createRackInfrastructure } from "../../cluster/infrastructure/rack.ts";
+import { createProxmoxInfrastructure } from "../../cluster/infrastructure/proxmox.ts";
 import { renderIdentity } from "../../cluster/node/identity.ts";
 import { assertSecretsExist } from "../../cluster/node/preconditions.ts";
 import { readGitAccess } from "../../cluster/platform/gitops/git-access.ts";
@@ -160,7 +160,7 @@ async function findRenderInfrastructure(context: CastleContext): Promise<Infrast
   const { castle } = context;
   const { hypervisor } = castle;
   if (hypervisor.kind !== "lab") {
-    return createRackInfrastructure(castle, hypervisor, () => new Secret(""));
+    return createProxmoxInfrastructure(castle, hypervisor, () => new Secret(""));
   }
   const infrastructure = await findInfrastructure(context);
   if (infrastructure !== undefined) return infrastructure;

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, test } from "vitest";
 import { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { fortress, fortressOnRack } from "../../../test/fixtures/talos/castle.ts";
+import { fortress, fortressOnProxmox } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { HealthyNodes } from "../../../test/fixtures/talos/healthy-nodes.ts";
 import { withVersions } from "../../spec/versions.ts";
@@ -35,12 +35,12 @@ async function openApi(apiServer: string, others = "v1.34.4"): Promise<StubApi> 
   return stub;
 }
 
-test("a rack's plan names steps, nodes and breakages, with the VIP's holder last of the control planes", async () => {
+test("a Proxmox cluster's plan names steps, nodes and breakages, with the VIP's holder last of the control planes", async () => {
   const nodes = new HealthyNodes(fortress, "fortress-cp-1", "");
   const { run, clients } = await createCastle((node) => nodes.answersOf(node));
   const { api } = await openApi("v1.35.12");
   const { hosts, datastore, imageDatastore, bridge } = fortress.hypervisor;
-  const rack = {
+  const proxmox = {
     kind: "proxmox",
     endpoint: "",
     hosts,
@@ -49,7 +49,7 @@ test("a rack's plan names steps, nodes and breakages, with the VIP's holder last
     bridge,
     insecure: false,
   } as const;
-  const castle = { ...fortress, hypervisor: rack };
+  const castle = { ...fortress, hypervisor: proxmox };
   const wanted = { talos: "v1.12.6", kubernetes: "v1.35.12" };
   const { steps } = await planUpgrade({ ...run, castle }, { clients, api }, wanted, async () => new Map());
   expect(steps.map(({ step }) => step.id)).toEqual(["talos-1.12", "kubernetes-1.35"]);
@@ -69,7 +69,7 @@ test("a patch release that castle does not know is one step, without the breakin
   const nodes = new HealthyNodes(fortress, "fortress-cp-1", "");
   const { run, clients } = await createCastle((node) => nodes.answersOf(node));
   const { api } = await openApi("v1.35.12", "v1.35.12");
-  const castle = withVersions(fortressOnRack, { talos: "v1.12.99", kubernetes: "v1.35.99" });
+  const castle = withVersions(fortressOnProxmox, { talos: "v1.12.99", kubernetes: "v1.35.99" });
   const { steps } = await planUpgrade({ ...run, castle }, { clients, api }, {}, async () => new Map());
   expect(steps.map(({ step }) => step.to)).toEqual(["v1.12.99", "v1.35.99"]);
   expect(steps.map(({ breakages }) => breakages.length)).toEqual([1, 0]);

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { parseCastle, RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { known } from "../../spec/known.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 
 function find(config: string, versions: readonly string[], patches = "") {
   const castle = parseCastle(
-    `${RACK_SPEC}kubernetes: { version: v1.34.4 }\ntalos: { version: v1.14.1, patches: [${patches}] }`,
+    `${PROXMOX_SPEC}kubernetes: { version: v1.34.4 }\ntalos: { version: v1.14.1, patches: [${patches}] }`,
   );
   const steps = versions.map((to) => ({ product: "kubernetes" as const, to }));
   return findUnsupportedSettings(castle, known(castle.nodes[0]), config, steps).map(

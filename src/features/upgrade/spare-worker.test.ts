@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { rackSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
+import { proxmoxSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { parseOrThrow } from "../../spec/edit/spec-edit.ts";
 import { changeLedger, setUnfinished } from "../../cluster/infrastructure/ledger/ledger.ts";
@@ -10,7 +10,7 @@ import { upgradeCastle } from "./upgrade.ts";
 import type { UpgradeOptions } from "./options.ts";
 
 const openCastle = upgradableCastles();
-const SPEC = rackSpec(1);
+const SPEC = proxmoxSpec(1);
 const UPGRADED = SPEC.replace("v1.12.6", "v1.13.9");
 const wanted = { talos: "v1.13.9" };
 const ADDED = "3 nodes of v1.12.6 and v1.34.4";
@@ -83,7 +83,7 @@ test("the spare joins a pool that takes ordinary pods, unless another is named",
     gpu: { from: 192.168.1.40, count: 1, pci: [{ mapping: igpu }] }
     web: { from: 192.168.1.50, count: 1, cores: 7 }
 `;
-  const text = rackSpec(0).replace("talos:", `${pools}talos:`);
+  const text = proxmoxSpec(0).replace("talos:", `${pools}talos:`);
   const { castle } = parseOrThrow(text, source.file);
   const plan = async (pool?: string) => (await planSpare({ ...run, castle }, { ...source, text }, pool)).node;
   expect(await plan()).toMatchObject({ name: "fortress-web-2", cores: 7 });

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, test } from "vitest";
 import type { StubApi } from "../../../test/fixtures/stub-api.ts";
-import { fortressOnRack as fortress } from "../../../test/fixtures/talos/castle.ts";
+import { fortressOnProxmox as fortress } from "../../../test/fixtures/talos/castle.ts";
 import { fakeCastles } from "../../../test/fixtures/talos/fake-castle.ts";
 import { UpgradableNodes } from "../../../test/fixtures/talos/upgradable-nodes.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

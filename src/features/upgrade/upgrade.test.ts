@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { rackSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
+import { proxmoxSpec, upgradableCastles } from "../../../test/fixtures/talos/upgradable-castle.ts";
 import { configOf } from "../../../test/fixtures/talos/upgradable-nodes.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { schematicId } from "../../clients/talos/schematic.ts";
@@ -11,7 +11,7 @@ import { runWithVersions } from "./versions-edit.ts";
 import type { UpgradeOptions } from "./options.ts";
 
 const openCastle = upgradableCastles();
-const SPEC = rackSpec(0);
+const SPEC = proxmoxSpec(0);
 
 /** A cluster of one control plane. */
 async function open() {

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { smallSources } from "../../../test/fixtures/platform-sources.ts";
-import { parseCastle, RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { renderPlatform } from "./render.ts";
 
 const CLOUDFLARE = "dns: { provider: cloudflare }";
 const DOH = { recursiveNameservers: ["https://1.1.1.1/dns-query"], recursiveNameserversOnly: true };
 
-function render(tls: string, base = RACK_SPEC, hosts = "shop.tazlab.net") {
+function render(tls: string, base = PROXMOX_SPEC, hosts = "shop.tazlab.net") {
   const castle = parseCastle(`${base}ingress: { hosts: [${hosts}], tls: { acme: letsencrypt, ${tls} } }
 sites: [{ name: a, host: a.tazlab.net, source: a, image: registry.lan/a }]`);
   return renderPlatform(castle, smallSources, { repository: { url: "https://git.lan/home.git" } });
@@ -58,7 +58,7 @@ it("name servers change no issuer and no certificate, so nothing is ordered agai
 });
 
 it("the controller reaches sites and ingress.hosts without the router", () => {
-  const files = render(CLOUDFLARE, RACK_SPEC, 'shop.tazlab.net, a.tazlab.net, "*.tazlab.net"');
+  const files = render(CLOUDFLARE, PROXMOX_SPEC, 'shop.tazlab.net, a.tazlab.net, "*.tazlab.net"');
   expect(readController(files, "Deployment")?.toJS()).toHaveProperty("spec.template.spec.hostAliases", [
     { ip: "192.168.1.230", hostnames: ["a.tazlab.net", "shop.tazlab.net"] },
   ]);

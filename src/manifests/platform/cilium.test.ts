@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
-import { parseCastle, RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { buildCiliumValues } from "./cilium-values.ts";
 import { cilium } from "./cilium.ts";
 import { SourceObjects } from "./sources.ts";
 
 const NETWORK =
   "network: { cni: cilium, cilium: { values: { cgroup: { hostRoot: /own }, bpf: { masquerade: true } } },";
-const rack = parseCastle(RACK_SPEC.replace("network: {", NETWORK));
+const proxmox = parseCastle(PROXMOX_SPEC.replace("network: {", NETWORK));
 
 test("the user's values override the defaults key by key", () => {
-  expect(buildCiliumValues(rack)).toMatchObject({
+  expect(buildCiliumValues(proxmox)).toMatchObject({
     cgroup: { hostRoot: "/own", autoMount: { enabled: false } },
     bpf: { masquerade: true, hostLegacyRouting: true },
   });
@@ -20,13 +20,16 @@ test.each([
   [2, 1],
   [3, 2],
 ])("%i nodes run %i operators, so that one node can be drained", (count, replicas) => {
-  expect(buildCiliumValues({ ...rack, nodes: rack.nodes.slice(0, count) })).toMatchObject({
+  expect(buildCiliumValues({ ...proxmox, nodes: proxmox.nodes.slice(0, count) })).toMatchObject({
     operator: { replicas },
   });
 });
 
 test.each([false, true])("values are in Git unless they are encrypted (%s)", (encrypted) => {
-  const castle = { ...rack, network: { ...rack.network, cilium: { values: { key: "private" }, encrypted } } };
+  const castle = {
+    ...proxmox,
+    network: { ...proxmox.network, cilium: { values: { key: "private" }, encrypted } },
+  };
   const files = cilium.render({
     castle,
     sources: new SourceObjects({}),

@@ -158,8 +158,8 @@ describe("monitoring", () => {
     for (const name of others) expect(JSON.stringify(order?.["spec"])).toContain(`{"name":"${name}",`);
   });
 
-  it("includes Grafana on a rack, and omits it in a lab without internet access", () => {
-    const rack = castleOf(
+  it("includes Grafana on Proxmox, and omits it in a lab without internet access", () => {
+    const proxmox = castleOf(
       SPEC.replace(
         /hypervisor: .*\n/,
         `hypervisor: { proxmox: { endpoint: "https://pve.lan:8006", node: pve } }
@@ -171,10 +171,10 @@ registry: registry.lan/tazlab
     );
     expect(text(castle)).not.toContain("grafana");
     expect(text(castleOf(SPEC.replace("internet: false", "internet: images")))).toContain("grafana");
-    expect(render(rack).get("monitoring/grafana.yaml")).toContain("image: docker.io/grafana/grafana:");
+    expect(render(proxmox).get("monitoring/grafana.yaml")).toContain("image: docker.io/grafana/grafana:");
     // Where its image cannot be had the castle stands without.
-    expect(render(rack).get("flux-system/order.yaml")).toContain("name: prometheus");
-    expect(render(rack).get("flux-system/order.yaml")).not.toContain("name: grafana");
+    expect(render(proxmox).get("flux-system/order.yaml")).toContain("name: prometheus");
+    expect(render(proxmox).get("flux-system/order.yaml")).not.toContain("name: grafana");
   });
 
   it("takes castle's own images from the registry that the spec names", () => {

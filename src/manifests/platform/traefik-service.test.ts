@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCastle, RACK_SPEC } from "../../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
 import { componentNames } from "./components.ts";
 import { renderIngressService } from "./traefik-service.ts";
 
@@ -24,7 +24,7 @@ test("Cilium is asked for the pool's first address, and may announce it from any
 
 test.each([
   ["in a lab", EXTERNAL],
-  ["on a rack without a pool", RACK_SPEC.replace(/loadBalancer.*/, "")],
+  ["on Proxmox without a pool", PROXMOX_SPEC.replace(/loadBalancer.*/, "")],
 ])("an external load balancer %s gets the user's settings, and any address", (_, base) => {
   const spec = `${base}ingress: { address: 10.9.0.1, service: { labels: { bgp: lan }, loadBalancerClass: io.cilium/bgp-control-plane, externalTrafficPolicy: Local } }`;
   expect(render(spec)).toMatchObject({

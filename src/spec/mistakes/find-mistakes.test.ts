@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { buildRack, listMistakes } from "../../../test/fixtures/mistakes.ts";
-import { parseCastle } from "../../../test/fixtures/rack-spec.ts";
+import { buildProxmoxCastle, listMistakes } from "../../../test/fixtures/mistakes.ts";
+import { parseCastle } from "../../../test/fixtures/proxmox-spec.ts";
 import { Secret } from "../../support/secret.ts";
 import { parseSpec } from "../parse.ts";
 import { NOT_READ, type ReferencedFile } from "../references.ts";
@@ -16,7 +16,7 @@ machine:
 
 function findInFile(file: Partial<ReferencedFile>) {
   const read = { bytes: new Uint8Array(), text: new Secret(FILE), encrypted: false, ...file };
-  const spec = buildRack({ patches: '"@a.yaml"', talos: "extensions: [siderolabs/zerotier]" });
+  const spec = buildProxmoxCastle({ patches: '"@a.yaml"', talos: "extensions: [siderolabs/zerotier]" });
   const parsed = parseSpec(spec, "castle.yaml", new Map([["a.yaml", read]]));
   if ("faults" in parsed) throw new Error(parsed.faults[0].message);
   return findMistakes(parsed.castle);
@@ -61,7 +61,7 @@ it("ignores the hardware and the extensions of a lab's containers", () => {
 
 it("lists likely mistakes among the warnings, and certain ones not", () => {
   const patches = "{ machine: { files: [{ op: create, path: /opt/a }, { op: append, path: /var/b }] } }";
-  expect(warnings(parseCastle(buildRack({ patches })))).toMatchObject([
+  expect(warnings(parseCastle(buildProxmoxCastle({ patches })))).toMatchObject([
     { id: "file-not-writable", message: expect.stringMatching(/^talos\.patches\[0\]: .*\/var\/b/) },
   ]);
 });

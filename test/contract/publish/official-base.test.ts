@@ -14,13 +14,13 @@ import { readBaseImage } from "../../../src/clients/registry/base-image.ts";
 import { versions } from "../../../src/support/versions.ts";
 import { fakeTerminal } from "../../fixtures/cli-context.ts";
 import { canRunLab, partsStore } from "../../fixtures/parts.ts";
-import { parseRack } from "../../fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../../fixtures/proxmox-castle.ts";
 import { openRegistry, REGISTRY_LOGIN, type TestRegistry } from "../../fixtures/registry.ts";
 import { mirrorOfficialBase, OFFICIAL_BASE } from "../../fixtures/site-base.ts";
 import { StubApi } from "../../fixtures/stub-api.ts";
 
 const IMAGE = "registry.lan/tazlab/blog";
-const { castle } = parseRack(
+const { castle } = parseProxmoxCastle(
   "registry.lan/tazlab",
   `sites: [{ name: blog, host: blog.tazlab.net, source: ., image: ${IMAGE} }]`,
 );
@@ -52,7 +52,7 @@ describe.skipIf(!canRunLab)("the official base, from a mirror, on a machine with
       base,
     );
 
-  it("is pinned for a rack's nodes, and stays until its line is removed", async () => {
+  it("is pinned for a Proxmox cluster's nodes, and stays until its line is removed", async () => {
     await writeFile(join(folder, "hugo.toml"), "");
     const { lock, path, text } = await pin();
     expect(lock).toMatchObject({ base: `${OFFICIAL_BASE}@${digests.amd64}`, hugo: versions.hugo.slice(1) });

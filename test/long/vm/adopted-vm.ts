@@ -12,7 +12,7 @@ import { RESTIC_IMAGE } from "../../../src/manifests/platform/storage/images.ts"
 import { HandMadeCluster, joinObjects, MACHINES } from "../../e2e/adopt/hand-made-cluster.ts";
 import type { CastleCommand } from "../../e2e/castle-command.ts";
 import { buildParts } from "../../fixtures/build-parts.ts";
-import { partsStore, rackPartsStore } from "../../fixtures/parts.ts";
+import { partsStore, proxmoxPartsStore } from "../../fixtures/parts.ts";
 import { SLOWLY } from "./bare-vm.ts";
 import { buildNextImager } from "./next-image.ts";
 
@@ -90,7 +90,7 @@ export class HandMadeVm {
   }
 
   async #buildDisk(): Promise<string> {
-    await buildParts(rackPartsStore, ["vm-imager"]);
+    await buildParts(proxmoxPartsStore, ["vm-imager"]);
     const imager = await buildNextImager(this.#castle, OLD_TALOS);
     const folder = join(this.#castle.folder, "metal-image");
     await mkdir(folder);

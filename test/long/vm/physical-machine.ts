@@ -16,7 +16,7 @@ import { versions } from "../../../src/support/versions.ts";
 import { loadContext } from "../../e2e/next-patch.ts";
 import { CastleCommand } from "../../e2e/castle-command.ts";
 import { buildParts } from "../../fixtures/build-parts.ts";
-import { rackPartsStore } from "../../fixtures/parts.ts";
+import { proxmoxPartsStore } from "../../fixtures/parts.ts";
 import { run } from "../../../src/support/run.ts";
 
 export const ADDRESS = "192.168.1.40";
@@ -62,8 +62,8 @@ export class PhysicalMachine {
     const hypervisor = { lab: { name, internet: false } };
     const spec = { castle: name, hypervisor, nodes, talos: { kernelArgs: KERNEL_ARGS } };
     await writeFile(join(folder, "castle.yaml"), stringify(spec));
-    await buildParts(rackPartsStore, ["vm-imager"]);
-    const imager = await rackPartsStore.resolve("vm-imager");
+    await buildParts(proxmoxPartsStore, ["vm-imager"]);
+    const imager = await proxmoxPartsStore.resolve("vm-imager");
     await this.lab.run("lab", "up", "--install-tools");
     await this.#createDisks();
     await run("ip", ["-n", lanNamespace(name), "-batch", "-"], {

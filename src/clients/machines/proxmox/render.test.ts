@@ -68,9 +68,9 @@ describe("render", () => {
   });
 
   it("enables the guest agent only if its extension is installed", async () => {
-    const rack = await example("rack");
-    const bare = withExtensions(rack, []);
-    expect(render(rack, connectionOf(rack))).toContain('"agent"');
-    expect(render(bare, connectionOf(rack))).not.toContain('"agent"');
+    const proxmox = await example("rack");
+    const bare = withExtensions(proxmox, []);
+    expect(render(proxmox, connectionOf(proxmox))).toContain('"agent"');
+    expect(render(bare, connectionOf(proxmox))).not.toContain('"agent"');
   });
 });

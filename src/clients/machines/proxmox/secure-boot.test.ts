@@ -1,20 +1,20 @@
 import { describe, expect, it } from "vitest";
-import { parseCastle } from "../../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
 import { describeImage, formatCustomization, installerRepository } from "../../talos/schematic.ts";
 import { listImages } from "./image.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { known } from "../../../spec/known.ts";
 
-const RACK = `castle: home
+const PROXMOX = `castle: home
 hypervisor: { proxmox: { endpoint: "https://pve.invalid:8006", node: pve } }
 network: { cidr: 192.0.2.0/24, gateway: 192.0.2.1 }`;
 const LAB = "castle: home\nhypervisor: lab";
 
-const parse = (workers: string, rest = "", head = RACK) =>
+const parse = (workers: string, rest = "", head = PROXMOX) =>
   parseCastle(`${head}
 nodes:
-  controlPlanes: { count: 1, ${head === RACK ? "from: 192.0.2.11" : ""} }
-  workers: { count: 1, ${head === RACK ? "from: 192.0.2.21," : ""} ${workers} }
+  controlPlanes: { count: 1, ${head === PROXMOX ? "from: 192.0.2.11" : ""} }
+  workers: { count: 1, ${head === PROXMOX ? "from: 192.0.2.21," : ""} ${workers} }
 ${rest}
 `);
 const listSecure = (...args: Parameters<typeof parse>) =>

@@ -16,9 +16,9 @@ import { createFolderStorage } from "./storage/folder.ts";
 import { readBackups, type StoredBackup } from "./stored-backups.ts";
 
 const DAY_MS = 86_400_000;
-const RACK = { cluster: "real", hypervisor: "proxmox:pve1" };
+const PROXMOX = { cluster: "real", hypervisor: "proxmox:pve1" };
 const LAB = { cluster: "copy", hypervisor: "lab:home" };
-const RESTORED_LAB = { ...LAB, cluster: RACK.cluster };
+const RESTORED_LAB = { ...LAB, cluster: PROXMOX.cluster };
 
 it("retention deletes only the writer's own backups, and earlier ones once they are described", async () => {
   const folder = await mkdtemp(join(tmpdir(), "castle-origin-"));
@@ -27,7 +27,7 @@ it("retention deletes only the writer's own backups, and earlier ones once they 
   const [identity, second] = [new Secret(await generateIdentity()), new Secret(await generateIdentity())];
   const recipient = `${await deriveRecipient(identity)} ${await deriveRecipient(second)}`;
   let day = 0;
-  const write = ({ cluster, hypervisor }: typeof RACK, ahead = 0) => {
+  const write = ({ cluster, hypervisor }: typeof PROXMOX, ahead = 0) => {
     const now = () => new Date(++day * DAY_MS);
     const taken = new Date((day + ahead) * DAY_MS).toISOString();
     const about = { castle: "home", cluster, authority: "", talos: "", kubernetes: "", taken };
@@ -42,27 +42,27 @@ it("retention deletes only the writer's own backups, and earlier ones once they 
       },
     );
   };
-  const first = await write(RACK);
+  const first = await write(PROXMOX);
   for (const writer of [LAB, RESTORED_LAB]) expect((await write(writer)).removed).toEqual([]);
   await storage.remove(originFileName(first.name));
-  await write(RACK, 100);
-  const next = await write(RACK);
+  await write(PROXMOX, 100);
+  const next = await write(PROXMOX);
   expect(next.removed).toEqual([]);
   await completeBackups(storage, await readBackups(storage, "home"), { identity, saves: true });
-  const last = await write(RACK);
+  const last = await write(PROXMOX);
   expect(last.removed).toEqual([next.name, first.name]);
   const opened = await openBackup((await storage.read(last.name)) ?? Buffer.of(), second, last.name);
-  expect(opened.manifest.cluster).toBe(RACK.cluster);
+  expect(opened.manifest.cluster).toBe(PROXMOX.cluster);
 });
 
 it.each([
-  [LAB, RACK, false],
-  [RESTORED_LAB, RACK, false],
-  [{ cluster: "other", hypervisor: "proxmox:attic" }, RACK, false],
-  [{ ...RACK, hypervisor: "proxmox:old" }, RACK, true],
-  [RACK, { ...RACK, cluster: "new identity" }, true],
-  [RACK, { hypervisor: LAB.hypervisor }, true],
-  [undefined, RACK, true],
+  [LAB, PROXMOX, false],
+  [RESTORED_LAB, PROXMOX, false],
+  [{ cluster: "other", hypervisor: "proxmox:attic" }, PROXMOX, false],
+  [{ ...PROXMOX, hypervisor: "proxmox:old" }, PROXMOX, true],
+  [PROXMOX, { ...PROXMOX, cluster: "new identity" }, true],
+  [PROXMOX, { hypervisor: LAB.hypervisor }, true],
+  [undefined, PROXMOX, true],
 ])("a backup of %j is selectable for %j: %s", (origin, reader, expected) => {
   expect(isSelectable(origin, reader)).toBe(expected);
 });
@@ -71,7 +71,7 @@ it.each([
 const createDisk = (id: string) => ({ id, writes: new Set<number>(), restored: [] as string[] });
 const ACTIONS = ["backup", "backup", "backup", "early clock", "lose disk", "restore", "lose list"] as const;
 const steps = fc.array(
-  fc.tuple(fc.constantFrom(...ACTIONS), fc.constantFrom(RACK, LAB, RESTORED_LAB), fc.nat()),
+  fc.tuple(fc.constantFrom(...ACTIONS), fc.constantFrom(PROXMOX, LAB, RESTORED_LAB), fc.nat()),
   {
     maxLength: 40,
     size: "max",
@@ -81,7 +81,7 @@ const steps = fc.array(
 it("with three clusters on one location, the last copy of any data is never deleted", () => {
   const check = (actions: typeof steps extends fc.Arbitrary<infer Steps> ? Steps : never, count: number) => {
     const disks = new Map(
-      [RACK, LAB, RESTORED_LAB].map((writer, index) => [writer, createDisk(`first-${index}`)]),
+      [PROXMOX, LAB, RESTORED_LAB].map((writer, index) => [writer, createDisk(`first-${index}`)]),
     );
     const lost: unknown[] = [];
     let backups: (StoredBackup & { readonly writer: object; readonly writes: readonly number[] })[] = [];

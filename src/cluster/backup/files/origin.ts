@@ -14,10 +14,10 @@ export type Origin = Readonly<z.infer<typeof originShape>>;
 
 export function nameHypervisor({ hypervisor }: Pick<Castle, "hypervisor">): string {
   if (hypervisor.kind === "none") return "none";
-  return hypervisor.kind === "lab" ? `lab:${hypervisor.lab}` : nameRack(hypervisor.endpoint);
+  return hypervisor.kind === "lab" ? `lab:${hypervisor.lab}` : nameProxmox(hypervisor.endpoint);
 }
 
-export function nameRack(endpoint: string): string {
+export function nameProxmox(endpoint: string): string {
   return `proxmox:${/^\w+:\/\/([^:/]+)/.exec(endpoint)?.[1]?.toLowerCase() ?? endpoint}`;
 }
 

@@ -8,7 +8,7 @@ import { Secret } from "../../../support/secret.ts";
 import { openBackup } from "./archive.ts";
 import type { BackupContents } from "./contents.ts";
 import { parseBackupName } from "./file-name.ts";
-import { isSelectable, nameRack, type Origin, originShape } from "./origin.ts";
+import { isSelectable, nameProxmox, type Origin, originShape } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { storeVerified } from "./stored-backups.ts";
 import { parse } from "yaml";
@@ -117,6 +117,6 @@ export function readOrigin({ manifest: { castle, cluster }, spec }: BackupConten
   const hypervisor = getAt(parse(spec, { merge: true, uniqueKeys: false }), "hypervisor");
   if (hypervisor === "none") return { cluster, hypervisor };
   const [endpoint, lab] = [getAt(hypervisor, "proxmox.endpoint"), getAt(hypervisor, "lab.name")];
-  if (typeof endpoint === "string") return { cluster, hypervisor: nameRack(endpoint) };
+  if (typeof endpoint === "string") return { cluster, hypervisor: nameProxmox(endpoint) };
   return { cluster, hypervisor: `lab:${typeof lab === "string" ? lab : castle}` };
 }

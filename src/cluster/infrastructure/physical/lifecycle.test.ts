@@ -6,7 +6,7 @@ import type { CastleNode } from "../../../spec/castle.ts";
 import { getAt } from "../../../spec/config-tree.ts";
 import { Secret } from "../../../support/secret.ts";
 import { joinDocuments } from "../../../clients/talos/config-text.ts";
-import { RACK_ENVIRONMENT } from "../../../clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../../clients/talos/node-environment.ts";
 import { buildPatches } from "../../../clients/talos/patches.ts";
 import { keepHardware } from "../../../clients/talos/physical-config.ts";
 import type { CastleRun } from "../castle-run.ts";
@@ -26,7 +26,7 @@ import { keepAddress } from "./keep-address.ts";
 const open = fakePhysicalWorkers();
 
 function renderConfig(run: CastleRun, node: CastleNode): Secret {
-  return joinDocuments([buildPatches(run.castle, node, RACK_ENVIRONMENT)[0]]);
+  return joinDocuments([buildPatches(run.castle, node, PROXMOX_ENVIRONMENT)[0]]);
 }
 
 async function withClients<T>(run: CastleRun, work: (clients: NodeClients) => Promise<T>): Promise<T> {

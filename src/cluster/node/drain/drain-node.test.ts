@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
 import { labels } from "../../../manifests/platform/labels.ts";
 import { drainNode } from "./drain-node.ts";
-import { parseCastle } from "../../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
 
 const POD_LABELS = { storage: { "longhorn.io/component": "instance-manager" }, db: { app: "db" } };
 

@@ -8,10 +8,10 @@ import {
   READY,
   serveObjects,
 } from "../../../../test/fixtures/app-cluster.ts";
-import { parseRack } from "../../../../test/fixtures/rack-castle.ts";
+import { parseProxmoxCastle } from "../../../../test/fixtures/proxmox-castle.ts";
 import { listApps } from "./list-apps.ts";
 
-const { castle } = parseRack("registry.lan/castle");
+const { castle } = parseProxmoxCastle("registry.lan/castle");
 const list = (lists: Parameters<typeof serveObjects>[0]) => listApps(serveObjects(lists), castle, undefined);
 const own = (fields: object) => [buildObject("shop/x", labelOwner("shop/store"), fields)];
 const FAILED = { conditions: [{ type: "Ready", status: "False", message: "no such chart" }] };

@@ -8,7 +8,7 @@ import { renderScaffold } from "../../../manifests/platform/overrides.ts";
 import { parseSpec } from "../../../spec/parse.ts";
 import { run } from "../../../support/run.ts";
 import { Secret } from "../../../support/secret.ts";
-import { createRackInfrastructure } from "../../infrastructure/rack.ts";
+import { createProxmoxInfrastructure } from "../../infrastructure/proxmox.ts";
 import { prepareCertManager } from "./move-to-cert-manager.ts";
 
 const SPEC = `castle: fortress
@@ -51,8 +51,8 @@ function move(repository: Repository): Promise<void> {
   const parsed = parseSpec(SPEC, "castle.yaml");
   if ("faults" in parsed) throw new Error("the spec has faults");
   const { castle } = parsed;
-  if (castle.hypervisor.kind !== "proxmox") throw new Error("the spec is a rack's");
-  const infrastructure = createRackInfrastructure(castle, castle.hypervisor, () => new Secret(""));
+  if (castle.hypervisor.kind !== "proxmox") throw new Error("the spec is for Proxmox");
+  const infrastructure = createProxmoxInfrastructure(castle, castle.hypervisor, () => new Secret(""));
   const own = { castle, infrastructure, store: memoryStore(), signal: new AbortController().signal };
   return prepareCertManager(own, repository, { repository: { inside: "", outside: "" } });
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCastle, RACK_SPEC } from "../../../../test/fixtures/rack-spec.ts";
+import { parseCastle, PROXMOX_SPEC } from "../../../../test/fixtures/proxmox-spec.ts";
 import { parseSpec } from "../../../spec/parse.ts";
 import { waitForCertificates } from "./wait-for-certificates.ts";
 
@@ -126,10 +126,10 @@ it.each([
   ["", /router's public address and forward port 80 to 192\.168\.1\.230/],
   [", dns: { provider: cloudflare }", /^castle certs/],
 ])("the hint for an unresolved host suggests no private A record with Let's Encrypt%s", async (dns, hint) => {
-  const rack = parseCastle(`${RACK_SPEC}ingress: { tls: { acme: letsencrypt${dns} } }
+  const proxmox = parseCastle(`${PROXMOX_SPEC}ingress: { tls: { acme: letsencrypt${dns} } }
 sites: [{ name: a, host: a.tazlab.net, source: a, image: registry.lan/a }]`);
   const { watcher } = clusterWith([unresolved("2026-01-02T03:03:00Z")], [unresolved("2026-01-02T03:04:00Z")]);
-  await expect(waitForCertificates({ ...run, castle: rack }, watcher, nothing)).rejects.toMatchObject({
+  await expect(waitForCertificates({ ...run, castle: proxmox }, watcher, nothing)).rejects.toMatchObject({
     hint: expect.stringMatching(hint),
   });
 });

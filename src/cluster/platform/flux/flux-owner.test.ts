@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseCastle } from "../../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
 import { Kustomizations } from "../../../clients/flux/model.ts";
 import { Deployments } from "../../../clients/kubernetes/model/workload.ts";
 import { findDeclaredFlux } from "./declared-flux.ts";

@@ -6,7 +6,7 @@ import { memoryStore } from "../../../../test/fixtures/memory-store.ts";
 import type { StepEvent } from "../../../support/journal/step.ts";
 import { parseSpec } from "../../../spec/parse.ts";
 import { Secret } from "../../../support/secret.ts";
-import { createRackInfrastructure } from "../../infrastructure/rack.ts";
+import { createProxmoxInfrastructure } from "../../infrastructure/proxmox.ts";
 import { castleHome } from "../../infrastructure/home.ts";
 import { restoreManifests, saveManifests } from "./saved-manifests.ts";
 import { openRepository } from "./git-access.ts";
@@ -35,7 +35,7 @@ async function labRun() {
     castle,
     home: await castleHome(remote.folder, castle.name),
     infrastructure: {
-      ...createRackInfrastructure(
+      ...createProxmoxInfrastructure(
         castle,
         { ...hypervisor, bridge: "", insecure: false },
         () => new Secret(""),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCastle } from "../../../../test/fixtures/rack-spec.ts";
+import { parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
 import { assertBackupCni, findCniChange } from "./guard.ts";
 
 const CNIS = ["flannel", "cilium", "none"];

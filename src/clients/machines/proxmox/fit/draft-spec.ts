@@ -3,12 +3,12 @@ import type { Report } from "../../../../support/journal/step.ts";
 import type { Castle } from "../../../../spec/castle.ts";
 import { parseSpec } from "../../../../spec/parse.ts";
 import { formatSize } from "../../../../spec/size.ts";
-import { renderRackSpec } from "../../../../spec/template.ts";
+import { renderProxmoxSpec } from "../../../../spec/template.ts";
 import { type SpecWarning, warnings } from "../../../../spec/warnings.ts";
 import { assertNoFaults, describeMissingPrivileges, preflight, preflightError } from "../preflight.ts";
 import { findOnlyPool, missingPrivileges } from "../privileges.ts";
 import { type ApiAccess, withProxmox } from "../proxmox-client.ts";
-import { fitRack } from "./fit-rack.ts";
+import { fitProxmox } from "./fit-proxmox.ts";
 import { readInventory } from "./inventory.ts";
 
 /** Without these privileges Proxmox omits storages and bridges from its lists. */
@@ -24,7 +24,7 @@ const UNKNOWN_SIZE: Note = {
   hint: "check them in castle.yaml, or run as root on a Proxmox host: pveum role modify Castle --privs Sys.Audit --append 1",
 };
 
-export interface DraftOptions extends Pick<Parameters<typeof fitRack>[1], "name" | "bridge" | "gateway"> {
+export interface DraftOptions extends Pick<Parameters<typeof fitProxmox>[1], "name" | "bridge" | "gateway"> {
   /** The name of the spec's file, for messages. */
   readonly file: string;
   readonly report: Report;
@@ -32,10 +32,10 @@ export interface DraftOptions extends Pick<Parameters<typeof fitRack>[1], "name"
 }
 
 /**
- * Reads a rack, and returns a spec that has passed the preflight there, with a summary.
+ * Reads the Proxmox hosts, and returns a spec that has passed the preflight there, with a summary.
  * @throws CastleError command/usage, infra/…
  */
-export function draftRackSpec(
+export function draftProxmoxSpec(
   access: ApiAccess,
   { name, file, bridge, gateway, report, signal }: DraftOptions,
 ) {
@@ -45,7 +45,7 @@ export function draftRackSpec(
     });
     const inventory = await readInventory(client, signal);
     const pool = findOnlyPool(permissions);
-    const fit = fitRack(inventory, { ...access, pool, name, bridge, gateway });
+    const fit = fitProxmox(inventory, { ...access, pool, name, bridge, gateway });
     if ("message" in fit) {
       const denied = describeMissingPrivileges(
         { ...access, pool },
@@ -57,7 +57,7 @@ export function draftRackSpec(
       );
       throw preflightError(isBlind && denied.length > 0 ? denied : [fit]);
     }
-    const text = renderRackSpec(name, fit.sections);
+    const text = renderProxmoxSpec(name, fit.sections);
     const parsed = parseSpec(text, file);
     if ("faults" in parsed) {
       const hint = "choose another --bridge or --gateway, or omit --endpoint and edit the template";

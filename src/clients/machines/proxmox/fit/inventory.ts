@@ -15,7 +15,7 @@ const PARALLEL_CALLS = 6;
 /** Name servers that answer only on the host itself: loopback, and Tailscale's. */
 const LOCAL_RESOLVER = /^(127\.|100\.100\.100\.100$)/;
 
-export interface RackHost {
+export interface ProxmoxHost {
   readonly name: string;
   /** Infinity if the token may not read it; likewise `freeBytes`. */
   readonly cores: number;
@@ -30,7 +30,7 @@ export interface RackHost {
 
 export interface Inventory {
   /** The hosts that answer, sorted by name. */
-  readonly hosts: readonly RackHost[];
+  readonly hosts: readonly ProxmoxHost[];
   /** The other hosts, each with the reason. */
   readonly unavailable: ReadonlyMap<string, string>;
   readonly guests: readonly Guest[];
@@ -41,7 +41,7 @@ export interface Inventory {
 /** Reads what a Proxmox cluster has, and changes nothing. @throws CastleError infra/… */
 export async function readInventory(client: ProxmoxClient, signal: AbortSignal): Promise<Inventory> {
   const listed = await client.get("nodes", NodesResponse, signal);
-  const hosts: RackHost[] = [];
+  const hosts: ProxmoxHost[] = [];
   const unavailable = new Map<string, string>();
   await mapLimit(
     listed,

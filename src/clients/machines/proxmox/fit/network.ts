@@ -1,7 +1,7 @@
 import { type Cidr, formatAddress, isUsable, parseCidr } from "../../../../spec/address.ts";
 import type { PreflightFault } from "../../plan.ts";
 import type { InterfaceResponse } from "../proxmox-responses.ts";
-import type { RackHost } from "./inventory.ts";
+import type { ProxmoxHost } from "./inventory.ts";
 
 /** What the user has chosen. */
 export interface NetworkChoice {
@@ -9,22 +9,22 @@ export interface NetworkChoice {
   readonly gateway?: Cidr | undefined;
 }
 
-interface RackNetwork {
+interface ProxmoxNetwork {
   readonly bridge: string;
   readonly vlan: number | undefined;
   /** The gateway's address in its network. */
   readonly gateway: Cidr;
   /** The hosts that are attached to it. */
-  readonly hosts: readonly RackHost[];
+  readonly hosts: readonly ProxmoxHost[];
 }
 
 const BLOCK_SIZE = 10;
 
 /** Chooses the bridge and VLAN on which most hosts have their default gateway. */
 export function chooseNetwork(
-  hosts: readonly RackHost[],
+  hosts: readonly ProxmoxHost[],
   choice: NetworkChoice,
-): RackNetwork | PreflightFault {
+): ProxmoxNetwork | PreflightFault {
   const bridges = [...new Set(hosts.flatMap((host) => host.bridges))].sort();
   const allowed = bridges.filter((bridge) => bridge === (choice.bridge ?? bridge));
   if (allowed.length === 0) {
@@ -37,7 +37,7 @@ export function chooseNetwork(
   const known = links.flatMap(({ bridge, vlan, cidr, router }) => {
     const gateway = choice.gateway ?? parseCidr(`${router}/${cidr.prefix}`);
     if (gateway?.base !== cidr.base) return [];
-    const isElsewhere = (host: RackHost) =>
+    const isElsewhere = (host: ProxmoxHost) =>
       listLinks(host).some(
         (link) => link.bridge === bridge && link.vlan === vlan && link.cidr.base !== cidr.base,
       );
@@ -72,7 +72,7 @@ export function chooseNetwork(
   };
 }
 
-function listLinks({ interfaces }: RackHost) {
+function listLinks({ interfaces }: ProxmoxHost) {
   return interfaces.flatMap((entry) => {
     const cidr = parseCidr(entry.cidr ?? "");
     return cidr === undefined ? [] : [{ ...findBridge(entry), cidr, router: entry.gateway }];

@@ -1,7 +1,7 @@
 import { hostOf } from "../../../../spec/identity.ts";
 import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../datastore-faults.ts";
 import type { StorageResponse } from "../proxmox-responses.ts";
-import type { RackHost } from "./inventory.ts";
+import type { ProxmoxHost } from "./inventory.ts";
 import { GIB } from "../../../../support/units.ts";
 
 /** Memory that stays free on each host. */
@@ -33,7 +33,7 @@ const MAX_HOSTS = 5;
 /** Sizes in GiB. */
 export interface NodeGroup {
   /** The host of each node. */
-  readonly hosts: readonly RackHost[];
+  readonly hosts: readonly ProxmoxHost[];
   readonly memory: number;
   readonly disk: number;
 }
@@ -44,7 +44,7 @@ interface Storages {
 }
 
 interface Placement extends Storages {
-  readonly hosts: readonly RackHost[];
+  readonly hosts: readonly ProxmoxHost[];
   readonly controlPlanes: NodeGroup;
   readonly workers: NodeGroup;
 }
@@ -53,7 +53,7 @@ interface Placement extends Storages {
  * Chooses storages, hosts and node sizes together. The image's storage lacks the content type import only if no other
  * fits; the preflight then prints the command that adds it.
  */
-export function choosePlacement(hosts: readonly RackHost[]): Placement | undefined {
+export function choosePlacement(hosts: readonly ProxmoxHost[]): Placement | undefined {
   const all = [
     ...new Map(hosts.flatMap(({ storages }) => storages).map((one) => [one.storage, one])).values(),
   ];
@@ -91,10 +91,10 @@ function score({ disks, image, hosts, controlPlanes, workers }: Placement): read
   ];
 }
 
-function listPlacements(all: readonly RackHost[], storages: Storages): readonly Placement[] {
+function listPlacements(all: readonly ProxmoxHost[], storages: Storages): readonly Placement[] {
   const usable = all.filter((host) => findShortage(host, storages) === undefined);
   // Workers go to the last hosts, so those with the most memory or disk space come last.
-  return [freeMemory, (host: RackHost) => freeSpace(host, storages.disks)].flatMap((measure) => {
+  return [freeMemory, (host: ProxmoxHost) => freeSpace(host, storages.disks)].flatMap((measure) => {
     const sorted = usable.toSorted((one, other) => measure(one) - measure(other) || 0).slice(-MAX_HOSTS);
     return sorted.flatMap((_, dropped) => {
       const hosts = sorted.slice(dropped);
@@ -103,7 +103,7 @@ function listPlacements(all: readonly RackHost[], storages: Storages): readonly 
   });
 }
 
-function listSizes(hosts: readonly RackHost[], storages: Storages): readonly Placement[] {
+function listSizes(hosts: readonly ProxmoxHost[], storages: Storages): readonly Placement[] {
   return COUNTS.flatMap((count) =>
     MEMORY_GIB.flatMap((memory) =>
       DISK_GIB.map((disk) => {
@@ -128,7 +128,7 @@ function listSizes(hosts: readonly RackHost[], storages: Storages): readonly Pla
 
 function fits(placement: Placement): boolean {
   const { hosts, controlPlanes, workers, disks } = placement;
-  const sum = (size: "memory" | "disk", on: readonly RackHost[]) =>
+  const sum = (size: "memory" | "disk", on: readonly ProxmoxHost[]) =>
     [controlPlanes, workers].reduce(
       (total, group) => total + group[size] * group.hosts.filter((host) => on.includes(host)).length,
       0,
@@ -144,7 +144,7 @@ function fits(placement: Placement): boolean {
 
 /** Says why a host cannot run nodes of this total size, by default the smallest node. */
 export function findShortage(
-  host: RackHost,
+  host: ProxmoxHost,
   { disks, image }: Storages,
   needed: Pick<NodeGroup, "memory" | "disk"> = SMALLEST,
 ): string | undefined {
@@ -159,7 +159,7 @@ export function findShortage(
   return hasRoom ? undefined : `it has too little free capacity (${describeRoom(host)})`;
 }
 
-export function describeRoom(host: RackHost): string {
+export function describeRoom(host: ProxmoxHost): string {
   const memory = Number.isFinite(host.freeBytes) ? [`${freeMemory(host)} GiB of memory free`] : [];
   const storages = host.storages.map(
     (one) => `${freeSpace(host, one)} GiB free on ${one.storage} for ${one.content}`,
@@ -167,10 +167,10 @@ export function describeRoom(host: RackHost): string {
   return [...memory, ...(storages.length === 0 ? ["no storage"] : storages)].join("; ");
 }
 
-function freeMemory({ freeBytes }: RackHost): number {
+function freeMemory({ freeBytes }: ProxmoxHost): number {
   return Math.floor(freeBytes / GIB);
 }
 
-function freeSpace({ storages }: RackHost, { storage }: StorageResponse): number {
+function freeSpace({ storages }: ProxmoxHost, { storage }: StorageResponse): number {
   return Math.floor((storages.find((own) => own.storage === storage)?.avail ?? Infinity) / GIB);
 }

@@ -10,7 +10,7 @@ import { partSets } from "./part-sets.ts";
  * registry has. The nodes pull everything else.
  * @returns names
  */
-export function rackParts(
+export function proxmoxParts(
   castle: PlatformSpec & Pick<Castle, "registry">,
   catalogue: readonly Part[],
 ): readonly string[] {
@@ -22,7 +22,7 @@ export function rackParts(
 }
 
 /** The programs that castle runs for a Proxmox cluster, unless a compatible version is on PATH. */
-export function rackPrograms({
+export function proxmoxPrograms({
   sites = [],
   nodes = [],
   backup,

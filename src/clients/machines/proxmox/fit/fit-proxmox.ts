@@ -2,7 +2,7 @@ import { formatAddress } from "../../../../spec/address.ts";
 import type { Role } from "../../../../spec/castle.ts";
 import { DEFAULT_SIZE } from "../../../../spec/defaults.ts";
 import { vmId } from "../../../../spec/identity.ts";
-import type { RackSections } from "../../../../spec/template.ts";
+import type { ProxmoxSections } from "../../../../spec/template.ts";
 import type { PreflightFault } from "../../plan.ts";
 import { ownershipTag } from "../ownership.ts";
 import type { ApiAccess, Guest } from "../proxmox-client.ts";
@@ -17,14 +17,14 @@ interface FitOptions extends NetworkChoice, Omit<ApiAccess, "token"> {
   readonly name: string;
 }
 
-interface RackFit {
-  readonly sections: RackSections;
+interface ProxmoxFit {
+  readonly sections: ProxmoxSections;
   /** The hosts that the spec does not use, each with the reason. */
   readonly omitted: ReadonlyMap<string, string>;
 }
 
 /** Chooses the values for a new castle.yaml, or reports why the hosts lack the capacity. */
-export function fitRack(inventory: Inventory, options: FitOptions): RackFit | PreflightFault {
+export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFit | PreflightFault {
   const { name, endpoint, trust } = options;
   const fault = findObstacle(inventory, name);
   if (fault !== undefined) return fault;

@@ -1,28 +1,28 @@
 import { expect, it } from "vitest";
 import { partsCatalogue } from "./catalogue.ts";
-import { rackParts, rackPrograms } from "./rack-parts.ts";
+import { proxmoxParts, proxmoxPrograms } from "./proxmox-parts.ts";
 
 const gitops = { repository: "https://git.lan/k8s.git", branch: "main", path: "clusters/fortress" };
 const rendered = ["flux-manifests", "metallb-manifests", "traefik-crds", "cert-manager-manifests"];
 
-it("a rack without a platform needs no parts", () => {
-  expect(rackParts({}, partsCatalogue)).toEqual([]);
+it("a Proxmox cluster without a platform needs no parts", () => {
+  expect(proxmoxParts({}, partsCatalogue)).toEqual([]);
 });
 
-it("a rack with a platform needs its manifests, and castle's own images if it has a registry", () => {
-  expect(rackParts({ gitops }, partsCatalogue)).toEqual(rendered);
+it("a Proxmox cluster with a platform needs its manifests, and castle's own images if it has a registry", () => {
+  expect(proxmoxParts({ gitops }, partsCatalogue)).toEqual(rendered);
   const registry = "registry.lan/tazlab";
   const own = ["image-vip-warden"];
-  expect(rackParts({ gitops, registry }, partsCatalogue)).toEqual([...rendered, ...own]);
+  expect(proxmoxParts({ gitops, registry }, partsCatalogue)).toEqual([...rendered, ...own]);
   const monitoring = { prometheus: true, grafana: false };
-  const all = rackParts({ gitops, registry, monitoring }, partsCatalogue);
+  const all = proxmoxParts({ gitops, registry, monitoring }, partsCatalogue);
   expect(all).toEqual([...rendered, ...own, "image-exporter"]);
 });
 
-it("a rack needs talosctl and kubectl, and Hugo if it has sites", () => {
-  expect(rackPrograms({})).toEqual(["talosctl", "kubectl"]);
+it("a Proxmox cluster needs talosctl and kubectl, and Hugo if it has sites", () => {
+  expect(proxmoxPrograms({})).toEqual(["talosctl", "kubectl"]);
   const site = { name: "blog", host: "blog.lan", source: "site", image: "registry.lan/blog" };
-  const programs = rackPrograms({ sites: [site] });
+  const programs = proxmoxPrograms({ sites: [site] });
   expect(programs).toEqual(["talosctl", "kubectl", "hugo"]);
   expect(partsCatalogue.map(({ name }) => name)).toEqual(expect.arrayContaining([...programs]));
 });
@@ -34,6 +34,6 @@ it("programs that go into an image are not marked as wanted on the host", () => 
   expect(pieces.map(({ wanted }) => wanted)).toEqual([false, false, false]);
 });
 
-it("a rack with Cilium needs its chart, but none of its programs", () => {
-  expect(rackParts({ network: { cni: "cilium" } }, partsCatalogue)).toEqual(["cilium-chart"]);
+it("a Proxmox cluster with Cilium needs its chart, but none of its programs", () => {
+  expect(proxmoxParts({ network: { cni: "cilium" } }, partsCatalogue)).toEqual(["cilium-chart"]);
 });

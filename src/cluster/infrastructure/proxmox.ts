@@ -8,7 +8,7 @@ import type { Secret } from "../../support/secret.ts";
 import { dial } from "../../support/dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
 import type { Endpoint } from "../../clients/talos/client.ts";
-import { RACK_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
+import { PROXMOX_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
 import type { CastleHome } from "./home.ts";
 import { type Infrastructure, repositoryFromSpec } from "./infrastructure.ts";
 import { findHolder, isOnLocalNetwork, probeAddresses, listNetworkCards } from "./arp-probe.ts";
@@ -23,7 +23,7 @@ const ATTEMPT_DELAY_MS = 200;
  * @param token is called only for requests to the hypervisor: commands that talk to the cluster alone need none
  * @param home records the APIs of the other hosts; without it, only the endpoint is used
  */
-export function createRackInfrastructure(
+export function createProxmoxInfrastructure(
   castle: Castle,
   hypervisor: Exclude<Hypervisor, LabHypervisor>,
   token: () => Secret,
@@ -31,7 +31,7 @@ export function createRackInfrastructure(
 ): Infrastructure {
   return {
     provider: selectProviders(hypervisor.kind === "none" ? undefined : connectTo(hypervisor, token, home)),
-    nodes: RACK_ENVIRONMENT,
+    nodes: PROXMOX_ENVIRONMENT,
     reach: (host, port) => Promise.resolve({ host, port }),
     dial,
     oneHolder: true,
@@ -61,7 +61,7 @@ export function createRackInfrastructure(
       const scheme = castle.ingress?.tls === undefined ? "http" : "https";
       return Promise.resolve(sites.map(({ host }) => `${scheme}://${host}/`));
     },
-    of: (edited) => createRackInfrastructure(edited, hypervisor, token, home),
+    of: (edited) => createProxmoxInfrastructure(edited, hypervisor, token, home),
   };
 }
 
