@@ -1,4 +1,4 @@
-// A plugin for oxlint that enforces the tables in docs/architecture.md: the order of imports, and who reads the environment.
+// A plugin for oxlint that enforces two tables of the docs: the order of imports, and who reads the environment.
 import { readFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -57,7 +57,7 @@ const PROCESS_MODULE = /^(node:)?process$/;
 const PROCESS_INPUTS = new Set(["default", "env", "loadEnvFile", "argv", "stdin", "stdout", "stderr"]);
 const GLOBAL_OBJECT = /^(globalThis|global)$/;
 const ENVIRONMENT_READERS = [
-  ...page
+  ...readFileSync(join(root, "docs", "extending.md"), "utf8")
     .split("| Reads the environment itself |")[1]
     .split("\n\n")[0]
     .matchAll(/`(src\/[^`]+)`/g),

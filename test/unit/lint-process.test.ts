@@ -44,7 +44,13 @@ let reported: string[] = [];
 
 // The real linter and configuration run, because a pattern that matches no file would pass a test of the rule alone.
 beforeAll(() => {
-  for (const file of [".oxlintrc.json", "package.json", "scripts/lint-imports.js", "docs/architecture.md"])
+  for (const file of [
+    ".oxlintrc.json",
+    "package.json",
+    "scripts/lint-imports.js",
+    "docs/architecture.md",
+    "docs/extending.md",
+  ])
     cpSync(join(root, file), join(copy, file));
   for (const [file, text] of [...REJECTED, ...ALLOWED]) {
     mkdirSync(dirname(join(copy, file)), { recursive: true });
@@ -63,8 +69,8 @@ afterAll(() => rmSync(copy, { recursive: true }));
 it.each(REJECTED)("the linter rejects in %s: %s", (file) => expect(reported).toContain(file));
 it.each(ALLOWED)("the linter allows in %s: %s", (file) => expect(reported).not.toContain(file));
 
-it("every file that docs/architecture.md exempts reads the environment", () => {
-  const page = readFileSync(join(root, "docs/architecture.md"), "utf8");
+it("every file that docs/extending.md exempts reads the environment", () => {
+  const page = readFileSync(join(root, "docs/extending.md"), "utf8");
   const table = page.split("| Reads the environment itself |")[1]?.split("\n\n")[0] ?? "";
   const files = Array.from(table.matchAll(/`(src\/[^`]+\.ts)`/g), ([, file = ""]) => file);
   expect(files).not.toEqual([]);

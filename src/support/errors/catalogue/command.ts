@@ -23,7 +23,10 @@ export const commandErrors = {
   "spec/exists": { exit: 1, meaning: "The file that castle init would write already exists." },
 
   "secrets/identity": { exit: 1, meaning: "The age identity that decrypts the secrets cannot be used." },
-  "secrets/unreadable": { exit: 1, meaning: "The secrets cannot be decrypted with this identity." },
+  "secrets/unreadable": {
+    exit: 1,
+    meaning: "The secrets cannot be decrypted with this identity, or an entry is damaged.",
+  },
   "secrets/credentials": { exit: 1, meaning: "The secret store's credentials are not set." },
   "secrets/refused": { exit: 1, meaning: "The secret store rejected the request." },
   "secrets/unreachable": {
