@@ -77,7 +77,7 @@ export function formatTimes(times: (HandTimes & { readonly pages?: number }) | u
 /** The scripts with the same five nodes. */
 export async function prepareByHand({ installation, store, folder, signal }: Bench): Promise<HandPlace> {
   const spec = parseSpec(BENCH_SPEC, "castle.yaml");
-  if ("faults" in spec) throw new Error(spec.faults.map(({ message }) => message).join("; "));
+  if ("problems" in spec) throw new Error(spec.problems.map(({ message }) => message).join("; "));
   const scripts = join(installation, "bench/by-hand");
   return prepareHandPlace({ store, castle: spec.castle, scripts, folder: join(folder, "hand"), signal });
 }

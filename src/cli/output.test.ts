@@ -109,7 +109,7 @@ describe("-o json prints an Error document with the exit code", { timeout }, () 
     expect(await document("Error", ...words)).toMatchObject({ code, exit });
   });
 
-  test("an invalid spec exits with 2 and lists its faults", async () => {
+  test("an invalid spec exits with 2 and lists its problems", async () => {
     writeFileSync(join(cwd, "castle.yaml"), "castel: fortress\nhypervisor: lab\n");
     const error = await document("Error", "validate");
     expect(error).toMatchObject({ code: "spec/invalid", exit: 2 });

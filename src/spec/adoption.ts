@@ -2,7 +2,7 @@ import { z } from "zod";
 import { resolveVmShape, vmShape } from "./adopted-vm.ts";
 import type { Adoption, Castle, CastleNode } from "./castle.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { dropDomain } from "./identity.ts";
 import { known } from "./known.ts";
 import { buildTopologyLabels } from "./node-labels.ts";
@@ -81,7 +81,7 @@ export function resolveAdoption({ adopted }: Spec, draft: Draft, name: string): 
   // For a node with `like`, `addSiblingSettings` fills in the rest.
   const { contract = "", platform = "", like, vm, ...stated } = known(adopted.nodes[name]);
   if (like === undefined && (contract === "" || platform === "")) {
-    draft.fault(entry, {
+    draft.problem(entry, {
       message: `${formatPath(entry)} lacks ${contract === "" ? "contract" : "platform"}`,
       hint: "restore what castle adopt wrote; for a new node, name an adopted one in like",
     });

@@ -4,7 +4,7 @@ import { ALL_RECEIVERS, alertCastle, parseAlerts, SCHEDULE } from "../../test/fi
 import { PROXMOX_SPEC } from "../../test/fixtures/proxmox-spec.ts";
 import { Secret } from "../support/secret.ts";
 import { detectService } from "./alerts.ts";
-import { formatFaults } from "./fault-text.ts";
+import { formatProblems } from "./problem-text.ts";
 import { assertUnlocked, expandValues, listLocked } from "./locked-files.ts";
 import { parseSpec } from "./parse.ts";
 import { toValueFile } from "./values.ts";
@@ -37,7 +37,7 @@ it.each([
   ["backup: { ping: secret }", "castle secrets set BACKUP_PING < FILE"],
 ])("refuses a setting without quoting it: %#", (text, expected) => {
   const parsed = parseAlerts(text, { VALUE: TOKEN });
-  const output = formatFaults("faults" in parsed ? parsed.faults : [], PROXMOX_SPEC + text);
+  const output = formatProblems("problems" in parsed ? parsed.problems : [], PROXMOX_SPEC + text);
   expect(output).toContain(expected);
   expect(output).not.toContain(TOKEN);
 });
@@ -60,7 +60,7 @@ const parse = (locked: { isMissing?: true }, more = "") => {
   const file = { ...toValueFile(new Secret("")), locked: { problem: "is locked", hint: "", ...locked } };
   const text = `${PROXMOX_SPEC}backup: { ping: "\${PING}" }\n${more}`;
   const parsed = parseSpec(text, "castle.yaml", new Map([[`\${PING}`, file]]));
-  if ("faults" in parsed) throw new Error(parsed.faults[0].message);
+  if ("problems" in parsed) throw new Error(parsed.problems[0].message);
   return parsed.castle;
 };
 

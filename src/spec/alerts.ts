@@ -1,6 +1,6 @@
 import type { Castle } from "./castle.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath } from "./fault.ts";
+import { formatPath } from "./problem.ts";
 import { isMonitored } from "./monitoring.ts";
 import type { WebhookService } from "./receivers.ts";
 import { fillValues, hasPlaceholder } from "./values.ts";
@@ -44,7 +44,7 @@ function adviseStoring(name: string): string {
   return `write "\${${name}}" there, and store the value: castle secrets set ${name} < FILE`;
 }
 
-/** Reads the values of the alert settings, and checks those that are available. No fault quotes a value. */
+/** Reads the values of the alert settings, and checks those that are available. No problem quotes a value. */
 export function checkAlertValues(draft: Draft): void {
   for (const [key, form, name, isCredential] of SETTINGS) {
     const path = key.split(".");
@@ -59,10 +59,13 @@ export function checkAlertValues(draft: Draft): void {
       ? `castle secrets set ${stored} < FILE, and unset ${stored} if it is exported`
       : adviseStoring(name);
     if (isCredential && !hasValues)
-      draft.fault(path, { message: `${subject} is a credential, which must stay out of castle.yaml`, hint });
+      draft.problem(path, {
+        message: `${subject} is a credential, which must stay out of castle.yaml`,
+        hint,
+      });
     else if (content.length > MAX_LENGTH)
-      draft.fault(path, { message: `${subject} is longer than ${MAX_LENGTH} characters`, hint });
-    else if (!test(content.trim())) draft.fault(path, { message: `${subject} is not ${expected}`, hint });
+      draft.problem(path, { message: `${subject} is longer than ${MAX_LENGTH} characters`, hint });
+    else if (!test(content.trim())) draft.problem(path, { message: `${subject} is not ${expected}`, hint });
   }
 }
 

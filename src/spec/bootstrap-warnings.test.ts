@@ -22,6 +22,6 @@ it.each([
   const spec = `{ castle: home, hypervisor: lab, gitops: {}, network: { ${network} }, talos: { patches: [{ ${patch} }] } }`;
   const parsed = parseSpec(spec, "castle.yaml");
   expect(
-    "faults" in parsed ? parsed.faults : findBootstrapWarnings(parsed.castle).map(({ id }) => id),
+    "problems" in parsed ? parsed.problems : findBootstrapWarnings(parsed.castle).map(({ id }) => id),
   ).toEqual(ids);
 });

@@ -15,7 +15,7 @@ function parse(spec: object, file = "") {
     "castle.yaml",
     files,
   );
-  if ("faults" in parsed) throw new Error(parsed.faults[0].message);
+  if ("problems" in parsed) throw new Error(parsed.problems[0].message);
   return parsed.castle;
 }
 

@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { Bootstrap, BootstrapChart, BootstrapManifest, Castle, HelmValues } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { readReference, readReferencedDocuments } from "./references.ts";
 import type { Spec } from "./schema.ts";
 import { fillValues, isInScript } from "./values.ts";
@@ -18,7 +18,7 @@ export function addBootstrap(castle: Castle, spec: Spec, draft: Draft): Castle {
     const path = ["bootstrap", index];
     if (Object.keys(entry).length !== 1) {
       const hint = "the order matters, so begin each with its own dash";
-      draft.fault(path, {
+      draft.problem(path, {
         message: `${formatPath(path)} needs exactly one of chart, manifests and secret`,
         hint,
       });
@@ -33,7 +33,7 @@ export function addBootstrap(castle: Castle, spec: Spec, draft: Draft): Castle {
     .flatMap(({ chart }) => (chart ? `release ${chart.namespace}/${chart.release}` : []))
     .find((name, index, all) => all.indexOf(name) < index);
   if (twice !== undefined)
-    draft.fault(["bootstrap"], {
+    draft.problem(["bootstrap"], {
       message: `bootstrap has the ${twice} twice`,
       hint: "set another release name",
       part: "key",
@@ -66,7 +66,7 @@ function resolveChart(
   const { namespace = purpose === "network" ? "kube-system" : release } = chart;
   const values = readHelmValues(draft, [...at, "values"], purpose === "list");
   if ([repository, version].some((value) => (value === undefined) === (path === undefined))) {
-    draft.fault(at, {
+    draft.problem(at, {
       message: `${formatPath(at)} needs either repository and version, or path`,
       hint: "for example { name: cilium, repository: https://helm.cilium.io, version: 1.20.5 }",
       part: "key",
@@ -97,7 +97,7 @@ export function readHelmValues(draft: Draft, path: Path, takesVariables: boolean
     );
     return { values: content, encrypted: encrypted || hasValues };
   }
-  draft.fault(path, {
+  draft.problem(path, {
     message: `${formatPath(path)} refers to a file that is not a single mapping of Helm values`,
     hint: "use a file that you would pass to helm --values; from a HelmRelease, use only spec.values",
   });
@@ -145,7 +145,7 @@ const documentShape = z.union([
 ]);
 
 function readManifests(draft: Draft, path: Path, purpose: Purpose): readonly BootstrapManifest[] {
-  const fault = {
+  const problem = {
     message: `${formatPath(path)} has a document that is not a Kubernetes object`,
     hint: "each needs apiVersion, kind and metadata.name, and stringData takes only text; build a kustomization first",
   };
@@ -164,8 +164,8 @@ function readManifests(draft: Draft, path: Path, purpose: Purpose): readonly Boo
   return found.flatMap(({ value, place }) => {
     const { data } = documentShape.safeParse(value);
     if (data !== undefined) return [data].flat().map(fill);
-    if (name === undefined || place === undefined) draft.fault(path, fault);
-    else draft.faultIn(name, path, { ...fault, ...place([]) });
+    if (name === undefined || place === undefined) draft.problem(path, problem);
+    else draft.problemIn(name, path, { ...problem, ...place([]) });
     return [];
   });
 }

@@ -1,6 +1,6 @@
 import type { Secret } from "../support/secret.ts";
 import type { Receivers, WebhookService } from "./receivers.ts";
-import type { Path } from "./fault.ts";
+import type { Path } from "./problem.ts";
 import type { ReferencedFile, Template } from "./references.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { MetalSettings } from "./metal.ts";

@@ -1,5 +1,5 @@
 import type { MachinePatch } from "./castle.ts";
-import type { Path } from "./fault.ts";
+import type { Path } from "./problem.ts";
 
 // Reads and builds YAML or JSON that no schema has checked, such as a Talos patch or a manifest in Git.
 // A path in a string is keys joined by dots, such as "machine.network.hostname".

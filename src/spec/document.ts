@@ -10,7 +10,7 @@ import {
   isSeq,
 } from "yaml";
 import { LineCounter, type Node, parseDocument, visit, type YAMLError, type YAMLMap } from "yaml";
-import type { Path } from "./fault.ts";
+import type { Path } from "./problem.ts";
 import { normalizeNodeKeys } from "./node-names.ts";
 
 export interface Place {
@@ -19,7 +19,7 @@ export interface Place {
 }
 
 /** A YAML syntax error. `path` is set for a duplicate key, whose contents cannot be checked. */
-interface YamlFault extends Place {
+interface YamlProblem extends Place {
   readonly message: string;
   readonly hint?: string;
   readonly path?: Path;
@@ -28,7 +28,7 @@ interface YamlFault extends Place {
 /** A castle.yaml as plain data, and where each part of it is written. */
 export interface SpecDocument {
   readonly value: unknown;
-  readonly faults: readonly YamlFault[];
+  readonly problems: readonly YamlProblem[];
   /** The value at this path, or the key of the nearest ancestor that exists. */
   readonly place: (path: Path, part?: "value" | "key") => Place;
 }
@@ -62,7 +62,7 @@ export function explainYamlError(code: ErrorCode): Partial<Explanation> {
   return explanations[code] ?? {};
 }
 
-/** Never throws. Invalid YAML is returned as faults, with an undefined `value`. */
+/** Never throws. Invalid YAML is returned as problems, with an undefined `value`. */
 export function readDocument(text: string): SpecDocument {
   const lines = new LineCounter();
   const document = parseDocument(text, {
@@ -81,35 +81,35 @@ export function readDocument(text: string): SpecDocument {
   const [syntax] = document.errors;
   const unknownTag = document.warnings.find((warning) => warning.code === "TAG_RESOLVE_FAILED");
   const broken =
-    syntax === undefined ? unknownTag : (findIndentationFault(syntax, document.errors) ?? syntax);
+    syntax === undefined ? unknownTag : (findIndentationProblem(syntax, document.errors) ?? syntax);
   const fence = broken === undefined ? -1 : text.search(/^\uFEFF?```/m);
-  if (fence >= 0) return { value: undefined, faults: [{ ...at(fence), ...MARKDOWN_FENCE }], place };
+  if (fence >= 0) return { value: undefined, problems: [{ ...at(fence), ...MARKDOWN_FENCE }], place };
   if (broken !== undefined) {
     const { description, hint } = explainYamlError(broken.code);
     const message = `the YAML cannot be read: ${description ?? toSentence(broken.message)}`;
     const offset =
       broken.code === "MULTILINE_IMPLICIT_KEY" ? nextLineStart(text, broken.pos[0]) : broken.pos[0];
-    return { value: undefined, faults: [{ ...at(offset), message, ...(hint && { hint }) }], place };
+    return { value: undefined, problems: [{ ...at(offset), message, ...(hint && { hint }) }], place };
   }
   const alias = findBrokenAlias(document);
   if (alias !== undefined) {
     const { name, offset } = alias;
     const message = `the alias *${name} does not refer to an earlier, complete anchor`;
-    return { value: undefined, faults: [{ ...at(offset), message }], place };
+    return { value: undefined, problems: [{ ...at(offset), message }], place };
   }
-  const faults = findDuplicates(document).map(({ key, path, first, again }): YamlFault => {
+  const problems = findDuplicates(document).map(({ key, path, first, again }): YamlProblem => {
     const message = `the key ${key} appears twice, first on line ${at(first).line}`;
     return { ...at(again), message, hint: "keep one of the two", path };
   });
   keepLabelTexts(document);
   try {
     const read = (): unknown => document.toJS({ maxAliasCount: 100 });
-    for (const { offset, ...fault } of normalizeNodeKeys(document, read()))
-      faults.push({ ...at(offset), ...fault });
-    return { value: read(), faults, place };
+    for (const { offset, ...problem } of normalizeNodeKeys(document, read()))
+      problems.push({ ...at(offset), ...problem });
+    return { value: read(), problems, place };
   } catch {
     const message = "the file has too many aliases: an anchor can be used about 100 times";
-    return { value: undefined, faults: [{ ...at(0), message }], place };
+    return { value: undefined, problems: [{ ...at(0), message }], place };
   }
 }
 
@@ -129,7 +129,7 @@ function keepLabelTexts(document: Document): void {
 }
 
 /** YAML reports a line that is indented too far as a colon in the value above it. */
-function findIndentationFault(first: YAMLError, errors: readonly YAMLError[]): YAMLError | undefined {
+function findIndentationProblem(first: YAMLError, errors: readonly YAMLError[]): YAMLError | undefined {
   if (first.code !== "BLOCK_AS_IMPLICIT_KEY") return undefined;
   return errors.find((error) => error.code === "MULTILINE_IMPLICIT_KEY" && error.pos[0] === first.pos[0]);
 }

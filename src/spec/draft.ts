@@ -1,10 +1,10 @@
 import { basename, dirname, isAbsolute, join } from "node:path";
 import { isMapping } from "./config-tree.ts";
-import { type Fault, formatPath, isConfidential, type Path } from "./fault.ts";
+import { type SpecProblem, formatPath, isConfidential, type Path } from "./problem.ts";
 import type { Place, SpecDocument } from "./document.ts";
 import type { SpecFiles } from "./references.ts";
 
-export interface FaultText {
+export interface ProblemText {
   readonly message: string;
   readonly hint?: string;
   /** Whether the error is in the key or in the value. */
@@ -19,7 +19,7 @@ export class Draft {
   readonly #file: string;
   readonly #document: SpecDocument;
   readonly #broken: Path[] = [];
-  readonly #faults: Fault[] = [];
+  readonly #problems: SpecProblem[] = [];
   readonly #files: SpecFiles;
   #lacksPatch = false;
   /** The names of the files that were asked for. */
@@ -32,21 +32,21 @@ export class Draft {
   }
 
   /** In the order of the file. */
-  get faults(): readonly Fault[] {
-    return [...this.#faults].sort(
+  get problems(): readonly SpecProblem[] {
+    return [...this.#problems].sort(
       (one, other) =>
         one.file.localeCompare(other.file) || one.line - other.line || one.column - other.column,
     );
   }
 
-  fault(path: Path, { message, hint, part }: FaultText): void {
-    this.faultAt(this.#document.place(path, part ?? "value"), path, { message, ...(hint && { hint }) });
+  problem(path: Path, { message, hint, part }: ProblemText): void {
+    this.problemAt(this.#document.place(path, part ?? "value"), path, { message, ...(hint && { hint }) });
     this.markBroken(path);
   }
 
-  /** A fault whose place is known already: one of the YAML itself. */
-  faultAt({ line, column }: Place, path: Path, { message, hint }: FaultText): void {
-    const fault = {
+  /** A problem whose place is known already: one of the YAML itself. */
+  problemAt({ line, column }: Place, path: Path, { message, hint }: ProblemText): void {
+    const problem = {
       file: this.#file,
       line,
       column,
@@ -54,14 +54,14 @@ export class Draft {
       message,
       ...(isConfidential(path) && { confidential: true as const }),
     };
-    this.#faults.push(hint === undefined ? fault : { ...fault, hint });
+    this.#problems.push(hint === undefined ? problem : { ...problem, hint });
     if (path.length > 0) this.markBroken(path);
   }
 
-  /** A fault in the file that is named at this path. */
-  faultIn(name: string, path: Path, { line, column, message, hint }: Place & FaultText): void {
+  /** A problem in the file that is named at this path. */
+  problemIn(name: string, path: Path, { line, column, message, hint }: Place & ProblemText): void {
     const file = isAbsolute(name) ? name : join(dirname(this.#file), name);
-    this.#faults.push({
+    this.#problems.push({
       file,
       line,
       column,
@@ -73,9 +73,9 @@ export class Draft {
     this.markBroken(path);
   }
 
-  /** A fault whose line may contain a secret. */
-  faultUnquoted(path: Path, text: FaultText): void {
-    this.faultIn(basename(this.#file), path, { ...text, ...this.#document.place(path) });
+  /** A problem whose line may contain a secret. */
+  problemUnquoted(path: Path, text: ProblemText): void {
+    this.problemIn(basename(this.#file), path, { ...text, ...this.#document.place(path) });
   }
 
   openFile(name: string): ReturnType<SpecFiles["get"]> {

@@ -20,14 +20,14 @@ ${more}`,
 
 function load(...args: Parameters<typeof parse>) {
   const parsed = parse(...args);
-  if ("faults" in parsed) throw new Error(parsed.faults[0].message);
+  if ("problems" in parsed) throw new Error(parsed.problems[0].message);
   return { ...parsed.castle, warnings: warnings(parsed.castle).map(({ id }) => id) };
 }
 
-function listFaults(...args: Parameters<typeof parse>): string {
+function listProblems(...args: Parameters<typeof parse>): string {
   const parsed = parse(...args);
-  return "faults" in parsed
-    ? parsed.faults.map(({ message, hint }) => `${message} | ${hint}`).join("\n")
+  return "problems" in parsed
+    ? parsed.problems.map(({ message, hint }) => `${message} | ${hint}`).join("\n")
     : "";
 }
 
@@ -56,8 +56,8 @@ describe("the API address", () => {
 describe("a node", () => {
   it("may have an address in the DHCP range only with a MAC address", () => {
     const dhcp = "dhcp: 192.0.2.10-192.0.2.99";
-    expect(listFaults(ONE, dhcp)).toContain("set its mac");
-    expect(listFaults(`${ONE}, overrides: { oak: { mac: "02:00:00:00:01:20" } }`, dhcp)).toBe("");
+    expect(listProblems(ONE, dhcp)).toContain("set its mac");
+    expect(listProblems(`${ONE}, overrides: { oak: { mac: "02:00:00:00:01:20" } }`, dhcp)).toBe("");
   });
 
   it("is named after the first label of its host name", () => {
@@ -65,15 +65,15 @@ describe("a node", () => {
     expect(load(`${nodes}, overrides: { oak: { vmid: 310 } }`).nodes).toMatchObject([
       { name: "oak", hostname: "oak.lab.example", vmid: 310 },
     ]);
-    expect(listFaults(`${nodes}, workers: { names: [oak.other.example], from: 192.0.2.21 }`)).toContain(
+    expect(listProblems(`${nodes}, workers: { names: [oak.other.example], from: 192.0.2.21 }`)).toContain(
       "its own name",
     );
-    expect(listFaults(`${nodes}, overrides: { oak.lab.example: {} }`)).toBe("");
+    expect(listProblems(`${nodes}, overrides: { oak.lab.example: {} }`)).toBe("");
   });
 
   it("cannot share its VM ID", () => {
     const nodes = `${ONE}, workers: { names: [elm], from: 192.0.2.21 }, overrides: { oak: { vmid: 310 }, elm: { vmid: 310 } }`;
-    expect(listFaults(nodes)).toContain("set nodes.overrides.elm.vmid to a free value");
+    expect(listProblems(nodes)).toContain("set nodes.overrides.elm.vmid to a free value");
   });
 
   it("gets Proxmox options as Proxmox writes them", () => {
@@ -93,12 +93,12 @@ describe("a node", () => {
     ["tags: [castle.adopted]", "castle's own"],
     ["startup: [a]", "is a list"],
   ])("cannot have the Proxmox option %s", (option, expected) => {
-    expect(listFaults(`${ONE}, overrides: { oak: { proxmox: { ${option} } } }`)).toContain(expected);
+    expect(listProblems(`${ONE}, overrides: { oak: { proxmox: { ${option} } } }`)).toContain(expected);
   });
 
   it("has no topology labels while it is adopted", () => {
     expect(load(ONE, "", adopted("oak")).nodes[0]?.labels).toEqual({});
-    expect(listFaults(ONE, "", adopted("oka"))).toContain("oka in adopted.nodes is not a node");
+    expect(listProblems(ONE, "", adopted("oka"))).toContain("oka in adopted.nodes is not a node");
   });
 });
 

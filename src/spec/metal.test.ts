@@ -74,7 +74,7 @@ talos: { extensions: [siderolabs/qemu-guest-agent, siderolabs/iscsi-tools] }`;
     [writeWorkers("metal: { disk: { serail: a } }"), "serail is not a key"],
   ])("has one error for mistake %#", (text, message) => {
     expect(parseSpec(text, "castle.yaml")).toMatchObject({
-      faults: [{ message: expect.stringContaining(message) }],
+      problems: [{ message: expect.stringContaining(message) }],
     });
   });
 });

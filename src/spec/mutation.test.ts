@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseSpec } from "./parse.ts";
 
 /*
- * One mutation of a valid spec gives exactly one fault, at its line. The valid specs vary in hypervisor, network
+ * One mutation of a valid spec gives exactly one problem, at its line. The valid specs vary in hypervisor, network
  * and number of nodes; every line holds one key, so that a line says which value it is about.
  */
 
@@ -61,7 +61,7 @@ function write({ kind, net, controlPlanes, workers }: Variant): string {
   ].join("\n")}\n`;
 }
 
-/** Which line is changed, into what, and (where a line goes away) which line then carries the fault. */
+/** Which line is changed, into what, and (where a line goes away) which line then carries the problem. */
 interface Mutation {
   readonly find: RegExp;
   readonly replace: (found: RegExpExecArray, variant: Variant) => string;
@@ -215,8 +215,8 @@ test.each(Object.entries(mutations))("one mutation causes one error, at its line
       const text = valid.slice(0, found.index) + changed + valid.slice(found.index + found[0].length);
       const line = mutation.at === undefined ? lineOf(valid, mutation.find) : lineOf(text, mutation.at);
       const parsed = parseSpec(text, "castle.yaml");
-      const faults = "faults" in parsed ? parsed.faults : [];
-      expect(faults.map((fault) => fault.line)).toEqual([line]);
+      const problems = "problems" in parsed ? parsed.problems : [];
+      expect(problems.map((problem) => problem.line)).toEqual([line]);
     }),
     { numRuns: 25 },
   );

@@ -29,19 +29,19 @@ adopted: { nodes: { ${name}: { contract: v1.12, platform: metal } } }`;
 test("a name in another domain is not the node", () => {
   expect(resolveNodeName(parseOrThrow(SPEC, FILE).castle, "oak.other.example")).toBe("oak.other.example");
   expect(parseSpec(`${SPEC}  overrides: { oak.other.example: {} }`, FILE)).toMatchObject({
-    faults: [{ hint: "did you mean oak?" }],
+    problems: [{ hint: "did you mean oak?" }],
   });
 });
 
-test("two keys for one node are a fault", () => {
+test("two keys for one node are a problem", () => {
   expect(parseSpec(`${SPEC}  overrides:\n    oak: {}\n    Oak.lab.example: {}`, FILE)).toMatchObject({
-    faults: [{ line: 8, message: "oak and Oak.lab.example in nodes.overrides are the same node" }],
+    problems: [{ line: 8, message: "oak and Oak.lab.example in nodes.overrides are the same node" }],
   });
 });
 
-test("a fault below a full name has its line", () => {
+test("a problem below a full name has its line", () => {
   expect(parseSpec(`${SPEC}  overrides:\n    oak.lab.example:\n      cores: many`, FILE)).toMatchObject({
-    faults: [{ line: 8 }],
+    problems: [{ line: 8 }],
   });
 });
 

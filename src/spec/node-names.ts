@@ -1,7 +1,7 @@
 import { type Document, isMap, isScalar } from "yaml";
 import type { Castle } from "./castle.ts";
 import { getAt, isMapping } from "./config-tree.ts";
-import type { Path } from "./fault.ts";
+import type { Path } from "./problem.ts";
 import { dropDomain } from "./identity.ts";
 
 /** The sections of castle.yaml whose keys are nodes. */

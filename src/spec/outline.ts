@@ -3,7 +3,7 @@ import type { Role } from "./castle.ts";
 import { LAB_CIDR, LAB_COUNT } from "./defaults.ts";
 import { labControlPlanes, labGateway, labPool, labVip, labWorkers } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
-import type { Path } from "./fault.ts";
+import type { Path } from "./problem.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import { derivePoolOffset, dropDomain, nodeName } from "./identity.ts";
 
@@ -36,7 +36,7 @@ export interface Group {
   readonly placeOf: (index: number) => Path;
 }
 
-/** Recompute this after every fault, because the faulty value becomes unknown. */
+/** Recompute this after every problem, because the faulty value becomes unknown. */
 export function outline(draft: Draft): Outline {
   const kind = hypervisorKind(draft);
   const lab = kind === "lab";

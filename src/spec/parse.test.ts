@@ -6,7 +6,7 @@ const folder = new URL("../../test/fixtures/spec/", import.meta.url);
 const names = readdirSync(folder).filter((name) => name.endsWith(".yaml"));
 const MARK = "# expect: ";
 
-/** What a fixture expects stands behind it: `# expect: LINE:COLUMN MESSAGE | HINT`, one line a fault. */
+/** What a fixture expects stands behind it: `# expect: LINE:COLUMN MESSAGE | HINT`, one line a problem. */
 function read(name: string) {
   const lines = readFileSync(new URL(name, folder), "utf8").split("\n");
   return {
@@ -23,20 +23,20 @@ describe("faulty specs are rejected with the expected errors", () => {
   test.each(names)("%s", (name) => {
     const { text, expected } = read(name);
     const parsed = parseSpec(text, name);
-    const faults = "faults" in parsed ? parsed.faults : [];
-    const found = faults.map(
+    const problems = "problems" in parsed ? parsed.problems : [];
+    const found = problems.map(
       ({ line, column, message, hint }) =>
         `${line}:${column} ${message}${hint === undefined ? "" : ` | ${hint}`}`,
     );
     expect(expected).not.toEqual([]);
     expect(found).toEqual(expected);
-    expect(faults.every(({ file }) => file === name)).toBe(true);
+    expect(problems.every(({ file }) => file === name)).toBe(true);
   });
 });
 
-const faultsOf = (text: string) => {
+const problemsOf = (text: string) => {
   const parsed = parseSpec(text, "castle.yaml");
-  return "faults" in parsed ? parsed.faults.map(({ path }) => path) : [];
+  return "problems" in parsed ? parsed.problems.map(({ path }) => path) : [];
 };
 
 const workersOf = (text: string) => {
@@ -48,8 +48,8 @@ describe("the spec parser", () => {
   test("frees the default pod network if a patch sets another one", () => {
     const text = "castle: fortress\nhypervisor: lab\nnetwork: { cidr: 10.244.0.0/24 }\n";
     const patch = 'talos: { patches: [{ cluster: { network: { podSubnets: ["172.20.0.0/16"] } } }] }\n';
-    expect(faultsOf(text)).toEqual(["network.cidr"]);
-    expect(faultsOf(text + patch)).toEqual([]);
+    expect(problemsOf(text)).toEqual(["network.cidr"]);
+    expect(problemsOf(text + patch)).toEqual([]);
   });
 
   test("reads anchors and aliases", () => {
@@ -66,7 +66,7 @@ nodes:
   });
 
   test("reports an alias inside its own anchor as an error, instead of looping", () => {
-    expect(faultsOf("castle: fortress\nhypervisor: lab\ntalos: &t\n  patches: [*t]\n")).toHaveLength(1);
+    expect(problemsOf("castle: fortress\nhypervisor: lab\ntalos: &t\n  patches: [*t]\n")).toHaveLength(1);
   });
 
   test("defaults to no workers on Proxmox, and to two in a lab", () => {

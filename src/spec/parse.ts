@@ -10,7 +10,7 @@ import { checkSections } from "./checks/sections.ts";
 import { checkVersions } from "./checks/versions.ts";
 import { readDocument } from "./document.ts";
 import { Draft } from "./draft.ts";
-import type { Fault } from "./fault.ts";
+import type { SpecProblem } from "./problem.ts";
 import { outline } from "./outline.ts";
 import { applyPatchFacts } from "./patch-facts.ts";
 import type { SpecFiles } from "./references.ts";
@@ -24,42 +24,42 @@ import { blameStrayCharacter } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
 import { checkPatchLists } from "./user-patches.ts";
 
-/** Either the cluster that the text describes, or all its faults; `"faults" in parsed` says which. */
+/** Either the cluster that the text describes, or all its problems; `"problems" in parsed` says which. */
 export type ParsedSpec =
   | { readonly castle: Castle; readonly spec: Spec }
   | {
-      readonly faults: readonly [Fault, ...Fault[]];
+      readonly problems: readonly [SpecProblem, ...SpecProblem[]];
       /** Referenced files that were not provided. Loading them may resolve the errors. */
       readonly unread: readonly string[];
     };
 
 /**
- * Parses a castle.yaml. Never throws on invalid content; returns all faults in file order. `file` is the name shown in
+ * Parses a castle.yaml. Never throws on invalid content; returns all problems in file order. `file` is the name shown in
  * them.
  */
 export function parseSpec(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
   const parsed = parseText(text, file, files);
-  if (!("faults" in parsed)) return parsed;
-  const faults = blameStrayCharacter({ text, file }, parsed.faults, (plain) => {
+  if (!("problems" in parsed)) return parsed;
+  const problems = blameStrayCharacter({ text, file }, parsed.problems, (plain) => {
     const other = parseText(plain, file, files);
-    return "faults" in other ? other.faults : [];
+    return "problems" in other ? other.problems : [];
   });
-  return { ...parsed, faults };
+  return { ...parsed, problems };
 }
 
 function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   const document = readDocument(text);
   const draft = new Draft(document, file, files);
-  for (const fault of document.faults) draft.faultAt(fault, fault.path ?? [], fault);
+  for (const problem of document.problems) draft.problemAt(problem, problem.path ?? [], problem);
   if (document.value === undefined || document.value === null) {
     const empty = { message: "the file is empty", hint: "castle init writes one" };
-    if (draft.faults.length === 0) draft.faultAt({ line: 1, column: 1 }, [], empty);
-    return withFaults(draft);
+    if (draft.problems.length === 0) draft.problemAt({ line: 1, column: 1 }, [], empty);
+    return withProblems(draft);
   }
   const parsed = specSchema.safeParse(document.value);
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   if (typeof document.value === "object") checkDraft(draft);
-  if (draft.faults.length > 0 || !parsed.success) return withFaults(draft);
+  if (draft.problems.length > 0 || !parsed.success) return withProblems(draft);
   const patched = applyPatchFacts(
     addSiblingSettings(resolve(parsed.data, outline(draft), draft), draft),
     draft,
@@ -68,7 +68,7 @@ function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   const castle = addBootstrap(addPodNetwork(stored, parsed.data, draft), parsed.data, draft);
   const forNodes = new Set(draft.references);
   checkAlertValues(draft);
-  if (draft.faults.length > 0) return withFaults(draft);
+  if (draft.problems.length > 0) return withProblems(draft);
   const read = [...files].flatMap(([name, content]) => {
     if ("problem" in content) return [];
     const isForAlerts = draft.references.has(name) && !forNodes.has(name);
@@ -77,7 +77,7 @@ function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   return { castle: read.length === 0 ? castle : { ...castle, files: new Map(read) }, spec: parsed.data };
 }
 
-/** Order matters: a value with a fault is excluded from later checks. */
+/** Order matters: a value with a problem is excluded from later checks. */
 function checkDraft(draft: Draft): void {
   checkHypervisor(draft);
   checkRequired(draft);
@@ -89,11 +89,11 @@ function checkDraft(draft: Draft): void {
   checkSections(draft);
 }
 
-function withFaults(draft: Draft): ParsedSpec {
-  const [first, ...rest] = draft.faults;
+function withProblems(draft: Draft): ParsedSpec {
+  const [first, ...rest] = draft.problems;
   if (first === undefined) throw new Error("castle.yaml failed to parse without an error");
   return {
-    faults: [first, ...rest],
+    problems: [first, ...rest],
     unread: [...draft.references].filter((name) => draft.openFile(name) === undefined),
   };
 }

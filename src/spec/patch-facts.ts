@@ -3,7 +3,7 @@ import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, isDeletion, isMapping, omitAt } from "./config-tree.ts";
 import { controlPlanes } from "./control-planes.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { mapContent } from "./patch-links.ts";
 import { listUserPatches } from "./patch-translation.ts";
 import { isJsonPatch, reportPatch } from "./user-patches.ts";
@@ -156,7 +156,7 @@ function findLast<Fact>(patches: readonly UserPatch[], read: (patch: UserPatch) 
 
 /**
  * Sets what the patches say about the pod network, kube-proxy, CoreDNS and pods on control planes. Talos deploys a
- * component if any control plane asks for it. A patch that contradicts a key of castle.yaml is a fault.
+ * component if any control plane asks for it. A patch that contradicts a key of castle.yaml is a problem.
  */
 export function applyPatchFacts(castle: Castle, draft: Draft): Castle {
   const { network } = castle;

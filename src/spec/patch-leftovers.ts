@@ -1,5 +1,5 @@
 import type { Castle, UserPatch } from "./castle.ts";
-import { formatPath, type Path, withoutCredentials } from "./fault.ts";
+import { formatPath, type Path, withoutCredentials } from "./problem.ts";
 import { findStrayCharacter } from "./stray-characters.ts";
 import { isInScript, removePlaceholders } from "./values.ts";
 import type { SpecWarning } from "./warnings.ts";

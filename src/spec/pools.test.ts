@@ -20,10 +20,10 @@ const resolvePools = (pools: readonly (readonly [string, object])[]) =>
     `${PROXMOX}  workers: { count: 3, from: 10.0.0.21 }\n  pools: ${JSON.stringify(Object.fromEntries(pools))}`,
   ).nodes;
 
-function listFaults(text: string): readonly string[] {
+function listProblems(text: string): readonly string[] {
   const parsed = parseSpec(text, "castle.yaml");
-  return "faults" in parsed
-    ? parsed.faults.map(({ line, message, hint }) => `${line}: ${message} | ${hint}`)
+  return "problems" in parsed
+    ? parsed.problems.map(({ line, message, hint }) => `${line}: ${message} | ${hint}`)
     : [];
 }
 
@@ -155,9 +155,9 @@ describe("one mistake causes one error", () => {
     ["taints: [{ key: a, efect: NoSchedule }]", "did you mean effect?"],
     ['taints: ["a=1:NoSchedule", "a=2:NoSchedule"]', "a:NoSchedule twice"],
   ])("%s", (keys, expected) => {
-    const faults = listFaults(writePool(keys));
-    expect(faults).toEqual([expect.stringContaining(expected)]);
-    expect(faults[0]).toMatch(/^7: /);
+    const problems = listProblems(writePool(keys));
+    expect(problems).toEqual([expect.stringContaining(expected)]);
+    expect(problems[0]).toMatch(/^7: /);
   });
 
   it.each([
@@ -182,9 +182,9 @@ describe("one mistake causes one error", () => {
     ["  overrides: { a: { host: pve9 } }", "pve1, pve2"],
     ["loadBalancer: { pool: 10.0.0.32-10.0.0.40 }", "node 2 of pool db"],
   ])("%s", (line, expected) => {
-    const faults = listFaults(writePool("", line));
-    expect(faults).toEqual([expect.stringContaining(expected)]);
-    expect(faults[0]).toMatch(/^8: /);
+    const problems = listProblems(writePool("", line));
+    expect(problems).toEqual([expect.stringContaining(expected)]);
+    expect(problems[0]).toMatch(/^8: /);
   });
 
   it.each([
@@ -192,11 +192,11 @@ describe("one mistake causes one error", () => {
     ["at most 1000", "pools: { a: { count: 800 }, b: { count: 800 } }"],
     ["at most 50", `pools: { ${Array.from({ length: 51 }, (_, index) => `p${index}: {}`).join()} }`],
   ])("%s", (expected, nodes) => {
-    expect(listFaults(`${LAB}nodes: { ${nodes} }`)).toEqual([expect.stringContaining(expected)]);
+    expect(listProblems(`${LAB}nodes: { ${nodes} }`)).toEqual([expect.stringContaining(expected)]);
   });
 
   it("two derived MACs that collide", () => {
-    expect(listFaults(`${LAB}nodes: { pools: { db: { names: [n6576, n7122] } } }`)).toEqual([
+    expect(listProblems(`${LAB}nodes: { pools: { db: { names: [n6576, n7122] } } }`)).toEqual([
       expect.stringContaining("set nodes.overrides.n7122.mac"),
     ]);
   });

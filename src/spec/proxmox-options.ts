@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { CastleNode } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
-import { Draft, type FaultText } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { Draft, type ProblemText } from "./draft.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { listUpTo, text } from "./schema-parts.ts";
 
 /** The key of castle.yaml that sets an option, or a part of one; empty if castle alone does. */
@@ -44,15 +44,15 @@ export function checkProxmoxOptions(draft: Draft, section: Path): void {
     const option = [...section, key];
     const parts = draft.keys(option).map((part) => [...option, part]);
     for (const path of parts.length === 0 ? [option] : parts) {
-      const fault =
-        draft.isIntact(path) && findFault(path.slice(section.length).join("."), draft.value(path));
-      if (fault)
-        draft.fault(path, { ...fault, message: `${formatPath(path)} ${fault.message}`, part: "key" });
+      const problem =
+        draft.isIntact(path) && findProblem(path.slice(section.length).join("."), draft.value(path));
+      if (problem)
+        draft.problem(path, { ...problem, message: `${formatPath(path)} ${problem.message}`, part: "key" });
     }
   }
 }
 
-function findFault(option: string, given: unknown): FaultText | undefined {
+function findProblem(option: string, given: unknown): ProblemText | undefined {
   if (option === "tags") {
     const own = splitTags(String(given)).find((one) => /^castle([-.]|$)/.test(one));
     return own === undefined ? undefined : { message: `has ${own}, but such tags are castle's own` };

@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { Site } from "./castle.ts";
 import { readDocument } from "./document.ts";
 import { Draft } from "./draft.ts";
-import type { Fault } from "./fault.ts";
+import type { SpecProblem } from "./problem.ts";
 import { siteSection } from "./schema.ts";
 import { gitopsSection } from "./schema-gitops.ts";
 import { blameStrayCharacter } from "./stray-characters.ts";
@@ -23,7 +23,7 @@ export interface Publication {
 
 export type ParsedPublication =
   | { readonly publication: Publication }
-  | { readonly faults: readonly [Fault, ...Fault[]] };
+  | { readonly problems: readonly [SpecProblem, ...SpecProblem[]] };
 
 /** The same keys as in a castle.yaml, of which repository and image have no default here. */
 const publicationSchema = z.strictObject(
@@ -40,25 +40,25 @@ export function isPublication(text: string): boolean {
   return isMapping(value) && "sites" in value && !("castle" in value);
 }
 
-/** Parses a file that has only sites. Returns all faults together, as for a full castle.yaml. */
+/** Parses a file that has only sites. Returns all problems together, as for a full castle.yaml. */
 export function parsePublication(text: string, file: string): ParsedPublication {
   const parsed = parseText(text, file);
-  if (!("faults" in parsed)) return parsed;
-  const faults = blameStrayCharacter({ text, file }, parsed.faults, (plain) => {
+  if (!("problems" in parsed)) return parsed;
+  const problems = blameStrayCharacter({ text, file }, parsed.problems, (plain) => {
     const other = parseText(plain, file);
-    return "faults" in other ? other.faults : [];
+    return "problems" in other ? other.problems : [];
   });
-  return { faults };
+  return { problems };
 }
 
 function parseText(text: string, file: string): ParsedPublication {
   const document = readDocument(text);
   const draft = new Draft(document, file);
-  for (const fault of document.faults) draft.faultAt(fault, fault.path ?? [], fault);
+  for (const problem of document.problems) draft.problemAt(problem, problem.path ?? [], problem);
   const parsed = publicationSchema.safeParse(document.value);
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
-  const [first, ...rest] = draft.faults;
-  if (first !== undefined) return { faults: [first, ...rest] };
+  const [first, ...rest] = draft.problems;
+  if (first !== undefined) return { problems: [first, ...rest] };
   if (!parsed.success) throw new Error("the file failed to parse without an error");
   const { gitops, sites } = parsed.data;
   return {

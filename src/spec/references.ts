@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import type { Secret } from "../support/secret.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { readYamlDocuments, type YamlDocument } from "./yaml-documents.ts";
 
 export interface ReferencedFile {
@@ -50,13 +50,16 @@ export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
 
 export const NOT_READ: UnreadableFile = { problem: "was not read", hint: "run the command again" };
 
-/** The file of a reference at this path of castle.yaml. Undefined: it is locked, or the draft has a fault now. */
+/** The file of a reference at this path of castle.yaml. Undefined: it is locked, or the draft has a problem now. */
 export function readReference(draft: Draft, path: Path, reference: string) {
   const name = posix.normalize(reference.slice(1).trim().replaceAll("\\", "/"));
   const file = draft.openFile(name) ?? NOT_READ;
   if ("locked" in file) return undefined;
   if (!("problem" in file)) return { name, text: file.text.reveal(), encrypted: file.encrypted };
-  draft.fault(path, { message: `${formatPath(path)} needs ${name}, which ${file.problem}`, hint: file.hint });
+  draft.problem(path, {
+    message: `${formatPath(path)} needs ${name}, which ${file.problem}`,
+    hint: file.hint,
+  });
   return undefined;
 }
 
@@ -70,7 +73,7 @@ interface ReferencedDocuments {
 /**
  * The YAML or JSON documents of the file that is named at this path.
  * @param reader whose rules for unquoted values apply; Helm has those of Kubernetes
- * @returns undefined if there is no "@path" there, if the file is locked, or if the draft has a fault now
+ * @returns undefined if there is no "@path" there, if the file is locked, or if the draft has a problem now
  */
 export function readReferencedDocuments(
   draft: Draft,
@@ -82,6 +85,6 @@ export function readReferencedDocuments(
   if (file === undefined) return undefined;
   const read = readYamlDocuments(file.text, reader);
   if ("documents" in read) return { name: file.name, encrypted: file.encrypted, documents: read.documents };
-  draft.faultIn(file.name, path, read);
+  draft.problemIn(file.name, path, read);
   return undefined;
 }

@@ -37,5 +37,5 @@ test.each([
   ],
   ['cni: none, bootstrap: { manifests: ["@a.yaml"] }', "resources: []", "not a Kubernetes object"],
 ])("%s is refused", (network, file, message) => {
-  expect(parse(network, file)).toMatchObject({ faults: [{ message: expect.stringContaining(message) }] });
+  expect(parse(network, file)).toMatchObject({ problems: [{ message: expect.stringContaining(message) }] });
 });

@@ -1,7 +1,7 @@
 import { readEntry, readHelmValues } from "./bootstrap.ts";
 import type { Castle } from "./castle.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import type { Spec } from "./schema.ts";
 
 const CILIUM = ["network", "cilium"];
@@ -15,13 +15,13 @@ export function addPodNetwork(castle: Castle, { network = {} }: Spec, draft: Dra
     // A patch that cannot be decrypted here may turn flannel off.
     if (!draft.has(path) || draft.hasLockedFiles) return;
     const message = `${formatPath(path)} has no effect with cni: ${cni}`;
-    draft.fault(path, { message, hint: `set network.cni to ${wanted}, or remove it`, part: "key" });
+    draft.problem(path, { message, hint: `set network.cni to ${wanted}, or remove it`, part: "key" });
   };
   if (cni !== "cilium") refuse(CILIUM, "cilium");
   if (cni === "cilium") refuse(CHART, "none");
   const cilium = network.cilium && readHelmValues(draft, [...CILIUM, "values"], false);
   if (!kubeProxy && String(cilium?.values["kubeProxyReplacement"]) === "false") {
-    draft.fault([...CILIUM, "values"], {
+    draft.problem([...CILIUM, "values"], {
       message: "network.cilium.values turns kubeProxyReplacement off, but the cluster has no kube-proxy",
       hint: "remove that value, or install Cilium alongside kube-proxy with cni: none and network.bootstrap.chart",
     });

@@ -3,7 +3,7 @@ import { listMembers } from "./checks/members.ts";
 import { isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
 import { isContainer } from "./driver.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { listUserPatches } from "./patch-translation.ts";
 
 const ENCRYPTION_KEY: Path = ["disks", "encryption", "key"];
@@ -28,7 +28,7 @@ export function addSecureBoot(castle: Castle, draft: Draft): Castle {
     ].filter((conflict) => conflict !== false);
     for (const { key, value } of conflicts.filter((one) => draft.isIntact(locate(one.key)))) {
       const path = locate(key);
-      draft.fault(path, {
+      draft.problem(path, {
         message: `${formatPath(path)} is ${String(draft.value(path))}, but ${reason}`,
         hint: `remove it, or set it to ${value}`,
       });

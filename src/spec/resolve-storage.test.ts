@@ -8,9 +8,9 @@ const STORAGE = "storage: { size: 10GiB, datastore: fast }\n";
 const listDisks = (text: string) => parseCastle(`${LAB}${text}`).nodes.map(({ storage }) => storage);
 const schedule = (cron: string) => `backup: { to: "s3://backups", schedule: "${cron}" }`;
 
-function listFaults(text: string): readonly string[] {
+function listProblems(text: string): readonly string[] {
   const parsed = parseSpec(`${LAB}${text}`, "castle.yaml");
-  return "faults" in parsed ? parsed.faults.map(({ message }) => message) : [];
+  return "problems" in parsed ? parsed.problems.map(({ message }) => message) : [];
 }
 
 describe("storage", () => {
@@ -48,7 +48,7 @@ it.each([
   schedule("*/15 0-6,22 ? JAN-mar sun"),
   schedule("@daily"),
 ])("accepts %s", (text) => {
-  expect(listFaults(text)).toEqual([]);
+  expect(listProblems(text)).toEqual([]);
 });
 
 it.each([
@@ -64,7 +64,7 @@ it.each([
   [schedule("*/0 * * * *"), "the minute"],
   [schedule("0 3 * * 7"), "the day of the week"],
 ])("refuses %s", (text, message) => {
-  expect(listFaults(text)).toEqual([expect.stringContaining(message)]);
+  expect(listProblems(text)).toEqual([expect.stringContaining(message)]);
 });
 
 it.each([

@@ -13,7 +13,7 @@ export function addStorage(castle: Castle, spec: Spec, draft: Draft): Castle {
     checkEncryption(castle, draft);
     checkVersions(castle, draft);
   } else if (spec.storage !== undefined) {
-    draft.fault(["storage"], {
+    draft.problem(["storage"], {
       message: "storage is set, but no node gets a data disk",
       hint: "add a virtual machine as a worker whose storage is not off, or set nodes.controlPlanes.workloads: true",
       part: "key",
@@ -34,7 +34,7 @@ function addDisk(node: CastleNode, spec: Spec): CastleNode {
 /** Data disks always get the static key, which is part of the machine configuration in STATE. */
 function checkEncryption({ disks }: Castle, draft: Draft): void {
   if (disks?.encryption === undefined || disks.encryption.key === "static" || disks.encryption.state) return;
-  draft.fault(["disks", "encryption", "key"], {
+  draft.problem(["disks", "encryption", "key"], {
     message: "disks.encryption.key is tied to a machine, but data disks outlive their machines",
     hint: "set disks.encryption.state: true, so that this key protects a stored key for the data disks; or use key: static",
   });
@@ -47,7 +47,7 @@ function checkVersions(castle: Castle, draft: Draft): void {
   ] as const) {
     const { version } = castle[product];
     if (minorOf(version) >= minor) continue;
-    draft.fault([product, "version"], {
+    draft.problem([product, "version"], {
       message: `${product}.version is ${version}, but storage needs the ${feature} 1.${minor} or newer`,
       hint: "upgrade first, then add storage",
     });

@@ -7,7 +7,7 @@ import { warnings } from "./warnings.ts";
 
 function castleOf(text: string): Castle {
   const parsed = parseSpec(text, "castle.yaml");
-  if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
+  if ("problems" in parsed) throw new Error(parsed.problems.map(({ message }) => message).join("; "));
   return parsed.castle;
 }
 

@@ -14,7 +14,7 @@ import { versions } from "../support/versions.ts";
 import type { Draft } from "./draft.ts";
 import { resolvePatches } from "./user-patches.ts";
 
-/** The cluster of a spec without faults: every default applied, every derived name, address and id filled in. */
+/** The cluster of a spec without problems: every default applied, every derived name, address and id filled in. */
 export function resolve(spec: Spec, outline: Outline, draft: Draft): Castle {
   const hypervisor = resolveHypervisor(spec);
   const nodes = resolveNodes(spec, outline, hypervisor, draft);

@@ -14,9 +14,9 @@ export const driverName = z.enum(["container", "qemu"], { error: "container or q
 export const endpointPattern = /^https:\/\/[^\s/@:$%{}]+(?::[0-9]{1,5})?\/?$/;
 
 const proxmoxSection = section({
-  endpoint: text(endpointPattern, (input) => `https://HOST:8006 ${endpointFault(input)}`.trimEnd()).describe(
-    "The Proxmox API, as https://HOST:8006. Its token comes from PROXMOX_VE_API_TOKEN.",
-  ),
+  endpoint: text(endpointPattern, (input) =>
+    `https://HOST:8006 ${endpointProblem(input)}`.trimEnd(),
+  ).describe("The Proxmox API, as https://HOST:8006. Its token comes from PROXMOX_VE_API_TOKEN."),
   node: hostLabel
     .describe("The Proxmox node that runs all machines. Set either `node` or `nodes`.")
     .optional(),
@@ -56,7 +56,7 @@ const proxmoxSection = section({
     .optional(),
 });
 
-function endpointFault(input: unknown): string {
+function endpointProblem(input: unknown): string {
   if (typeof input !== "string") return "";
   if (input.startsWith("http://")) return "(the token must not be sent unencrypted)";
   if (input.includes("@")) return "without a username or password: the token comes from the environment";

@@ -4,7 +4,7 @@ import { ADOPTED_NODES } from "./adoption.ts";
 import type { Castle, CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getMapping, isDeletion, isMapping, omitAt } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath } from "./fault.ts";
+import { formatPath } from "./problem.ts";
 import { deriveMac } from "./identity.ts";
 import { omitIdentity } from "./node-identity.ts";
 import { ZONE_LABEL } from "./node-labels.ts";
@@ -25,7 +25,7 @@ export function addSiblingSettings(castle: Castle, draft: Draft): Castle {
       return copySettings(castle, { ...sibling, adopted: sibling.adopted }, { ...node, labels, adopted });
     }
     const path = [...ADOPTED_NODES, node.name, "like"];
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(path)} is ${adopted.like}, expected an adopted node of this cluster`,
       hint: `name one with the same settings: ${originals.map(({ name }) => name).join(", ")}`,
     });

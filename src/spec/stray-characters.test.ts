@@ -7,10 +7,10 @@ import { readYamlDocuments } from "./yaml-documents.ts";
 
 const SPEC = "# The\u00A0attic\ncastle: attic\nhypervisor: lab\nnetwork:\n  mtu: 1400\n";
 
-function listFaults(text: string) {
+function listProblems(text: string) {
   const parsed = parseSpec(text, "castle.yaml");
-  return "faults" in parsed
-    ? parsed.faults.map(({ line, column, message, hint }) => `${line}:${column} ${message} | ${hint}`)
+  return "problems" in parsed
+    ? parsed.problems.map(({ line, column, message, hint }) => `${line}:${column} ${message} | ${hint}`)
     : [];
 }
 
@@ -33,7 +33,7 @@ it.each([
     /is the text "true", expected true, false or images \| remove the quotes$/,
   ],
 ])("names the cause if %j is written as %j", (right, wrong, expected) => {
-  expect(listFaults(SPEC.replace(right, wrong))).toEqual([expect.stringMatching(expected)]);
+  expect(listProblems(SPEC.replace(right, wrong))).toEqual([expect.stringMatching(expected)]);
 });
 
 it.each(["machine:\n\u00A0\u00A0type: worker", "machine:\n  type:\u00A0worker"])(

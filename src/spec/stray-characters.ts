@@ -1,4 +1,4 @@
-import type { Fault } from "./fault.ts";
+import type { SpecProblem } from "./problem.ts";
 
 /** What a web page, a word processor or Option+Space leaves in a file. Most look like a space, but YAML reads them as text. */
 const STRAY = /[\u00A0\u2000-\u200B\u202F\u205F\u2060\u3000]|\r(?!\r*\n)/g;
@@ -38,18 +38,18 @@ function isInvisible(character: string): boolean {
 }
 
 /**
- * Replaces the faults that such a character causes, which point elsewhere, with one that names it.
- * @param parse returns the faults of another text
+ * Replaces the problems that such a character causes, which point elsewhere, with one that names it.
+ * @param parse returns the problems of another text
  */
 export function blameStrayCharacter(
   { text, file }: { readonly text: string; readonly file: string },
-  faults: readonly [Fault, ...Fault[]],
-  parse: (text: string) => readonly Fault[],
-): readonly [Fault, ...Fault[]] {
+  problems: readonly [SpecProblem, ...SpecProblem[]],
+  parse: (text: string) => readonly SpecProblem[],
+): readonly [SpecProblem, ...SpecProblem[]] {
   const stray = findStrayCharacter(text);
-  if (stray === undefined) return faults;
+  if (stray === undefined) return problems;
   const left = new Set(parse(replaceStrayCharacters(text)).map(({ message }) => message));
-  if (faults.every(({ message }) => left.has(message))) return faults;
+  if (problems.every(({ message }) => left.has(message))) return problems;
   const { name, ...place } = stray;
   // The line may be part of a patch.
   return [{ ...place, file, path: "", message: `this line has ${name}`, confidential: true }];

@@ -1,13 +1,13 @@
 import { z } from "zod";
-import type { Draft, FaultText } from "./draft.ts";
-import { formatPath, isConfidential, type Path, withoutCredentials } from "./fault.ts";
+import type { Draft, ProblemText } from "./draft.ts";
+import { formatPath, isConfidential, type Path, withoutCredentials } from "./problem.ts";
 import { nearest } from "./nearest.ts";
 import { valueAt } from "./config-tree.ts";
 import { specSchema } from "./schema.ts";
 
 type Issue = z.core.$ZodIssue;
 
-/** Turns zod's issues into faults: wrong values first, then unknown keys, then what is missing. */
+/** Turns zod's issues into problems: wrong values first, then unknown keys, then what is missing. */
 export function reportIssues(issues: readonly Issue[], value: unknown, draft: Draft): void {
   const flat = issues.flatMap((issue) => findRealIssue(issue));
   const missing = flat.filter(
@@ -20,9 +20,9 @@ export function reportIssues(issues: readonly Issue[], value: unknown, draft: Dr
     if (!draft.isIntact(path)) continue;
     if (issue.code === "invalid_key") {
       const message = `${formatValue(path.at(-1))} in ${formatPath(path.slice(0, -1))} is not a valid name, expected ${issue.issues[0]?.message}`;
-      draft.fault(path, { message, part: "key" });
+      draft.problem(path, { message, part: "key" });
     } else {
-      draft.fault(path, describeWrongValue(path, valueAt(value, path), issue));
+      draft.problem(path, describeWrongValue(path, valueAt(value, path), issue));
     }
   }
   for (const issue of flat) {
@@ -31,7 +31,7 @@ export function reportIssues(issues: readonly Issue[], value: unknown, draft: Dr
   for (const issue of missing) {
     const path = toPath(issue.path);
     if (draft.isIntact(path)) {
-      draft.fault(path, { message: `${formatPath(path)} is missing, expected ${issue.message}` });
+      draft.problem(path, { message: `${formatPath(path)} is missing, expected ${issue.message}` });
     }
   }
 }
@@ -61,7 +61,7 @@ function reportUnknown(
     .map((path) => String(path.at(-1)));
   const where = section.length === 0 ? "" : ` in ${formatPath(section)}`;
   const reportKey = (key: string, hint: string) =>
-    draft.fault([...section, key], { message: `${key} is not a key${where}`, hint, part: "key" });
+    draft.problem([...section, key], { message: `${key} is not a key${where}`, hint, part: "key" });
   const free = known.filter((candidate) => valueAt(value, [...section, candidate]) === undefined);
   const strangers: string[] = [];
   for (const key of issue.keys) {
@@ -94,7 +94,7 @@ function reportUnknown(
   }
 }
 
-function describeWrongValue(path: Path, value: unknown, issue: Issue): FaultText {
+function describeWrongValue(path: Path, value: unknown, issue: Issue): ProblemText {
   const name = path.length === 0 ? "the file" : formatPath(path);
   const expected = `expected ${issue.message}`;
   if (value === null) return { message: `${name} is empty, ${expected}` };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Secret } from "../support/secret.ts";
 import { editVersions } from "./edit/versions-edit.ts";
-import { formatFaults } from "./fault-text.ts";
+import { formatProblems } from "./problem-text.ts";
 import { parseSpec } from "./parse.ts";
 import { warnings } from "./warnings.ts";
 
@@ -11,7 +11,7 @@ const SPEC = `${LAB}talos: { patches: ["@./p.yaml"] }\n`;
 function parse(patch: string, spec = SPEC) {
   const file = { bytes: Buffer.from(patch), text: new Secret(patch), encrypted: false };
   const parsed = parseSpec(spec, "site/castle.yaml", new Map([["p.yaml", file]]));
-  if ("faults" in parsed) throw new Error(formatFaults(parsed.faults, spec));
+  if ("problems" in parsed) throw new Error(formatProblems(parsed.problems, spec));
   return parsed.castle;
 }
 
@@ -54,7 +54,7 @@ describe("a patch file", () => {
     ["hunter2", /is a single value/],
     ["- { op: add, path: machine, value: hunter2 }", /operation 1 has no valid path/],
     ["- { op: add, path: /machine }", /no valid value/],
-  ])("has faults that quote no value: %s", (text, message) => {
+  ])("has problems that quote no value: %s", (text, message) => {
     expect(() => parse(text)).toThrow(message);
     expect(() => parse(text)).not.toThrow(/hunter2|hypervisor/);
   });

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { Castle, JsonOperation, MachinePatch, UserPatch } from "./castle.ts";
 import { getList, isMapping } from "./config-tree.ts";
-import type { Draft, FaultText } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import type { Draft, ProblemText } from "./draft.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { readReference, readReferencedDocuments } from "./references.ts";
 import { fillValues, isInScript, parsePlaceholder, readValue } from "./values.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
@@ -20,7 +20,7 @@ export function isJsonPatch(content: UserPatch["content"]): content is readonly 
   return Array.isArray(content);
 }
 
-/** Reads every list of patches, so that their faults are reported with all others. */
+/** Reads every list of patches, so that their problems are reported with all others. */
 export function checkPatchLists(draft: Draft): void {
   const below = (...path: string[]) => draft.keys(path).map((key) => [...path, key]);
   const owners = [
@@ -77,7 +77,7 @@ function readEntry(draft: Draft, path: Path): readonly Unchecked[] {
   }
   if (/^[^\n:{[#]*[./][^\n:]*$/.test(entry)) {
     const hint = `to read a file, write "@${entry}"`;
-    draft.fault(path, { message: `${formatPath(path)} is a path without @`, hint });
+    draft.problem(path, { message: `${formatPath(path)} is a path without @`, hint });
     return [];
   }
   return readText(draft, path, entry);
@@ -171,14 +171,14 @@ export function placePatch({ files }: Castle, { file, line }: UserPatch["origin"
     : undefined;
 }
 
-/** Adds a fault at the start of a patch, in whichever file it is. */
+/** Adds a problem at the start of a patch, in whichever file it is. */
 export function reportPatch(
   draft: Draft,
   { path, file, line = 1 }: UserPatch["origin"],
-  text: FaultText,
+  text: ProblemText,
 ): void {
-  if (file === undefined) draft.faultUnquoted(path, text);
-  else draft.faultIn(file, path, { ...text, line, column: 1 });
+  if (file === undefined) draft.problemUnquoted(path, text);
+  else draft.problemIn(file, path, { ...text, line, column: 1 });
 }
 
 export function formatOrigin({ path, file, line }: UserPatch["origin"]): string {

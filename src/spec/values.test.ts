@@ -18,7 +18,7 @@ function parse(patch: unknown, file = "", encrypted = false) {
   const text = JSON.stringify({ castle: "home", hypervisor: "lab", talos: { patches: [patch] } });
   const entry = { bytes: Buffer.from(file), text: new Secret(file), encrypted };
   const parsed = parseSpec(text, "castle.yaml", new Map(VALUES).set("p.yaml", entry));
-  if ("faults" in parsed) throw new Error(parsed.faults[0].message);
+  if ("problems" in parsed) throw new Error(parsed.problems[0].message);
   return parsed.castle;
 }
 

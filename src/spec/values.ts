@@ -3,7 +3,7 @@ import { sha256 } from "../support/sha256.ts";
 import type { Castle } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
-import { formatPath, type Path } from "./fault.ts";
+import { formatPath, type Path } from "./problem.ts";
 import { NOT_READ, type Literals, type ReferencedFile, type SpecFiles, type Template } from "./references.ts";
 
 /** Not ${secret:-default} and ${secret:4}, which belong to the shell. */
@@ -142,11 +142,11 @@ export function listFileBytes({ files }: Castle): ReadonlyMap<string, Uint8Array
   );
 }
 
-/** Undefined: the value is not available here, or the draft has a fault now. */
+/** Undefined: the value is not available here, or the draft has a problem now. */
 export function readValue(draft: Draft, path: Path, placeholder: string): string | undefined {
   const file = draft.openFile(placeholder) ?? NOT_READ;
   if (!("problem" in file)) return file.locked === undefined ? file.text.reveal() : undefined;
-  draft.fault(path, {
+  draft.problem(path, {
     message: `${formatPath(path)} needs ${placeholder}, which ${file.problem}`,
     hint: file.hint,
   });
@@ -183,7 +183,7 @@ export function fillValues<Content>(
     if (Array.isArray(value)) return value.map((item, index) => fill(item, [...keys, index]));
     if (!isMapping(value)) return value;
     if (Object.keys(value).some((key) => key.search(STORED_ONLY) >= 0)) {
-      draft.faultUnquoted(path, {
+      draft.problemUnquoted(path, {
         message: `${formatPath(path)} has a placeholder in a key`,
         hint: "write the key itself: castle shows keys in its output",
       });

@@ -7,8 +7,8 @@ import {
   offsetOf,
   type Place,
 } from "./document.ts";
-import type { FaultText } from "./draft.ts";
-import type { Path } from "./fault.ts";
+import type { ProblemText } from "./draft.ts";
+import type { Path } from "./problem.ts";
 import { findStrayCharacter } from "./stray-characters.ts";
 
 export interface YamlDocument {
@@ -18,15 +18,15 @@ export interface YamlDocument {
 }
 
 type Reader = "talos" | "kubernetes";
-type Problem = FaultText & { readonly offset: number };
+type Problem = ProblemText & { readonly offset: number };
 
 export const PLACEHOLDER_HINT = `castle fills in only "\${NAME}" and "\${secret:NAME}" in strings: add quotes, write the value, or render the file first`;
 
-/** The documents of a text without the empty ones, or its first fault. A fault quotes no value: it may be a secret. */
+/** The documents of a text without the empty ones, or its first problem. A problem quotes no value: it may be a secret. */
 export function readYamlDocuments(
   text: string,
   reader: Reader,
-): { readonly documents: readonly YamlDocument[] } | (Place & FaultText) {
+): { readonly documents: readonly YamlDocument[] } | (Place & ProblemText) {
   const lineCounter = new LineCounter();
   const at = (offset: number): Place => {
     const { line, col } = lineCounter.linePos(offset);

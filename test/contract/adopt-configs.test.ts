@@ -14,7 +14,7 @@ import { warnings } from "../../src/spec/warnings.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { splitDocuments } from "../../src/clients/talos/config-text.ts";
 import { PROXMOX_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
-import { findConfigFaults } from "../../src/clients/talos/validate.ts";
+import { findConfigProblems } from "../../src/clients/talos/validate.ts";
 import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
 
 type Adopted = Awaited<ReturnType<typeof adopt>>;
@@ -32,7 +32,7 @@ async function lay({ text, castle }: Adopted, pools: Record<string, number[]>, v
   const edited = editLayout(text, "castle.yaml", { ...layoutOf(castle), nodes, vip }, castle.files);
   const result = recordInheritance(edited, castle, "castle.yaml");
   const renewed = renew(result.castle);
-  expect(await findConfigFaults(tool, renewed, PROXMOX_ENVIRONMENT)).toEqual([]);
+  expect(await findConfigProblems(tool, renewed, PROXMOX_ENVIRONMENT)).toEqual([]);
   return { ...result, castle: renewed };
 }
 

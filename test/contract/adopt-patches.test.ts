@@ -5,7 +5,7 @@ import { minorOf } from "../../src/spec/versions.ts";
 import { splitDocuments } from "../../src/clients/talos/config-text.ts";
 import { installerImage } from "../../src/clients/talos/install-config.ts";
 import { PROXMOX_ENVIRONMENT } from "../../src/clients/talos/node-environment.ts";
-import { findConfigFaults } from "../../src/clients/talos/validate.ts";
+import { findConfigProblems } from "../../src/clients/talos/validate.ts";
 import { adopt, type Home, talos, tool } from "../fixtures/adopted-home.ts";
 
 const SCHEMATIC = "ab".repeat(32);
@@ -128,7 +128,7 @@ describe("the patches of an adopted cluster", () => {
           taints: [{ key: "a", effect: "NoSchedule" as const }],
         })),
       };
-      expect(await findConfigFaults(tool, edited, PROXMOX_ENVIRONMENT)).toEqual([]);
+      expect(await findConfigProblems(tool, edited, PROXMOX_ENVIRONMENT)).toEqual([]);
       const documents = splitDocuments(await render(edited, "oak"));
       expect(documents.find(({ kind }) => kind === "KubeNodeConfig")).toMatchObject({
         labels: { room: "attic" },

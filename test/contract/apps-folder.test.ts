@@ -29,7 +29,7 @@ const parseObjects = (text: string) => parseAllDocuments(text).map((document) =>
 
 async function render(apps: string, keptFlux?: KeptFlux) {
   const parsed = parseApps(apps);
-  if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
+  if ("problems" in parsed) throw new Error(JSON.stringify(parsed.problems));
   const files = renderPlatform(parsed.castle, smallSources, {
     repository: { url: "https://git.lan/home.git" },
     keptFlux,
@@ -107,5 +107,5 @@ it.each([
   ["[home/apps/*, home/apps/wiki]", "overlaps with home/apps"],
   ["[other/*]", "not the path of a folder"],
 ])("gitops.apps: %s is refused", (apps, message) => {
-  expect(parseApps(apps)).toMatchObject({ faults: [{ message: expect.stringContaining(message) }] });
+  expect(parseApps(apps)).toMatchObject({ problems: [{ message: expect.stringContaining(message) }] });
 });

@@ -95,7 +95,7 @@ nodes:
 `,
     "castle.yaml",
   );
-  if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
+  if ("problems" in parsed) throw new Error(JSON.stringify(parsed.problems));
   const { castle } = parsed;
   const proxmox = await create(castle);
   const [plane, worker, big] = await Promise.all(castle.nodes.map((node) => readOptions(proxmox, node)));

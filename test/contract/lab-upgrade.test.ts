@@ -35,7 +35,7 @@ afterEach(() => daemon.remove());
 
 function parse(text: string): Castle {
   const parsed = parseSpec(text, "castle.yaml");
-  if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
+  if ("problems" in parsed) throw new Error(parsed.problems.map(({ message }) => message).join("; "));
   return parsed.castle;
 }
 

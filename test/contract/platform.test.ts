@@ -161,7 +161,7 @@ describe.skipIf(!canRunLab)("the rendered platform", () => {
 
 async function build(folder: string): Promise<ReadonlyMap<string, readonly Built[]>> {
   const parsed = parseSpec(SPEC, "castle.yaml");
-  if ("faults" in parsed) throw new Error("the spec has faults");
+  if ("problems" in parsed) throw new Error("the spec has problems");
   const { castle } = parsed;
   const surroundings = { repository: { url: "https://git.lan/tazlab-k8s.git", secret: "git-access" } };
   const platform = renderPlatform(castle, await readPlatformSources(), surroundings);

@@ -6,7 +6,7 @@ import {
   SCHEDULER_RETRY_MS,
 } from "../../src/clients/kubernetes/unschedulable.ts";
 import { StalledWorkloads } from "../../src/cluster/platform/flux/stalled-workloads.ts";
-import { rolloutError, SchedulingWatcher } from "../../src/features/publish/delivery/rollout-fault.ts";
+import { rolloutError, SchedulingWatcher } from "../../src/features/publish/delivery/rollout-finding.ts";
 import { listPods } from "../../src/features/publish/delivery/workload.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";
 import { useManualClock } from "../fixtures/manual-clock.ts";
@@ -62,7 +62,7 @@ describe.skipIf(!canRunLab)("a pod that the real scheduler refuses", () => {
     const watcher = new SchedulingWatcher();
     const check = async () => {
       advance(SCHEDULER_RETRY_MS);
-      const fault = await watcher.findFault(server.api, await readPods(), signal);
+      const fault = await watcher.diagnose(server.api, await readPods(), signal);
       return fault && rolloutError(server.api, site, fault, signal);
     };
     expect(await check()).toBeUndefined();

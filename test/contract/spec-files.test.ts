@@ -15,7 +15,7 @@ import { run } from "../../src/support/run.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { writeFileAtomic } from "../../src/support/write-file.ts";
 import { labEnvironment } from "../../src/clients/talos/node-environment.ts";
-import { findConfigFaults } from "../../src/clients/talos/validate.ts";
+import { findConfigProblems } from "../../src/clients/talos/validate.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";
 import { part } from "../fixtures/parts.ts";
@@ -125,7 +125,7 @@ nodes:
   });
   const tool = { path: await part("talosctl"), folder: cwd, signal: context.signal };
   const environment = labEnvironment({ registry: "http://127.0.0.1", discovery: "http://127.0.0.1" });
-  expect(await findConfigFaults(tool, castle, environment)).toEqual([]);
+  expect(await findConfigProblems(tool, castle, environment)).toEqual([]);
 });
 
 describe("a restore", () => {

@@ -14,7 +14,7 @@ export type Node = Pick<CastleNode, "name" | "role" | "address" | "vmid" | "mac"
 
 export async function nodesOf(castle: CastleCommand): Promise<readonly Node[]> {
   const parsed = parseWithoutFiles(await readFile(join(castle.folder, "castle.yaml"), "utf8"), "castle.yaml");
-  if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
+  if ("problems" in parsed) throw new Error(parsed.problems.map(({ message }) => message).join("; "));
   return parsed.castle.nodes;
 }
 

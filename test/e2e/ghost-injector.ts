@@ -104,7 +104,7 @@ export class GhostInjector {
   async foreignDisk(node: Node): Promise<void> {
     const text = await readFile(join(this.#castle.folder, "castle.yaml"), "utf8");
     const parsed = parseSpec(text, "castle.yaml");
-    if ("faults" in parsed) throw new Error("the castle's own spec has faults");
+    if ("problems" in parsed) throw new Error("the castle's own spec has problems");
     const { descriptor } = await this.#castle.lab();
     const tool = { path: await part("talosctl"), folder: join(this.#castle.folder, "stranger") };
     const bundle = await generateSecrets(tool, parsed.castle.talos.version);

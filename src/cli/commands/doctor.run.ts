@@ -3,7 +3,7 @@ import { diagnoseCluster, diagnosePaths, type Findings } from "../../features/do
 import { diagnoseCastle } from "../../features/health/diagnose-castle.ts";
 import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
-import { formatFindings } from "../diagnosis-text.ts";
+import { formatFindings } from "../finding-text.ts";
 import { createCommand } from "../output.ts";
 import type { DoctorFlags } from "./doctor.ts";
 

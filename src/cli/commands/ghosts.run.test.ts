@@ -24,7 +24,7 @@ it("prints only a summary for a healthy cluster", () => {
 });
 
 it("names a control plane that is not a voter if no ghost explains it", () => {
-  const etcd = { state: "Waiting", seconds: 4, healthy: false, complaints: [] };
+  const etcd = { state: "Waiting", seconds: 4, healthy: false, logFindings: [] };
   expect(text(changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd } }))).toContain(
     "No ghosts (0.4s)\n  etcd: 3 voters, 2 healthy, quorum 2, tolerance 0\n  fortress-cp-2 is not a voter yet: etcd is Waiting for 4 s",
   );

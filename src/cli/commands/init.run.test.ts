@@ -40,7 +40,7 @@ async function init(proxmox: StubProxmox, flags: readonly string[] = CA) {
 async function fit(proxmox: StubProxmox, flags?: readonly string[]) {
   const { text, stderr } = await init(proxmox, flags);
   const parsed = parseSpec(text, file);
-  if ("faults" in parsed) throw new Error(stderr);
+  if ("problems" in parsed) throw new Error(stderr);
   const sizes = parsed.castle.nodes.map(
     ({ host, cores, memory, disk }) => `${host} ${cores}/${memory / 1024}/${disk}`,
   );

@@ -67,7 +67,7 @@ export function formatPlan(
             ...formatBackup(backup, true),
             ...formatWarnings(warnings),
             ...(obstacles.length === 0 ? [] : ["The upgrade is blocked by:"]),
-            ...obstacles.flatMap(obstacleLines),
+            ...obstacles.flatMap(findingLines),
           ].join("\n"),
     exit: steps.length === 0 ? 0 : 3,
   });
@@ -122,7 +122,7 @@ function stepLines({ step, minutes, breakages }: PlannedStep): readonly string[]
   ];
 }
 
-function obstacleLines({ object, message, fix }: Finding): readonly string[] {
+function findingLines({ object, message, fix }: Finding): readonly string[] {
   return [`  ✗ ${object}: ${message}`, ...(fix === undefined ? [] : [`    → ${fix}`])];
 }
 
@@ -150,7 +150,7 @@ export function formatRehearsal(
       isClean
         ? `The twin of cluster ${castle} was upgraded to ${formatVersions(plan)}: ${objects} objects are unchanged, and every tested workload is ready again.`
         : `The upgrade of cluster ${castle} to ${formatVersions(plan)} caused problems on its twin:`,
-      ...findings.flatMap(obstacleLines),
+      ...findings.flatMap(findingLines),
       ...(volumes.length === 0
         ? []
         : [

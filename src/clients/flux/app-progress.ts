@@ -19,7 +19,7 @@ export async function listFluxObjects(api: Api, signal: AbortSignal): Promise<re
 }
 
 /** An object that has not applied the push. */
-export interface Obstacle {
+export interface AppFinding {
   readonly object: FluxObject;
   /** Flux's own message. */
   readonly words: string;
@@ -27,7 +27,7 @@ export interface Obstacle {
   readonly state: "working" | "dependent" | "failed";
 }
 
-type Progress = Promise<Obstacle | undefined>;
+type Progress = Promise<AppFinding | undefined>;
 
 /** Errors of a HelmRelease before it gets to its chart. */
 const EARLY_ERROR = /^(?:ValuesError|AccessDenied|InvalidCELExpression|ArtifactFailed: Could not load)/;
@@ -72,8 +72,8 @@ export class AppProgress {
     if (!status.conditions.some((one) => one.observedGeneration === metadata.generation)) return working;
     const [namespace, name = ""] = status.helmChart?.split("/") ?? [];
     const chart = findReferenced(all, release, spec.chartRef ?? { kind: "HelmChart", namespace, name });
-    const obstacle = chart === undefined ? undefined : await this.#checkChart(chart, all);
-    if (obstacle !== undefined) return obstacle;
+    const finding = chart === undefined ? undefined : await this.#checkChart(chart, all);
+    if (finding !== undefined) return finding;
     const { kind, words } = assessAttempt(release);
     if (kind === "waiting" || (chart !== undefined && words.startsWith("SourceNotReady"))) return working;
     if (chart !== undefined && !hasAttempted(release, chart) && !EARLY_ERROR.test(words)) return working;
@@ -109,7 +109,7 @@ export class AppProgress {
   }
 }
 
-function describe(object: FluxObject, state: Obstacle["state"]): Obstacle {
+function describe(object: FluxObject, state: AppFinding["state"]): AppFinding {
   // After a rollback or the last retry, only this condition has Helm's error.
   const release = findCondition(object, "Released", "False");
   const { words } = assessAttempt(object);

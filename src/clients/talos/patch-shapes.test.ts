@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
-import { formatPath } from "../../spec/fault.ts";
-import { findShapeFaults } from "./patch-shapes.ts";
+import { formatPath } from "../../spec/problem.ts";
+import { findShapeProblems } from "./patch-shapes.ts";
 
 function check(patch: string, version = "v1.14.1") {
   const talos = { ...fortress.talos, version, patches: [{ content: parse(patch), origin: { path: [] } }] };
-  return findShapeFaults({ ...fortress, talos }).map(({ keys, reason, hint }) =>
+  return findShapeProblems({ ...fortress, talos }).map(({ keys, reason, hint }) =>
     [formatPath(keys), reason, hint ?? []].flat().join(": "),
   );
 }
@@ -27,8 +27,8 @@ it.each([
   ["{ apiVersion: v1alpha1, kind: UserVolumeConfig, maxSize: 1GB }", "did you mean provisioning.maxSize?"],
   ["[{ op: add, path: /machine/kublet/extraArgs, value: {} }]", "[0].path: unknown key kublet"],
   ["[{ op: add, path: /machine/files/-, value: { mode: 1 } }]", "[0].value.mode: unknown key"],
-])("reports %s once for all nodes", (patch, fault) => {
-  expect(check(patch)).toEqual([expect.stringContaining(fault)]);
+])("reports %s once for all nodes", (patch, problem) => {
+  expect(check(patch)).toEqual([expect.stringContaining(problem)]);
 });
 
 it.each([

@@ -23,12 +23,12 @@ export async function listServices(
     .map(({ id, state, events, health }) => {
       const healthy = health?.healthy === true ? ("healthy" as const) : ("unhealthy" as const);
       const verdict = health === null || health.unknown ? ("unknown" as const) : healthy;
-      const complaint = verdict === "unhealthy" ? (health?.lastMessage ?? "") : "";
+      const lastError = verdict === "unhealthy" ? (health?.lastMessage ?? "") : "";
       return {
         id,
         state,
         health: verdict,
-        message: complaint === "" ? (events?.events.at(-1)?.msg ?? "") : complaint,
+        message: lastError === "" ? (events?.events.at(-1)?.msg ?? "") : lastError,
       };
     })
     .sort((left, right) => (left.id < right.id ? -1 : 1));

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Castle, CastleNode, UserPatch } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { isContainer } from "../../spec/driver.ts";
-import type { Path } from "../../spec/fault.ts";
+import type { Path } from "../../spec/problem.ts";
 import { listUserPatches } from "../../spec/patch-translation.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
@@ -18,10 +18,10 @@ import { DOCUMENT_KEYS, explainRejection, type Rejection } from "./rejections.ts
 import { generateSecrets } from "./secrets.ts";
 import { type Talosctl, tryTalosctl, withScratchFolder } from "./talosctl.ts";
 
-export interface ConfigFault extends Rejection {
-  /** The first node that has the fault. */
+export interface ConfigProblem extends Rejection {
+  /** The first node that has the problem. */
   readonly node: string;
-  /** Undefined: no patch causes the fault. */
+  /** Undefined: no patch causes the problem. */
   readonly origin: UserPatch["origin"] | undefined;
   /** Inside the patch. */
   readonly keys: Path;
@@ -30,8 +30,8 @@ export interface ConfigFault extends Rejection {
 /** The last contract without an RSA key, which takes seconds to generate. No node gets these secrets. */
 export const QUICK_SECRETS_CONTRACT = "v1.6";
 export const UNUSED_DISK_KEY = new Secret("only for validation");
-/** Locating a fault takes several runs of talosctl. */
-const MAX_FAULTS = 5;
+/** Locating a problem takes several runs of talosctl. */
+const MAX_PROBLEMS = 5;
 
 /**
  * One node for each combination of role, patches and what these can conflict with. The other nodes differ only in names,
@@ -58,11 +58,11 @@ export function listDistinctConfigs(castle: Castle, environment: NodeEnvironment
 }
 
 /** Runs the Talos validator on the machine configurations. Needs none of the cluster's secrets. */
-export function findConfigFaults(
+export function findConfigProblems(
   tool: Talosctl,
   castle: Castle,
   environment: NodeEnvironment,
-): Promise<readonly ConfigFault[]> {
+): Promise<readonly ConfigProblem[]> {
   return withScratchFolder(tool, async (folder) => {
     await generateRoles(
       tool,
@@ -82,8 +82,8 @@ export function findConfigFaults(
         ({ rejection }, index, all) =>
           all.findIndex((other) => isDeepStrictEqual(other.rejection, rejection)) === index,
       );
-    return mapLimit(distinct.slice(0, MAX_FAULTS), availableParallelism(), ({ node, rejection }) =>
-      locateFault(validation, node, rejection),
+    return mapLimit(distinct.slice(0, MAX_PROBLEMS), availableParallelism(), ({ node, rejection }) =>
+      locateProblem(validation, node, rejection),
     );
   });
 }
@@ -120,11 +120,11 @@ async function validateNode(
   return (await tryTalosctl(tool, ["validate", `--mode=${mode}`, `--config=${file}`])).rejections;
 }
 
-async function locateFault(
+async function locateProblem(
   validation: Validation,
   node: CastleNode,
   rejection: Rejection | string,
-): Promise<ConfigFault> {
+): Promise<ConfigProblem> {
   const { castle } = validation;
   const patches = listUserPatches(castle, node);
   const contents = patches.map(({ content }) => content);
@@ -154,11 +154,11 @@ async function locateFault(
 }
 
 /**
- * Most of the Talos messages name no key. So this bisects for the first entry of a list or mapping with which the fault
+ * Most of the Talos messages name no key. So this bisects for the first entry of a list or mapping with which the problem
  * appears, and then does the same inside that entry.
- * @param hasFault whether the fault appears with this in place of the value
+ * @param hasProblem whether the problem appears with this in place of the value
  */
-async function locateCause(value: unknown, hasFault: (kept: unknown) => Promise<boolean>): Promise<Path> {
+async function locateCause(value: unknown, hasProblem: (kept: unknown) => Promise<boolean>): Promise<Path> {
   if (typeof value !== "object" || value === null) return [];
   const all: readonly (readonly [string, unknown])[] = Object.entries(value);
   const header = all.filter(([key]) => DOCUMENT_KEYS.includes(key));
@@ -168,14 +168,14 @@ async function locateCause(value: unknown, hasFault: (kept: unknown) => Promise<
   let [low, high] = [0, entries.length];
   while (low < high) {
     const count = Math.floor((low + high) / 2);
-    if (await hasFault(build(entries.slice(0, count)))) high = count;
+    if (await hasProblem(build(entries.slice(0, count)))) high = count;
     else low = count + 1;
   }
   const cause = entries[high - 1];
   if (cause === undefined) return [];
   const [key, child] = cause;
   const below = await locateCause(child, (kept) =>
-    hasFault(build([...entries.slice(0, high - 1), [key, kept]])),
+    hasProblem(build([...entries.slice(0, high - 1), [key, kept]])),
   );
   return [Array.isArray(value) ? Number(key) : key, ...below];
 }

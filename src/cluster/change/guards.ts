@@ -242,7 +242,7 @@ async function assertAddressesNotTaken(run: CastleRun, plan: ChangePlan): Promis
     await assertAddressesFree(run, select(run, plan, "create-machine"));
 }
 
-/** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy or missing is an obstacle. */
+/** Unhealthy nodes are handled first, so only a member that the plan leaves unhealthy or missing blocks the change. */
 async function assertRestartsKeepQuorum(run: CastleRun, plan: ChangePlan): Promise<void> {
   const joining = select(run, plan, "join");
   const planes = select(run, plan, "restart").filter(

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { withoutCredentials } from "../../spec/fault.ts";
+import { withoutCredentials } from "../../spec/problem.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 

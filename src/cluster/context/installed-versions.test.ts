@@ -17,7 +17,7 @@ afterEach(() => rm(folder, { recursive: true }));
 
 async function resolve(release: string, pins = "") {
   const parsed = parseSpec(LAB + pins, "castle.yaml");
-  if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
+  if ("problems" in parsed) throw new Error(JSON.stringify(parsed.problems));
   const found = await resolveVersions(parsed, folder, { name: "Linux", release, root: folder });
   return { ...found, versions: `${found.castle.talos.version} ${found.castle.kubernetes.version}` };
 }

@@ -42,7 +42,7 @@ export async function parseWithFiles(
   let store: SecretStore | undefined;
   const parse = async (keys: readonly Secret[]): Promise<ParsedSpec> => {
     const parsed = parseSpec(text, file, files);
-    if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
+    if (!("problems" in parsed) || parsed.unread.length === 0) return parsed;
     for (const name of parsed.unread) {
       const value = await openValue(context, name, store, fallback?.secrets);
       if (value !== undefined) {
@@ -57,7 +57,7 @@ export async function parseWithFiles(
     return parse(keys);
   };
   const parsed = await parse(fallback?.keys ?? []);
-  if ("faults" in parsed) return parsed;
+  if ("problems" in parsed) return parsed;
   const locked = listLocked(parsed.castle, { withAlerts: true });
   const hasTemplates = listTemplates(parsed.castle).length > 0;
   if (locked.length === 0 && !hasTemplates) return parsed;
@@ -117,7 +117,7 @@ async function openValue(
 
 export function parseWithoutFiles(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
   const parsed = parseSpec(text, file, files);
-  if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
+  if (!("problems" in parsed) || parsed.unread.length === 0) return parsed;
   const skipped = { bytes: new Uint8Array(), text: new Secret(""), encrypted: false, locked: NOT_READ };
   return parseWithoutFiles(
     text,

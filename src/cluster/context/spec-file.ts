@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { dirname, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { formatFaults } from "../../spec/fault-text.ts";
+import { formatProblems } from "../../spec/problem-text.ts";
 import { isPublication, parsePublication, type Publication } from "../../spec/publication.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { type RestoredVersions, resolveVersions } from "./installed-versions.ts";
@@ -21,7 +21,7 @@ export async function loadCastle<Context extends HostContext>(
   return { ...context, ...(await readSpecFile(context, file)) };
 }
 
-/** @throws CastleError spec/not-found, spec/invalid with every fault in `details.faults` */
+/** @throws CastleError spec/not-found, spec/invalid with every problem in `details.faults` */
 export async function readSpecFile(context: HostContext, file: string): Promise<SpecFile> {
   const spec = await parseSpecFile(context, { file, text: await readSpecText(context, file) });
   warnAboutLockedFacts(context, spec.castle);
@@ -71,11 +71,11 @@ export async function parseSpecFile(
   const path = resolve(context.cwd, file);
   const folder = dirname(path);
   const parsed = await parseWithFiles(context, { file, text }, fallback);
-  if ("faults" in parsed) {
+  if ("problems" in parsed) {
     throw new CastleError("spec/invalid", {
-      message: formatFaults(parsed.faults, text),
+      message: formatProblems(parsed.problems, text),
       hint: "fix the file, then check it with castle validate",
-      details: { faults: parsed.faults },
+      details: { faults: parsed.problems },
     });
   }
   return { ...(await resolveVersions({ ...parsed, restored }, folder)), path, text, folder };
@@ -83,7 +83,7 @@ export async function parseSpecFile(
 
 /**
  * A file with only gitops and sites, as in docs/ci.md. Undefined: the file describes a cluster, or does not exist.
- * @throws CastleError spec/invalid with every fault in `details.faults`
+ * @throws CastleError spec/invalid with every problem in `details.faults`
  */
 export async function readSiteFile(
   { cwd }: Pick<HostContext, "cwd">,
@@ -95,8 +95,8 @@ export async function readSiteFile(
   const parsed = parsePublication(text, file);
   if ("publication" in parsed) return parsed.publication;
   throw new CastleError("spec/invalid", {
-    message: formatFaults(parsed.faults, text),
+    message: formatProblems(parsed.problems, text),
     hint: "fix the file; docs/ci.md has an example",
-    details: { faults: parsed.faults },
+    details: { faults: parsed.problems },
   });
 }

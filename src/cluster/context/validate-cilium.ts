@@ -7,7 +7,7 @@ import { hideValues } from "../../clients/kubernetes/helm.ts";
 import { findBootstrap } from "../platform/pod-network/plan.ts";
 import { CILIUM_CHART_PART } from "../../manifests/platform/cilium.ts";
 import type { BootstrapChart } from "../../spec/castle.ts";
-import type { Path } from "../../spec/fault.ts";
+import type { Path } from "../../spec/problem.ts";
 import { findCilium } from "../../spec/mistakes/cilium.ts";
 import type { SpecWarning } from "../../spec/warnings.ts";
 import { exists } from "../../support/exists.ts";
@@ -19,7 +19,7 @@ import { listLeaves } from "../../spec/config-tree.ts";
 
 export interface ChartFinding extends SpecWarning {
   /** Where castle.yaml has the values, if the chart is certain to refuse them. */
-  readonly faultPath?: Path;
+  readonly problemPath?: Path;
 }
 
 /** Renders Cilium's chart with the cluster's values. Downloads nothing, and reports it if Helm or the chart is missing. */
@@ -57,7 +57,7 @@ export async function checkCiliumChart(context: CastleContext): Promise<ChartFin
       id: "cilium-chart-refuses",
       message: `Cilium's chart refuses these values: ${reason}`,
       hint: "correct the values, or remove the ones that the message names",
-      ...(isCertain && { faultPath: [...cilium.path, ...findNamedKeys(cilium.values, reason)] }),
+      ...(isCertain && { problemPath: [...cilium.path, ...findNamedKeys(cilium.values, reason)] }),
     };
   } catch (error) {
     if (!(error instanceof ChartError)) throw error;

@@ -4,8 +4,8 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { homeOf } from "../infrastructure/home.ts";
 import type { Castle, UserPatch } from "../../spec/castle.ts";
 import { readDocument } from "../../spec/document.ts";
-import { formatFaults } from "../../spec/fault-text.ts";
-import { type Fault, formatPath, type Path, withoutCredentials } from "../../spec/fault.ts";
+import { formatProblems } from "../../spec/problem-text.ts";
+import { type SpecProblem, formatPath, type Path, withoutCredentials } from "../../spec/problem.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import { explainPlaceholder } from "../../spec/patch-leftovers.ts";
 import { findStrayCharacter } from "../../spec/stray-characters.ts";
@@ -19,8 +19,8 @@ import {
   type NodeEnvironment,
   PROXMOX_ENVIRONMENT,
 } from "../../clients/talos/node-environment.ts";
-import { findShapeFaults } from "../../clients/talos/patch-shapes.ts";
-import { type ConfigFault, findConfigFaults, listDistinctConfigs } from "../../clients/talos/validate.ts";
+import { findShapeProblems } from "../../clients/talos/patch-shapes.ts";
+import { type ConfigProblem, findConfigProblems, listDistinctConfigs } from "../../clients/talos/validate.ts";
 import { locateUsualFolder } from "./backup-folder.ts";
 import type { CastleContext } from "./context.ts";
 import { findInstalledTalosctl, findTalosctl } from "./programs.ts";
@@ -64,7 +64,7 @@ export function assertVersionsUsable(context: SpecSource): void {
   const unusable = explainUnusable(getVersions(context.castle));
   if (unusable === undefined) return;
   const { product, ...reason } = unusable;
-  throwFaults([{ ...locateSetting(context, undefined, [product, "version"]), ...reason }]);
+  throwProblems([{ ...locateSetting(context, undefined, [product, "version"]), ...reason }]);
 }
 
 /**
@@ -84,8 +84,9 @@ async function validateCilium(context: CastleContext): Promise<readonly SpecWarn
   if (findCilium(context.castle) === undefined) return [];
   const finding = await (await import("./validate-cilium.ts")).checkCiliumChart(context);
   if (finding === undefined) return [];
-  const { faultPath, id, ...text } = finding;
-  if (faultPath !== undefined) throwFaults([{ ...locateSetting(context, undefined, faultPath), ...text }]);
+  const { problemPath, id, ...text } = finding;
+  if (problemPath !== undefined)
+    throwProblems([{ ...locateSetting(context, undefined, problemPath), ...text }]);
   return [{ id, ...text }];
 }
 
@@ -102,7 +103,7 @@ async function validateMachinesIfPossible(context: CastleContext): Promise<reado
   }
   // An untested release may have kinds and keys that castle's tables lack.
   const hasShapes = !isUntested({ talos: context.castle.talos.version });
-  if (hasShapes) assertNoFaults(context, findShapeFaults(context.castle));
+  if (hasShapes) assertNoFaults(context, findShapeProblems(context.castle));
   if (locked.length > 0) return locked;
   return [
     {
@@ -119,7 +120,7 @@ async function validateMachinesIfPossible(context: CastleContext): Promise<reado
  * @throws CastleError spec/invalid
  */
 export function assertNoMistakes(context: SpecSource): void {
-  const faults = findMistakes(context.castle)
+  const problems = findMistakes(context.castle)
     .filter(({ isCertain }) => isCertain)
     .map((mistake) => {
       const { source, paths = [], hint } = mistake;
@@ -128,7 +129,7 @@ export function assertNoMistakes(context: SpecSource): void {
       const message = withoutCredentials(describeMistake(context.castle, mistake));
       return { ...locateSetting(context, source?.origin, source?.keys ?? path), message, hint };
     });
-  throwFaults(faults);
+  throwProblems(problems);
 }
 
 /** @returns a warning if its folder has backups @throws CastleError spec/invalid if `backup.to` is not a usable location */
@@ -136,7 +137,7 @@ export function validateBackupLocation(context: CastleContext): readonly SpecWar
   const { problem, isRefused } = locateUsualFolder(context);
   if (problem === undefined) return [];
   if (isRefused === true)
-    throwFaults([{ ...locateSetting(context, undefined, ["backup", "to"]), ...problem }]);
+    throwProblems([{ ...locateSetting(context, undefined, ["backup", "to"]), ...problem }]);
   return [{ id: "backup-location", ...problem }];
 }
 
@@ -145,24 +146,26 @@ async function runValidator(context: CastleContext, talosctl: string): Promise<v
   const scratch = await openScratch("validate");
   const tool = { path: talosctl, folder: scratch.path, signal };
   try {
-    assertNoFaults(context, await findConfigFaults(tool, castle, predictEnvironment(castle)));
+    assertNoFaults(context, await findConfigProblems(tool, castle, predictEnvironment(castle)));
   } finally {
     await scratch.remove();
   }
 }
 
-function assertNoFaults(context: CastleContext, found: readonly ConfigFault[]): void {
-  throwFaults(found.map((fault) => placeFault(context, fault)));
+function assertNoFaults(context: CastleContext, found: readonly ConfigProblem[]): void {
+  throwProblems(found.map((problem) => placeProblem(context, problem)));
 }
 
-function throwFaults(found: readonly Fault[]): void {
+function throwProblems(found: readonly SpecProblem[]): void {
   if (found.length === 0) return;
-  const faults = found.toSorted((one, other) => one.file.localeCompare(other.file) || one.line - other.line);
+  const problems = found.toSorted(
+    (one, other) => one.file.localeCompare(other.file) || one.line - other.line,
+  );
   throw new CastleError("spec/invalid", {
     // Without the lines themselves: a patch may contain a password.
-    message: formatFaults(faults, ""),
+    message: formatProblems(problems, ""),
     hint: "nothing was changed; correct the file, and check it with castle validate",
-    details: { faults },
+    details: { faults: problems },
   });
 }
 
@@ -174,12 +177,12 @@ export function predictEnvironment(castle: Castle): NodeEnvironment {
     : PROXMOX_ENVIRONMENT;
 }
 
-function placeFault(context: CastleContext, fault: ConfigFault): Fault {
-  const { node, origin, keys, by, reason } = fault;
+function placeProblem(context: CastleContext, problem: ConfigProblem): SpecProblem {
+  const { node, origin, keys, by, reason } = problem;
   const stray = findStrayCharacter(keys.join());
   const hint = stray
     ? `this key has ${stray.name}: ${stray.hint}`
-    : ((origin && explainPlaceholder(context.castle, origin, keys)) ?? fault.hint);
+    : ((origin && explainPlaceholder(context.castle, origin, keys)) ?? problem.hint);
   const place = locateSetting(context, origin, keys);
   return {
     ...place,

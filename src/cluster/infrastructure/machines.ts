@@ -40,7 +40,7 @@ export async function planMachines(run: CastleRun): Promise<MachinePlan> {
 }
 
 /**
- * Creates missing machines, starts stopped ones, and makes the changes that interrupt no running machine. Obstacles are
+ * Creates missing machines, starts stopped ones, and makes the changes that interrupt no running machine. Blockers are
  * found first. `rollChanges` applies the rest, one node at a time.
  * @param secrets resolves once the cluster's secrets are saved: nothing is created or changed before
  * @param onRunning receives the names of nodes as soon as their machines run

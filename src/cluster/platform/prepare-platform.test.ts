@@ -35,7 +35,7 @@ afterEach(() => remote.remove());
 /** A cluster on Proxmox whose repository is this one. */
 async function runOn(repository: string, overwrite = false, more = "") {
   const parsed = parseSpec(SPEC + more, "castle.yaml");
-  if ("faults" in parsed) throw new Error("the spec has faults");
+  if ("problems" in parsed) throw new Error("the spec has problems");
   const { hypervisor, gitops } = parsed.castle;
   if (hypervisor.kind !== "proxmox" || gitops === undefined) throw new Error("the spec is for Proxmox");
   const castle = { ...parsed.castle, gitops: { ...gitops, repository } };

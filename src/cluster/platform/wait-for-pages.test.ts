@@ -9,7 +9,7 @@ const parsed = parseSpec(
   "castle: fortress\nhypervisor: lab\ngitops: {}\nsites: [{ name: a, host: a.lan }]\n",
   "castle.yaml",
 );
-if ("faults" in parsed) throw new Error("the spec has faults");
+if ("problems" in parsed) throw new Error("the spec has problems");
 const { castle } = parsed;
 
 // The port is closed.

@@ -4,7 +4,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { getNodeConfig } from "../../cluster/node/identity.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { isDeletion } from "../../spec/config-tree.ts";
-import { formatFaults } from "../../spec/fault-text.ts";
+import { formatProblems } from "../../spec/problem-text.ts";
 import { known } from "../../spec/known.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import type { ReferencedFile, UnreadableFile } from "../../spec/references.ts";
@@ -58,9 +58,9 @@ export function parseDraft(text: string, patches?: PatchDraft): Castle {
   );
   if ("castle" in parsed) return parsed.castle;
   throw new CastleError("lifecycle/not-adoptable", {
-    message: `castle.yaml cannot describe this cluster:\n${formatFaults(parsed.faults, text)}`,
+    message: `castle.yaml cannot describe this cluster:\n${formatProblems(parsed.problems, text)}`,
     hint: "nothing was changed; docs/adopt.md lists the limits",
-    details: { faults: parsed.faults },
+    details: { faults: parsed.problems },
   });
 }
 

@@ -5,7 +5,7 @@ import { dropAdoption, withNewMachines } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
-import { formatPath } from "../../spec/fault.ts";
+import { formatPath } from "../../spec/problem.ts";
 import { known } from "../../spec/known.ts";
 import { splitPatch } from "../../spec/patch-translation.ts";
 import { warnings } from "../../spec/warnings.ts";
@@ -18,7 +18,7 @@ import { splitDocuments } from "../../clients/talos/config-text.ts";
 import { PROXMOX_ENVIRONMENT } from "../../clients/talos/node-environment.ts";
 import { buildPatches } from "../../clients/talos/patches.ts";
 import type { Talosctl } from "../../clients/talos/talosctl.ts";
-import { findConfigFaults } from "../../clients/talos/validate.ts";
+import { findConfigProblems } from "../../clients/talos/validate.ts";
 import type { AdoptionDraft } from "./draft.ts";
 import { listImageNotes } from "./draft-image.ts";
 import { type LiveCluster, readSetting } from "./draft-spec.ts";
@@ -54,7 +54,7 @@ export async function reviewAdoption(
     castle,
     castle.nodes.filter(({ metal }) => !metal).map(({ name }) => name),
   );
-  const faults = await findConfigFaults(tool, replaced, PROXMOX_ENVIRONMENT);
+  const problems = await findConfigProblems(tool, replaced, PROXMOX_ENVIRONMENT);
   const hasWarden = castle.network.vip === undefined || controlPlanes(castle).length < 2;
   return {
     obstacles: [...draft.obstacles, ...(ofMachines?.obstacles ?? [])],
@@ -64,11 +64,11 @@ export async function reviewAdoption(
           listNotes(castle, node, live, cluster).map((note) => [node.name, note] as const),
         ),
       ),
-      ...(faults.length > 0
+      ...(problems.length > 0
         ? []
         : groupByText(await compareSuccessors(tool, cluster, { ...draft, castle: replaced }))),
       ...(ofMachines?.notes ?? []),
-      ...faults.map(
+      ...problems.map(
         ({ node, origin, keys, by, reason }) =>
           `${node}: before castle replace, correct ${formatPath(keys) || "a patch"} in ${origin?.file ?? "castle.yaml"}, which ${by} rejects on a new machine: ${reason}`,
       ),

@@ -100,7 +100,7 @@ async function waitForNamespace(run: AppRun, name: string): Promise<void> {
   await waitInStep(run, { id: `namespace-${name}`, title: "Namespace deleted" }, async () => {
     const found = await find(api, Namespaces, { name, signal });
     if (found === undefined) return { result: { detail: name } };
-    const obstacle = found.status.conditions.findLast(({ status }) => status === "True");
-    return { message: obstacle?.message ?? `${name} is terminating` };
+    const condition = found.status.conditions.findLast(({ status }) => status === "True");
+    return { message: condition?.message ?? `${name} is terminating` };
   });
 }

@@ -9,7 +9,7 @@ import { type Failure, type MachineReading, NO_READINGS, type Readings } from ".
 import { apiAddress } from "../../spec/control-planes.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\n", "castle.yaml");
-if ("faults" in parsed) throw new Error("the spec has faults");
+if ("problems" in parsed) throw new Error("the spec has problems");
 const { castle } = parsed;
 const NOW = new Date("2026-12-21T12:00:40Z");
 const THEN = new Date("2026-12-21T12:00:00Z");

@@ -6,7 +6,7 @@ import { type DashboardServer, serveDashboard } from "./server.ts";
 import { DashboardWatcher } from "./watcher.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\n", "castle.yaml");
-if ("faults" in parsed) throw new Error("the spec has faults");
+if ("problems" in parsed) throw new Error("the spec has problems");
 const { castle } = parsed;
 const picture = { type: "image/png", content: Buffer.from("pixels") };
 const never = () => new Promise<never>(() => {});

@@ -118,8 +118,8 @@ async function checkOwner(
   unchecked: Unrendered[],
 ): Promise<readonly Problem[]> {
   const { name: object, manifest } = after;
-  const faults = after.faults
-    .filter(({ message }) => !before?.faults.some((one) => one.message === message))
+  const problems = after.problems
+    .filter(({ message }) => !before?.problems.some((one) => one.message === message))
     .map(
       ({ place, message, fix = "correct it; until then, nothing of it is applied" }): Problem => ({
         rule: "build-fails",
@@ -129,7 +129,7 @@ async function checkOwner(
         fix,
       }),
     );
-  if (before === undefined || faults.length > 0) return faults;
+  if (before === undefined || problems.length > 0) return problems;
   const ignored = await Promise.all(
     after.releases.map(async (release): Promise<readonly Problem[]> => {
       const named = before.releases.filter(({ name }) => name === release.name);

@@ -1,6 +1,6 @@
 import { diagnoseAmong, rules } from "../doctor/diagnose.ts";
 import type { Rule } from "../doctor/rule.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { isCrd } from "../../manifests/read/schema/definitions.ts";
 import { formatObject, indexObjects } from "./owner.ts";
@@ -40,14 +40,14 @@ export function findNewFindings(
   };
 }
 
-function classify({ disease, severity, message }: Diagnosis): Problem["rule"] | undefined {
+function classify({ disease, severity, message }: RuleFinding): Problem["rule"] | undefined {
   if (disease === "flux-variable" && message.startsWith("variable not set")) return "lost-variable";
   if (severity !== "critical") return undefined;
   if (disease === "refused-object" || disease === "missing-namespace") return "refused";
   return disease === "flux-variable" ? "build-fails" : undefined;
 }
 
-function identifyFinding({ disease, object, message }: Diagnosis): string {
+function identifyFinding({ disease, object, message }: RuleFinding): string {
   return `${disease} ${object} ${message}`.replaceAll(/\S+\.ya?ml:\d+|\[\d+\]|-[2-9b-t]{10}\b/g, "");
 }
 
@@ -56,7 +56,7 @@ function diagnoseOwners(
   owners: readonly RenderedOwner[],
   rules: readonly Rule[],
   isValidated: (object: Manifest) => boolean,
-): readonly Diagnosis[] {
+): readonly RuleFinding[] {
   const selection = rules.map(
     (rule): Rule =>
       rule.id !== "refused-object"

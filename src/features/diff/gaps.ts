@@ -31,7 +31,7 @@ export function settleGaps(
     const { gaps, notes } = compareOmissions(owner, base, changed.has(owner.name));
     const subject = { object: owner.name, place: owner.manifest.origin };
     // A broken build still yields the objects of its other files, and those are compared.
-    const isRepaired = base !== undefined && base.faults.length > 0 && base.objects.length > 0;
+    const isRepaired = base !== undefined && base.problems.length > 0 && base.objects.length > 0;
     const inBase = base === undefined || gaps.length > 0 ? [] : findUnmatched(base, owner);
     unrendered.push(
       ...gaps.map((reason) => ({ ...subject, reason, isAffected: true })),
@@ -78,9 +78,9 @@ function keepBrokenRoots({ before, after }: RenderedCluster, files: SourceFiles)
   return before.flatMap((owner) => {
     if (owner.parents.length > 0 || after.some(({ name }) => name === owner.name)) return [];
     const file = locateFile(files, owner.manifest.origin);
-    const faults = files.isFile(file) ? listUnreadable(files, file) : [];
-    const omissions = faults.map(({ place, message }) => ({ reason: `${place} ${message}`, key: place }));
-    return faults.length === 0 ? [] : [{ ...owner, key: "", omissions }];
+    const problems = files.isFile(file) ? listUnreadable(files, file) : [];
+    const omissions = problems.map(({ place, message }) => ({ reason: `${place} ${message}`, key: place }));
+    return problems.length === 0 ? [] : [{ ...owner, key: "", omissions }];
   });
 }
 
@@ -130,7 +130,7 @@ function listDoubtfulClaims(
 ): readonly Unrendered[] {
   const [old, applied] = [indexOwners(before), indexObjects(after)];
   return after
-    .filter(({ gaps, faults, objects }) => gaps.length > 0 && faults.length === 0 && objects.length > 0)
+    .filter(({ gaps, problems, objects }) => gaps.length > 0 && problems.length === 0 && objects.length > 0)
     .flatMap(({ name }) =>
       (old.get(name)?.objects ?? [])
         .filter((one) => /^(?:PersistentVolume|Namespace$)/.test(one.kind) && !applied.has(identify(one)))

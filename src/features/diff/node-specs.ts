@@ -29,7 +29,7 @@ function parseInTree({ root, path, text }: TreeFile): ParsedSpec {
   let total = 0;
   for (;;) {
     const parsed = parseSpec(text, path, files);
-    if (!("faults" in parsed) || parsed.unread.length === 0) return parsed;
+    if (!("problems" in parsed) || parsed.unread.length === 0) return parsed;
     for (const name of parsed.unread) {
       const isRead = !parsePlaceholder(name) && !posix.isAbsolute(name) && total <= MAX_TOTAL_BYTES;
       const content = isRead ? readTreeFile(root, posix.join(posix.dirname(path), name))?.text : undefined;
@@ -57,12 +57,12 @@ export async function compareSpecs(
     unrendered: [{ ...subject, reason, isAffected }],
   });
   const [old, next] = [parseInTree(oldFile), parseInTree(file)];
-  // Without the fault's message, which may quote a value.
-  if ("faults" in next) {
-    const [{ file: name, line }] = next.faults;
+  // Without the problem's message, which may quote a value.
+  if ("problems" in next) {
+    const [{ file: name, line }] = next.problems;
     return explain(`it is invalid at ${name}:${line}; castle validate shows why`);
   }
-  if ("faults" in old)
+  if ("problems" in old)
     return explain("it is invalid in the base; castle plan shows which nodes restart", false);
   const [before, after] = [old.castle, next.castle];
   const reports: Partial<NodeReport>[] = listUnreadChanges(before, after).map((name) =>

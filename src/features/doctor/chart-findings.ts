@@ -1,6 +1,6 @@
 import { hideValues } from "../../clients/kubernetes/helm.ts";
 import type { DoctorInput } from "./rule.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import { openCommand } from "../../manifests/read/remedy.ts";
 
 /** Matches the objects that install a chart. Their findings cite the same FILE:LINE as those of the rendered objects. */
@@ -12,8 +12,8 @@ const RELEASE = /^(?:HelmRelease|Application(?:Set)?|Helm (?:chart|values))\b/;
  */
 export function traceToValues(
   { unseen = [] }: DoctorInput,
-  found: readonly Diagnosis[],
-): readonly Diagnosis[] {
+  found: readonly RuleFinding[],
+): readonly RuleFinding[] {
   const charts = unseen.filter(({ isRendered }) => isRendered === true);
   return found.flatMap((one) => {
     const cited = charts.filter(({ origin }) => cites(one, origin));
@@ -44,6 +44,6 @@ export function traceToValues(
   });
 }
 
-function cites({ evidence, command }: Diagnosis, origin: string): boolean {
+function cites({ evidence, command }: RuleFinding, origin: string): boolean {
   return command === openCommand(origin) || evidence.some((line) => line.includes(`${origin}: `));
 }

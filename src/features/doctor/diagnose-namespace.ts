@@ -3,7 +3,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { applicationRules, diagnoseAmong } from "./diagnose.ts";
 import { type NamespaceScope, readNamespace } from "./examine/objects.ts";
 import { readPodDetails } from "./examine/pod-details.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 
 interface NamespaceQuestion extends NamespaceScope {
   readonly castle: Castle;
@@ -17,7 +17,7 @@ interface NamespaceQuestion extends NamespaceScope {
 export async function diagnoseNamespace(
   api: Pick<KubernetesApi, "call">,
   { castle, signal, ...scope }: NamespaceQuestion,
-): Promise<readonly Diagnosis[]> {
+): Promise<readonly RuleFinding[]> {
   const at = new Date();
   const { objects, unread } = await readNamespace(api, scope, signal);
   const input = { manifests: objects, others: [], unread, castle, at };

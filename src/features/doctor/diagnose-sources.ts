@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { withApi } from "../../clients/kubernetes/api.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { withRenderTools } from "../../cluster/context/render-tools.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import type { LooseDocument, Manifest } from "../../manifests/read/objects/manifest.ts";
 import { traceToPatches } from "../../manifests/read/repository/origins.ts";
 import { type ReadPath, readPath } from "../../manifests/read/repository/read.ts";
@@ -20,7 +20,7 @@ import type { Undiagnosed } from "./documents.ts";
 export interface Findings {
   /** The number of objects read. */
   readonly read: number;
-  readonly diagnoses: readonly Diagnosis[];
+  readonly diagnoses: readonly RuleFinding[];
   readonly unknown: readonly Undiagnosed[];
   readonly blindSpots: readonly string[];
 }

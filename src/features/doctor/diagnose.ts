@@ -47,7 +47,7 @@ import { traefikMiddleware } from "./rules/traefik-middleware.ts";
 import { unboundClaim } from "./rules/unbound-claim.ts";
 import { versionSkew } from "./rules/version-skew.ts";
 import { explainMissingArp, isOffNetwork } from "./address-holders.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import { reduceToCauses } from "./root-causes.ts";
 import type { Undiagnosed } from "./documents.ts";
 
@@ -107,17 +107,17 @@ export const rules: readonly Rule[] = [
 ];
 
 /** All findings, ordered by rule and then by location. */
-export function diagnose(input: DoctorInput): readonly Diagnosis[] {
+export function diagnose(input: DoctorInput): readonly RuleFinding[] {
   return traceToValues(input, diagnoseAmong(rules, input));
 }
 
-export function diagnoseAmong(selection: readonly Rule[], input: DoctorInput): readonly Diagnosis[] {
+export function diagnoseAmong(selection: readonly Rule[], input: DoctorInput): readonly RuleFinding[] {
   const candidates = selection
     .filter((rule) => explainUndiagnosed(rule, input) === undefined)
     .flatMap((rule) =>
-      rule.diagnose(input).map((diagnosis) => ({
+      rule.diagnose(input).map((finding) => ({
         disease: rule.id,
-        ...diagnosis,
+        ...finding,
         ...(input.isLeftOver === true ? { severity: "warning" as const } : {}),
       })),
     );

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { claimState } from "../../cluster/volumes/documents.ts";
-import { diagnosis, finding } from "../../manifests/read/documents.ts";
+import { ruleFinding, finding } from "../../manifests/read/documents.ts";
 import { type Infer, milliseconds } from "../../support/documents.ts";
 
 export const doctorDocuments = {
@@ -32,7 +32,7 @@ export const doctorDocuments = {
   Diagnoses: z
     .object({
       objects: z.int().describe("The number of objects and values that were read"),
-      diagnoses: z.array(diagnosis),
+      diagnoses: z.array(ruleFinding),
       unknown: z
         .array(z.object({ disease: z.string(), reason: z.string() }))
         .describe("What could not be checked, and why; also causes exit code 3"),

@@ -193,7 +193,7 @@ export interface ClusterNodeState {
   readonly kubelet: string;
   readonly unschedulable: boolean;
   /** Abnormal conditions: Ready is not True, or a pressure condition is True. */
-  readonly troubles: readonly { readonly type: string; readonly message: string }[];
+  readonly badConditions: readonly { readonly type: string; readonly message: string }[];
   readonly ready: boolean;
   /** When its kubelet last renewed its lease, by the kubelet's clock. */
   readonly renewed: Date | undefined;

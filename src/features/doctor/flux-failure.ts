@@ -1,7 +1,7 @@
 import { FETCH_TIMEOUT_MS, NO_ARTIFACT } from "../../clients/flux/readiness.ts";
 import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { SETTLE_MS, measureAge } from "./age.ts";
-import type { DiagnosisBody, DoctorInput } from "./rule.ts";
+import type { FindingBody, DoctorInput } from "./rule.ts";
 import { MISSING_DEPENDENCY, MISSING_SOURCE, UNHEALTHY, suggestFluxFix } from "./flux-errors.ts";
 import { type FluxObject, findFluxOwner } from "../../manifests/read/objects/flux-objects.ts";
 import { listLivePods } from "../../manifests/read/objects/live-pods.ts";
@@ -24,7 +24,7 @@ export function diagnoseFluxObject(
   input: DoctorInput,
   flux: FluxObject,
   peers: readonly FluxObject[],
-): DiagnosisBody | undefined {
+): FindingBody | undefined {
   if (flux.suspended) return diagnoseSuspended(input, flux);
   if (input.at === undefined) return undefined;
   if (!flux.seen) return diagnoseUnseen(input, flux, peers);
@@ -33,7 +33,7 @@ export function diagnoseFluxObject(
 }
 
 /** @param failed the object that has the error: `flux` itself, or its HelmChart */
-export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = flux): DiagnosisBody {
+export function diagnoseFailure(input: DoctorInput, flux: FluxObject, failed = flux): FindingBody {
   const { object, manifest, revision } = flux;
   const { verdict, releaseError, source } = failed;
   const words = releaseError ?? verdict.words;
@@ -87,7 +87,7 @@ function listDeployed({ manifests }: DoctorInput, { object }: FluxObject): reado
   });
 }
 
-function diagnoseSuspended(input: DoctorInput, { object, manifest, revision }: FluxObject): DiagnosisBody {
+function diagnoseSuspended(input: DoctorInput, { object, manifest, revision }: FluxObject): FindingBody {
   return {
     severity: "warning",
     object,
@@ -107,7 +107,7 @@ function diagnoseUnseen(
   input: DoctorInput,
   { object, manifest, created }: FluxObject,
   peers: readonly FluxObject[],
-): DiagnosisBody | undefined {
+): FindingBody | undefined {
   const age = measureAge(input, created);
   if (created === undefined || age < QUEUE_TIMEOUT_MS) return undefined;
   const controller = CONTROLLERS[manifest.kind] ?? "source-controller";
@@ -129,11 +129,7 @@ function diagnoseUnseen(
 }
 
 /** Reports a dependency only if it is missing or circular. */
-function diagnoseDependency(
-  input: DoctorInput,
-  flux: FluxObject,
-  peers: readonly FluxObject[],
-): DiagnosisBody {
+function diagnoseDependency(input: DoctorInput, flux: FluxObject, peers: readonly FluxObject[]): FindingBody {
   const failure = diagnoseFailure(input, flux);
   const needed = new Set(flux.dependencies);
   for (const name of needed) {

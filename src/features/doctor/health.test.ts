@@ -166,7 +166,9 @@ describe("each fault is reported by its own check, with its object", () => {
       "nodes-ready",
       withCluster(({ nodes }) => ({
         nodes: nodes.map((node, index) =>
-          index === 3 ? { ...node, troubles: [{ type: "DiskPressure", message: "disk is full" }] } : node,
+          index === 3
+            ? { ...node, badConditions: [{ type: "DiskPressure", message: "disk is full" }] }
+            : node,
         ),
       })),
       "warning fortress-worker-1",

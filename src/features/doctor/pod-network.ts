@@ -32,8 +32,10 @@ export function listAgents({ cni }: NetworkChoice, cluster: ClusterExamination):
 
 /** The nodes whose kubelet finds no CNI configuration, with its message. */
 export function listUnconnectedNodes({ nodes }: ClusterExamination) {
-  return nodes.flatMap(({ name, troubles }) =>
-    troubles.flatMap(({ message }) => (message.includes("NetworkPluginNotReady") ? { name, message } : [])),
+  return nodes.flatMap(({ name, badConditions }) =>
+    badConditions.flatMap(({ message }) =>
+      message.includes("NetworkPluginNotReady") ? { name, message } : [],
+    ),
   );
 }
 

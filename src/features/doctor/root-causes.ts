@@ -1,22 +1,22 @@
 import { isPlatform, nameApplication } from "./checks/application-name.ts";
-import type { DiagnosisBody, DoctorInput } from "./rule.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { FindingBody, DoctorInput } from "./rule.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import { objectName } from "../../manifests/read/objects/manifest.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import { describeApplication } from "../../manifests/read/remedy.ts";
 
-type Candidate = DiagnosisBody & Pick<Diagnosis, "disease">;
+type Candidate = FindingBody & Pick<RuleFinding, "disease">;
 
-/** One diagnosis per cause. It lists the other objects that fail for that cause, and their applications. */
-export function reduceToCauses(input: DoctorInput, candidates: readonly Candidate[]): readonly Diagnosis[] {
+/** One finding per cause. It lists the other objects that fail for that cause, and their applications. */
+export function reduceToCauses(input: DoctorInput, candidates: readonly Candidate[]): readonly RuleFinding[] {
   const roots = findRoots(candidates);
   const manifests = new Map(input.manifests.map((one) => [objectName(one), one]));
   return candidates
     .filter((one) => roots.get(one) === one)
     .map((root) => {
-      const { cause: _cause, explainedBy: _explainedBy, isOnlySymptom: _isOnlySymptom, ...diagnosis } = root;
+      const { cause: _cause, explainedBy: _explainedBy, isOnlySymptom: _isOnlySymptom, ...finding } = root;
       const group = [root, ...candidates.filter((one) => roots.get(one) === root)];
-      if (group.every((one) => one.cause === undefined)) return diagnosis;
+      if (group.every((one) => one.cause === undefined)) return finding;
       const objects = [...new Set(group.flatMap(({ object, symptoms = [] }) => [object, ...symptoms]))];
       const symptoms = objects.slice(1);
       const applications = objects
@@ -25,7 +25,7 @@ export function reduceToCauses(input: DoctorInput, candidates: readonly Candidat
       const manifest = manifests.get(root.object);
       const isApplication = manifest !== undefined && applications.length > 0 && !isPlatform(manifest);
       return {
-        ...diagnosis,
+        ...finding,
         ...(isApplication ? { application: nameApplication(manifest, input.manifests) } : {}),
         severity: group.some((one) => one.severity === "critical" && one.isOnlySymptom !== true)
           ? "critical"

@@ -1,5 +1,5 @@
 import type { Examination } from "./examination.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import type { ObjectKind } from "../../manifests/read/objects/cluster-objects.ts";
 import type { ManifestInput } from "../../manifests/read/objects/input.ts";
 
@@ -8,11 +8,11 @@ export interface DoctorInput extends ManifestInput {
   readonly examination?: Examination;
 }
 
-/** A diagnosis as a rule returns it: without the rule's ID, and with its relations to other diagnoses. */
-export interface DiagnosisBody extends Omit<Diagnosis, "disease"> {
+/** A finding as a rule returns it: without the rule's ID, and with its relations to other findings. */
+export interface FindingBody extends Omit<RuleFinding, "disease"> {
   /** Identifies why the object is not ready. A rule reports each cause once. */
   readonly cause?: string;
-  /** Diagnoses that replace this one: "OBJECT" for any with a `cause`, or "RULE OBJECT". */
+  /** Findings that replace this one: "OBJECT" for any with a `cause`, or "RULE OBJECT". */
   readonly explainedBy?: readonly string[];
   /** Never reported alone, because the object may just be waiting. */
   readonly isOnlySymptom?: boolean;
@@ -28,5 +28,5 @@ export interface Rule {
   readonly unknown?: (examination: Examination) => string | undefined;
   /** The rule relies fully or partly on ARP in the cluster's network. */
   readonly byArp?: true;
-  readonly diagnose: (input: DoctorInput) => readonly DiagnosisBody[];
+  readonly diagnose: (input: DoctorInput) => readonly FindingBody[];
 }

@@ -1,11 +1,11 @@
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 import type { CheckResult } from "./documents.ts";
 
-/** The health findings that no diagnosis explains, so that symptoms are not reported twice. */
+/** The health findings that no rule explains, so that symptoms are not reported twice. */
 export function findUnexplained(
   checks: readonly CheckResult[],
-  diagnoses: readonly Diagnosis[],
-): readonly Diagnosis[] {
+  diagnoses: readonly RuleFinding[],
+): readonly RuleFinding[] {
   const explained = new Set(diagnoses.flatMap(({ object, symptoms = [] }) => [object, ...symptoms]));
   return checks.flatMap(({ id, title, findings }) =>
     findings

@@ -1,9 +1,9 @@
 import { formatCure } from "./classify/cure-text.ts";
 import type { AssessedGhost } from "./classify/ghost.ts";
-import type { Diagnosis } from "../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../manifests/read/finding.ts";
 
 /** Converts the ghosts that `src/features/ghosts/classify` classified into diagnoses. */
-export function diagnoseGhosts(ghosts: readonly AssessedGhost[]): readonly Diagnosis[] {
+export function diagnoseGhosts(ghosts: readonly AssessedGhost[]): readonly RuleFinding[] {
   return ghosts
     .filter(({ state }) => state.kind === "ghost")
     .map(({ class: name, title, subject, evidence, cures }) => ({

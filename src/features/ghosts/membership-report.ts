@@ -1,4 +1,4 @@
-import { secondsSinceAdded } from "./classify/complaints.ts";
+import { secondsSinceAdded } from "./classify/log-findings.ts";
 import type {
   Affiliate,
   EtcdReport,

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { parseEtcdComplaints, parseTalosComplaints } from "./classify/complaints.ts";
-import type { Affiliate, Complaint, EtcdService, NodeReport } from "./classify/membership-report.ts";
+import { parseEtcdFindings, parseTalosFindings } from "./classify/log-findings.ts";
+import type { Affiliate, LogFinding, EtcdService, NodeReport } from "./classify/membership-report.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { TalosClient } from "../../clients/talos/client.ts";
 import {
@@ -128,11 +128,11 @@ async function queryEtcd(client: TalosClient, budget: TimeBudget): Promise<EtcdA
     running ? budget.waitFor(etcdAlarms(client, budget.settings(LEADER_QUERY_TIMEOUT_MS))) : undefined,
   ]);
   const vote = answers.then(([status, members, alarms]) => assessMember(status, members, alarms));
-  // A healthy member's log holds only complaints about others. An etcd that keeps crashing never responds, and its log
+  // A healthy member's log holds only errors about others. An etcd that keeps crashing never responds, and its log
   // is long, so the log is read while the response is awaited.
   const early = await Promise.race([vote, delay(HEALTHY_ANSWER_TIMEOUT_MS, undefined, { ref: false })]);
-  const complaints = early?.healthy === true ? [] : readComplaints(client, started, budget);
-  const [[status, members], { healthy, alarms }, words] = await Promise.all([answers, vote, complaints]);
+  const logFindings = early?.healthy === true ? [] : readLogFindings(client, started, budget);
+  const [[status, members], { healthy, alarms }, words] = await Promise.all([answers, vote, logFindings]);
   return {
     members,
     service: {
@@ -142,7 +142,7 @@ async function queryEtcd(client: TalosClient, budget: TimeBudget): Promise<EtcdA
       healthy,
       ...(status === undefined ? {} : { member: status.id, version: status.version }),
       ...(alarms.length === 0 ? {} : { alarms }),
-      complaints: healthy ? [] : words,
+      logFindings: healthy ? [] : words,
     },
   };
 }
@@ -159,15 +159,15 @@ function assessMember(
   return { healthy: isMember && !status.learner && canVote(status, own), alarms: own };
 }
 
-async function readComplaints(
+async function readLogFindings(
   client: TalosClient,
   started: Date | undefined,
   budget: TimeBudget,
-): Promise<Complaint[]> {
+): Promise<LogFinding[]> {
   const lines = async (service: string) =>
     (await budget.waitFor(readLog(client, service, budget, LOG_TAIL_LINES))) ?? [];
   const [talos, etcd] = await Promise.all([lines("machined"), lines("etcd")]);
-  return [...new Set([...parseTalosComplaints(talos), ...parseEtcdComplaints(etcd, started)])];
+  return [...new Set([...parseTalosFindings(talos), ...parseEtcdFindings(etcd, started)])];
 }
 
 /** @param tail number of last lines */

@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { draftSpec, type EndpointTrust, readProxmoxToken } from "../../clients/machines/providers.ts";
 import { type HostContext, resolvePaths } from "../../cluster/context/context.ts";
 import type { Cidr } from "../../spec/address.ts";
-import { formatFaults } from "../../spec/fault-text.ts";
+import { formatProblems } from "../../spec/problem-text.ts";
 import { SCHEMA_FILE } from "../../spec/json-schema.ts";
 import { parseSpec } from "../../spec/parse.ts";
 import { renderTemplate } from "../../spec/template.ts";
@@ -35,11 +35,11 @@ export async function init(context: HostContext, { file, name, proxmox, readProx
   const path = resolve(context.cwd, file);
   const template = renderTemplate(name, proxmox ? "proxmox" : "lab");
   const parsed = parseSpec(template, file);
-  if ("faults" in parsed) {
+  if ("problems" in parsed) {
     throw new CastleError("spec/invalid", {
-      message: formatFaults(parsed.faults, template),
+      message: formatProblems(parsed.problems, template),
       hint: "choose another --name",
-      details: { faults: parsed.faults },
+      details: { faults: parsed.problems },
     });
   }
   if (await exists(path)) throw existsError(file);

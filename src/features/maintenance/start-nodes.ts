@@ -148,9 +148,9 @@ export async function checkStartable(
   run: CastleRun,
   nodes: readonly CastleNode[],
 ): Promise<readonly string[]> {
-  const obstacles = await Promise.all(nodes.map((node) => findObstacle(run, node)));
-  const failures = obstacles.filter((one) => one !== undefined);
-  const planes = nodes.filter(({ role }, index) => role === "controlplane" && obstacles[index] !== undefined);
+  const errors = await Promise.all(nodes.map((node) => findStartError(run, node)));
+  const failures = errors.filter((one) => one !== undefined);
+  const planes = nodes.filter(({ role }, index) => role === "controlplane" && errors[index] !== undefined);
   if (nodes.length === 0) return [];
   if (failures.length === nodes.length) throw combineFailures(failures);
   const others = await findOtherStoppedPlanes(run, nodes);
@@ -158,7 +158,7 @@ export async function checkStartable(
   return failures.map(({ message, hint }) => `${message}, so it will not start: ${hint}`);
 }
 
-async function findObstacle(run: CastleRun, node: CastleNode): Promise<CastleError | undefined> {
+async function findStartError(run: CastleRun, node: CastleNode): Promise<CastleError | undefined> {
   if ((await run.infrastructure.provider(node)).power === undefined) return undefined;
   try {
     if ((await readStartablePower(run, node)) === "stopped") await assertMachineRestartable(run, node);

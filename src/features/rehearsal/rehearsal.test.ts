@@ -133,7 +133,7 @@ test("a workload counts as broken only if it was ready before", async () => {
     },
   ]);
   const [unpulled] = (await settle(pods(false, { reason: "ImagePullBackOff" }))).values();
-  expect(unpulled).toMatchObject({ trouble: "ImagePullBackOff: shop/cart:1", lacksImage: true });
+  expect(unpulled).toMatchObject({ notReadyReason: "ImagePullBackOff: shop/cart:1", lacksImage: true });
   expect(findBrokenWorkloads(crashing, ready)).toEqual([]);
 });
 
@@ -190,8 +190,8 @@ test("only the disruption budgets of workloads that do not run on the twin are d
   });
   stubs.push(stub);
   const workloads = new Map([
-    ["db", { name: "StatefulSet shop/db", namespace: "shop", trouble: "its pod finds no volume" }],
-    ["late", { name: "Deployment blog/late", namespace: "blog", trouble: undefined }],
+    ["db", { name: "StatefulSet shop/db", namespace: "shop", notReadyReason: "its pod finds no volume" }],
+    ["late", { name: "Deployment blog/late", namespace: "blog", notReadyReason: undefined }],
   ]);
   expect(await dropUnmetBudgets(stub.api, workloads, signal)).toEqual([
     "PodDisruptionBudget shop/db: not all of its pods are running",

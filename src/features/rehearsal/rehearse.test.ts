@@ -16,8 +16,8 @@ it("a failure to build the twin's parts is thrown instead of reported as a findi
 
 it("a workload that is not ready on the twin, or has no pod there, is not tested", () => {
   const twin = new Map([
-    ["web", { name: "web", namespace: "shop", trouble: undefined }],
-    ["db", { name: "db", namespace: "shop", trouble: "its pod is not ready" }],
+    ["web", { name: "web", namespace: "shop", notReadyReason: undefined }],
+    ["db", { name: "db", namespace: "shop", notReadyReason: "its pod is not ready" }],
   ]);
   expect(assessCoverage(["web", "db", "gpu"], twin)).toEqual({
     tested: 1,

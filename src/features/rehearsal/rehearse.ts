@@ -173,9 +173,11 @@ export function assessCoverage(
     if (untestable?.has(name) === true) return [`${name}: ${untestable.get(name)}`];
     const workload = twin.get(name);
     if (workload === undefined) return [`${name}: it has no pods`];
-    const { trouble, lacksImage = false } = workload;
-    if (trouble === undefined) return [];
-    return [`${name}: ${lacksImage ? `this machine cannot pull its image (${trouble})` : trouble}`];
+    const { notReadyReason, lacksImage = false } = workload;
+    if (notReadyReason === undefined) return [];
+    return [
+      `${name}: ${lacksImage ? `this machine cannot pull its image (${notReadyReason})` : notReadyReason}`,
+    ];
   });
   return { tested: names.length - untested.length, total: names.length, untested };
 }

@@ -15,13 +15,13 @@ export async function dropUnmetBudgets(
   workloads: ReadonlyMap<string, Workload>,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const troubled = [...workloads.values()].filter(({ trouble }) => trouble !== undefined);
+  const notReady = [...workloads.values()].filter(({ notReadyReason }) => notReadyReason !== undefined);
   const budgets = await list(twin, PodDisruptionBudgets, { signal });
   // The status may lag behind pods that have just become ready.
   const unmet = budgets.filter(
     ({ metadata, status }) =>
       status.currentHealthy < status.expectedPods &&
-      troubled.some(({ namespace }) => namespace === metadata.namespace),
+      notReady.some(({ namespace }) => namespace === metadata.namespace),
   );
   return Promise.all(
     unmet.map(async (budget) => {

@@ -14,14 +14,17 @@ async function read(...statuses: readonly object[]) {
 
 it("ignores the pod that a node's shutdown has left behind", async () => {
   const ready = { conditions: [{ type: "Ready", status: "True" }] };
-  expect(await read({ phase: "Succeeded" }, ready)).toMatchObject({ trouble: undefined });
+  expect(await read({ phase: "Succeeded" }, ready)).toMatchObject({ notReadyReason: undefined });
 });
 
 it.each([
   [{ waiting: { reason: "ImagePullBackOff" } }, "ImagePullBackOff: migrate:1", true],
   [{ running: {} }, "its init container has not finished", false],
-])("explains a pod whose init container is %j", async (state, trouble, lacksImage) => {
+])("explains a pod whose init container is %j", async (state, notReadyReason, lacksImage) => {
   const initContainerStatuses = [{ image: "migrate:1", state }];
   const containerStatuses = [{ state: { waiting: { reason: "PodInitializing" } } }];
-  expect(await read({ initContainerStatuses, containerStatuses })).toMatchObject({ trouble, lacksImage });
+  expect(await read({ initContainerStatuses, containerStatuses })).toMatchObject({
+    notReadyReason,
+    lacksImage,
+  });
 });

@@ -21,7 +21,7 @@ export interface Workload {
   readonly name: string;
   readonly namespace: string;
   /** Why it is not ready; undefined: it is. */
-  readonly trouble: string | undefined;
+  readonly notReadyReason: string | undefined;
   /** It could not even start, because this machine has no image for it. */
   readonly lacksImage?: boolean;
 }
@@ -52,7 +52,7 @@ export async function settleWorkloads(
       found = await readWorkloads(api, signal);
       const all = [...found.values()];
       const isWhole = all.length > 0 && names.every((name) => found.has(name));
-      const waiting = all.filter(({ trouble }) => trouble !== undefined).length;
+      const waiting = all.filter(({ notReadyReason }) => notReadyReason !== undefined).length;
       if (isWhole && waiting === 0) return true;
       if (waiting < fewest) [fewest, since] = [waiting, performance.now()];
       return performance.now() - since > QUIET_MS ? true : undefined;
@@ -72,12 +72,12 @@ export async function readWorkloads(
     const owner = pod.metadata.labels["cnpg.io/podRole"] === "instance" ? findOwner(pod) : findWorkload(pod);
     if (owner === undefined || isTerminating(pod) || hasFinished(pod)) continue;
     const name = `${owner.kind} ${pod.metadata.namespace}/${owner.name}`;
-    if (workloads.get(name)?.trouble !== undefined) continue;
+    if (workloads.get(name)?.notReadyReason !== undefined) continue;
     const lacksImage = listWaiting(pod).some(({ cause }) => cause === "pull");
     workloads.set(name, {
       name,
       namespace: pod.metadata.namespace,
-      trouble: describeTrouble(pod),
+      notReadyReason: explainNotReady(pod),
       lacksImage,
     });
   }
@@ -93,7 +93,7 @@ export function isSteady(pod: Pod): boolean {
   );
 }
 
-function describeTrouble(pod: Pod): string | undefined {
+function explainNotReady(pod: Pod): string | undefined {
   if (isSteady(pod)) return undefined;
   for (const container of listContainerStatuses(pod).filter(({ ready }) => !ready)) {
     const { image, state, lastState } = container;
@@ -123,11 +123,11 @@ export function findBrokenWorkloads(
   before: ReadonlyMap<string, Workload>,
   after: ReadonlyMap<string, Workload>,
 ): readonly Finding[] {
-  return [...before.values()].flatMap(({ name, trouble }): readonly Finding[] => {
-    if (trouble !== undefined) return [];
+  return [...before.values()].flatMap(({ name, notReadyReason }): readonly Finding[] => {
+    if (notReadyReason !== undefined) return [];
     const now = after.get(name);
-    if (now !== undefined && now.trouble === undefined) return [];
-    const reason = now?.trouble ?? "it has no pods";
+    if (now !== undefined && now.notReadyReason === undefined) return [];
+    const reason = now?.notReadyReason ?? "it has no pods";
     return [{ severity: "critical", object: name, message: `it does not become ready again: ${reason}` }];
   });
 }

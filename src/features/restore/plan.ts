@@ -86,7 +86,7 @@ export async function planClusterRestore(
     }
     const cleared = configured.filter(({ name, role }) => role === "controlplane" && !wipes.has(name));
     const storage = await checkStorage(run, clients, source.storage, { nodes, wipes });
-    const [obstacles, emptyClaims, interrupted] = await Promise.all([
+    const [blockers, emptyClaims, interrupted] = await Promise.all([
       collectProblems(
         () => assertSameNetwork(run),
         ...cleared.map((node) => async () => assertEtcdClearable(run, await clients.trusted(node))),
@@ -111,7 +111,7 @@ export async function planClusterRestore(
       alternative,
       refusals: [
         ...refuseUnreachable(run, nodes),
-        ...obstacles,
+        ...blockers,
         ...refuseInitNodes(run.castle),
         ...storage.refusals,
       ],

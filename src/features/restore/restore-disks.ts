@@ -40,7 +40,7 @@ export async function restoreDisks(
   const disks = await readDisks(api, { nodes: listStorageNodes(castle).map(({ name }) => name), signal });
   const consumers = await withApiRetry(run, () => listConsumers(api, signal));
   const plan = planRestore(held, { disks, consumers, bindings: [] }, overwrite);
-  await withApiRetry(run, () => deleteObstacles(run, api, plan, consumers));
+  await withApiRetry(run, () => deleteBlockingObjects(run, api, plan, consumers));
   const report = asSubsteps("storage", run.report);
   try {
     await restoreAllVolumes({ api, report, signal, repository, disks, command, effects }, plan);
@@ -59,7 +59,7 @@ export async function restoreDisks(
 }
 
 /** The user cannot delete these objects beforehand, because each run brings them back from the backup. */
-async function deleteObstacles(
+async function deleteBlockingObjects(
   { castle, report, signal }: CastleRun,
   api: KubernetesApi,
   plan: readonly VolumeRestore[],

@@ -12,7 +12,7 @@ import { hasEnded } from "../../clients/talos/service-state.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { logLines } from "../../clients/talos/logs.ts";
-import { findLastComplaint } from "../../clients/talos/last-complaint.ts";
+import { findLastError } from "../../clients/talos/last-error.ts";
 
 const ADMISSION_TIMEOUT_MS = 600_000;
 /** Milliseconds for a node to notice an API server. */
@@ -161,8 +161,8 @@ export async function describeKubelet(
     const kubelet = await getService(client, "kubelet", settings);
     const lines = await logLines(client, "kubelet", { ...settings, tail: LOG_TAIL_LINES });
     const state = kubelet === undefined ? "not started" : `${kubelet.state}, ${kubelet.health}`;
-    const complaint = findLastComplaint(lines);
-    return `kubelet of ${node.name} is ${state}${complaint === undefined ? "" : `: ${complaint}`}`;
+    const lastError = findLastError(lines);
+    return `kubelet of ${node.name} is ${state}${lastError === undefined ? "" : `: ${lastError}`}`;
   } catch (error) {
     return `kubelet of ${node.name} could not be queried: ${error instanceof Error ? error.message : String(error)}`;
   }

@@ -55,7 +55,7 @@ interface Preflight {
  * Everything that would stop an upgrade halfway, found before anything is touched. Reads only.
  * @throws CastleError if the cluster does not respond
  */
-export async function findObstacles(
+export async function listBlockingFindings(
   run: DrainingRun,
   access: Access,
   { steps, surge, failing }: Preflight,
@@ -192,14 +192,14 @@ async function findDrainProblems(
   ];
 }
 
-export function blockedError(obstacles: readonly Finding[]): CastleError {
-  const lines = obstacles.map(
+export function blockedError(findings: readonly Finding[]): CastleError {
+  const lines = findings.map(
     ({ object, message, fix }) => `  ${object}: ${message}${fix === undefined ? "" : `\n    → ${fix}`}`,
   );
   return new CastleError("lifecycle/upgrade-blocked", {
     message: `Nothing was changed, because these problems would stop the upgrade halfway:\n${lines.join("\n")}`,
     hint: "fix the listed problems, then run the same command again",
-    details: { findings: obstacles },
+    details: { findings },
   });
 }
 

@@ -12,7 +12,7 @@ import { assertNothingUnfinished } from "../../cluster/infrastructure/ledger/unf
 import { settle } from "./health.ts";
 import type { UpgradeStep } from "./path.ts";
 import { planUpgrade, selectSteps, type UpgradePlan } from "./plan.ts";
-import { blockedError, findObstacles, findUnreachableDisks } from "./preflight.ts";
+import { blockedError, listBlockingFindings, findUnreachableDisks } from "./preflight.ts";
 import { describeRepairs, listRestarts, planResume } from "./resume-nodes.ts";
 import { findPartialSpare, isRemoval, listSpareRemoval, makesRoom, planSpare } from "./spare-worker.ts";
 import { readSpare } from "../../cluster/node/spare-note.ts";
@@ -142,7 +142,7 @@ async function runPreflight(
     const readFailing = () => tools.findFailingChecks(run, access.clients);
     const failing = await (waits ? settle(run, readFailing) : readFailing());
     const obstacles = [
-      ...(await findObstacles(run, access, { steps, surge: makesRoom(run, options), failing })),
+      ...(await listBlockingFindings(run, access, { steps, surge: makesRoom(run, options), failing })),
       ...(tools.backups === undefined ? [] : await findUnreachableDisks(run, access)),
     ];
     for (const warning of await findNoexecVolumes(run, access.clients, steps))

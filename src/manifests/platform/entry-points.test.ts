@@ -51,7 +51,7 @@ gitops: { repository: https://git.lan/k8s.git }
 sites:${sites.length === 0 ? " []" : ""}
 ${sites.map((name, index) => `  - { name: "${name}", host: site${index}.lan.test, source: ., image: registry.lan/site${index} }\n`).join("")}`;
   const parsed = parseSpec(text, "castle.yaml");
-  if ("faults" in parsed) throw new Error(JSON.stringify(parsed.faults));
+  if ("problems" in parsed) throw new Error(JSON.stringify(parsed.problems));
   return parsed.castle;
 }
 

@@ -5,7 +5,7 @@ import { clusterIssuer, listIssuers, siteIssuer } from "./issuers.ts";
 function castleWith(tls: string) {
   const text = `castle: c\nhypervisor: lab\ngitops: {}\ningress: { tls: { ${tls} } }\n`;
   const parsed = parseSpec(text, "castle.yaml");
-  if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
+  if ("problems" in parsed) throw new Error(parsed.problems.map(({ message }) => message).join("; "));
   return parsed.castle;
 }
 

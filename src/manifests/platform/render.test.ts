@@ -28,7 +28,7 @@ const context: PlatformContext = {
 
 function castleOf(text: string): Castle {
   const parsed = parseSpec(text, "castle.yaml");
-  if ("faults" in parsed) throw new Error(`the spec has faults: ${JSON.stringify(parsed.faults)}`);
+  if ("problems" in parsed) throw new Error(`the spec has problems: ${JSON.stringify(parsed.problems)}`);
   return parsed.castle;
 }
 

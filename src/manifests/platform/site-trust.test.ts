@@ -8,7 +8,7 @@ const castleWith = (tls: string) => {
     `castle: c\nhypervisor: lab\ngitops: {}\ningress: { tls: { email: me@example.org, ${tls} } }\n`,
     "castle.yaml",
   );
-  if ("faults" in spec) throw new Error(spec.faults.map(({ message }) => message).join("; "));
+  if ("problems" in spec) throw new Error(spec.problems.map(({ message }) => message).join("; "));
   return spec.castle;
 };
 

@@ -9,7 +9,7 @@ export type Sources = Readonly<Record<string, string>>;
 export class SourceObjects {
   readonly #objects: readonly { readonly path: string; readonly manifest: Manifest }[];
 
-  /** @throws Error if a source is not YAML: a broken part, not a fault of the user */
+  /** @throws Error if a source is not YAML: a broken part, not a mistake of the user */
   constructor(sources: Sources) {
     this.#objects = Object.keys(sources)
       .sort()

@@ -10,7 +10,7 @@ export const finding = z.object({
   application: z.string().optional().describe("The affected application, if any"),
 });
 
-export const diagnosis = finding.extend({
+export const ruleFinding = finding.extend({
   disease: z.string().describe("The rule's ID, which is stable"),
   evidence: z.array(z.string()).describe("What was read, and where"),
   command: z.string().optional().describe("The command that fixes it, or that leads to the fix"),

@@ -1,4 +1,4 @@
-import type { diagnosis, finding } from "./documents.ts";
+import type { ruleFinding, finding } from "./documents.ts";
 import type { Infer } from "../../support/documents.ts";
 
 /** A problem in the cluster. It is not thrown: `castle health` prints it and exits with code 3. */
@@ -8,4 +8,4 @@ export type Finding = Infer<typeof finding>;
 export type Verdict = readonly Finding[] | { readonly unknown: string };
 
 /** A finding with the evidence for its cause. */
-export type Diagnosis = Infer<typeof diagnosis>;
+export type RuleFinding = Infer<typeof ruleFinding>;

@@ -1,6 +1,6 @@
 import { formatAddress, isUsable, parseAddress, parseRange } from "../address.ts";
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { type Group, type Outline, outline } from "../outline.ts";
 import { checkCardAddresses } from "./devices.ts";
 import { OVERRIDES } from "./members.ts";
@@ -38,7 +38,7 @@ function checkGroup(draft: Draft, group: Group, others: readonly Group[]): void 
     const verb = index > 0 && name === formatPath(group.placeOf(0)) ? "reaches" : "is";
     const message = `${name} ${verb} ${formatAddress(address)}${group.isNamed && !draft.has(path) ? " by default" : ""}, the address of ${holder}`;
     const hint = suggestFreeAddress(outline(draft));
-    draft.fault(path, { message, ...(hint !== undefined && { hint }) });
+    draft.problem(path, { message, ...(hint !== undefined && { hint }) });
   }
 }
 
@@ -51,7 +51,7 @@ function checkOne(draft: Draft, path: Path): void {
   if (holder === undefined) return;
   const hint = suggestFreeAddress(castle);
   const message = `${formatPath(path)} is ${formatAddress(address)}, the address of ${holder}`;
-  draft.fault(path, { message, ...(hint !== undefined && { hint }) });
+  draft.problem(path, { message, ...(hint !== undefined && { hint }) });
 }
 
 function checkPool(draft: Draft): void {
@@ -62,7 +62,7 @@ function checkPool(draft: Draft): void {
   const text = `${formatAddress(pool.first)}-${formatAddress(pool.last)}`;
   if (pool.first > pool.last) {
     const hint = `did you mean ${formatAddress(pool.last)}-${formatAddress(pool.first)}?`;
-    draft.fault(path, { message: `loadBalancer.pool is ${text}, which ends before it begins`, hint });
+    draft.problem(path, { message: `loadBalancer.pool is ${text}, which ends before it begins`, hint });
     return;
   }
   const isInside = (address: number | undefined) =>
@@ -83,7 +83,7 @@ function checkPool(draft: Draft): void {
   ];
   if (met.length === 0) return;
   const message = `loadBalancer.pool is ${text}, which includes the address of ${met.join(", ")}`;
-  draft.fault(path, { message, hint: "choose a range that nothing else uses" });
+  draft.problem(path, { message, hint: "choose a range that nothing else uses" });
 }
 
 /** The router may assign any address in its range, including one that the cluster uses. */
@@ -94,7 +94,7 @@ function checkDhcp(draft: Draft): void {
   if (range === undefined) return;
   if (range.first > range.last) {
     const hint = `did you mean ${formatAddress(range.last)}-${formatAddress(range.first)}?`;
-    draft.fault(path, { message: `network.dhcp is ${text}, which ends before it begins`, hint });
+    draft.problem(path, { message: `network.dhcp is ${text}, which ends before it begins`, hint });
     return;
   }
   const { vip, pool, groups } = outline(draft);
@@ -115,7 +115,7 @@ function checkDhcp(draft: Draft): void {
   ];
   if (met.length === 0) return;
   const message = `network.dhcp is ${text}, which the router may assign to other devices, but it includes ${met.join(", ")}`;
-  draft.fault(path, {
+  draft.problem(path, {
     message,
     hint: "shrink the range in the router and here, or move these addresses out of it; for a node with a reservation, set its mac in nodes.overrides",
   });

@@ -1,6 +1,6 @@
 import { formatAddress, isUsable, parseCidr } from "../address.ts";
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { outline } from "../outline.ts";
 import { listItems, listMembers } from "./members.ts";
 
@@ -12,7 +12,7 @@ export function checkDevices(draft: Draft): void {
     if (draft.isIntact(machine) && draft.text(machine, usual) !== "q35") {
       for (const path of listItems(draft, locate("pci").path).map((device) => device.concat("pcie"))) {
         if (!draft.is(path, true)) continue;
-        draft.fault(path, {
+        draft.problem(path, {
           message: `${formatPath(path)} is true, but the machine type of ${name} has no PCI Express`,
           hint: `set ${formatPath(machine)}: q35`,
         });
@@ -29,18 +29,18 @@ function checkCard(draft: Draft, card: Path, node: string, position: number): vo
   const own = [...path, position];
   const cidr = parseCidr(draft.text(own) ?? "");
   if (draft.is([...card, "dhcp"], true)) {
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(card)} has both addresses and dhcp`,
       hint: "keep one of them",
       part: "key",
     });
   } else if (cidr === undefined) {
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(path)} has no address for ${node}`,
       hint: "list an address for each node",
     });
   } else if (cidr.prefix < 31 && !isUsable(cidr, cidr.address)) {
-    draft.fault(own, {
+    draft.problem(own, {
       message: `${formatPath(own)} is ${draft.text(own)}, which is a network or broadcast address`,
       hint: `use ${formatAddress(cidr.base + 1)} to ${formatAddress(cidr.last - 1)}`,
     });
@@ -70,7 +70,7 @@ export function checkCardAddresses(draft: Draft): void {
         continue;
       }
       const message = `${formatPath(path)} is ${draft.text(path)}, an address of ${holder}`;
-      draft.fault(path, { message, hint: "choose an unused address" });
+      draft.problem(path, { message, hint: "choose an unused address" });
     }
   }
 }

@@ -1,5 +1,5 @@
 import type { Draft } from "../draft.ts";
-import type { Path } from "../fault.ts";
+import type { Path } from "../problem.ts";
 import { hypervisorKind } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
 
@@ -10,7 +10,7 @@ export function checkHypervisor(draft: Draft): void {
   const lab = [...hypervisor, "lab"];
   if (draft.has(proxmox) && draft.has(lab)) {
     const message = "hypervisor has both lab and proxmox, expected one of them";
-    draft.fault(hypervisor, { message, hint: "a cluster runs on one hypervisor", part: "key" });
+    draft.problem(hypervisor, { message, hint: "a cluster runs on one hypervisor", part: "key" });
     return;
   }
   if (
@@ -18,17 +18,17 @@ export function checkHypervisor(draft: Draft): void {
     draft.keys(hypervisor).length === 0 &&
     draft.text(hypervisor) === undefined
   ) {
-    draft.fault(hypervisor, { message: "hypervisor is empty, expected lab, proxmox or none" });
+    draft.problem(hypervisor, { message: "hypervisor is empty, expected lab, proxmox or none" });
     return;
   }
   const node = [...proxmox, "node"];
   const nodes = [...proxmox, "nodes"];
   if (draft.has(node) && draft.has(nodes)) {
     const message = "hypervisor.proxmox has both node and nodes, expected one of them";
-    draft.fault(nodes, { message, hint: "use node for one host, or nodes for several", part: "key" });
+    draft.problem(nodes, { message, hint: "use node for one host, or nodes for several", part: "key" });
   } else if (hypervisorKind(draft) === "proxmox" && !draft.has(node) && !draft.has(nodes)) {
     if (draft.isIntact(node) && draft.isIntact(nodes)) {
-      draft.fault(node, {
+      draft.problem(node, {
         message: "hypervisor.proxmox.node is missing, expected the name of the Proxmox node",
       });
     }
@@ -36,7 +36,7 @@ export function checkHypervisor(draft: Draft): void {
   const ca = [...proxmox, "ca"];
   if (draft.has(ca) && draft.is([...proxmox, "insecure"], true)) {
     const message = "hypervisor.proxmox has both ca and insecure: true, expected one of them";
-    draft.fault(ca, { message, hint: "keep ca, so that the certificate is verified", part: "key" });
+    draft.problem(ca, { message, hint: "keep ca, so that the certificate is verified", part: "key" });
   }
   checkDuplicates(draft, nodes);
   checkDuplicates(draft, [...lab, "hosts"]);

@@ -15,7 +15,7 @@ export function checkLoadBalancer(draft: Draft): void {
   const address = parseAddress(draft.text(ADDRESS) ?? "");
   // A node's address is allowed: some load balancers assign those.
   if (address !== undefined && address === gateway) {
-    draft.fault(ADDRESS, {
+    draft.problem(ADDRESS, {
       message: `ingress.address is ${formatAddress(address)}, the address of the gateway`,
       hint: "use a free address",
     });
@@ -23,14 +23,14 @@ export function checkLoadBalancer(draft: Draft): void {
   }
   if (provider === undefined || provider === "external" || pool === undefined) return;
   if (address !== undefined && (address < pool.first || address > pool.last)) {
-    draft.fault(ADDRESS, {
+    draft.problem(ADDRESS, {
       message: `ingress.address is ${formatAddress(address)}, which is not in loadBalancer.pool`,
       hint: `use ${formatAddress(pool.first)} to ${formatAddress(pool.last)}; ${USE_EXTERNAL}`,
     });
   }
   if (draft.text(CLASS) !== undefined) {
     const message = `ingress.service.loadBalancerClass selects a load balancer other than ${provider}`;
-    draft.fault(CLASS, { message, hint: USE_EXTERNAL });
+    draft.problem(CLASS, { message, hint: USE_EXTERNAL });
   }
   if (provider === "cilium") checkCilium(draft);
 }
@@ -38,13 +38,13 @@ export function checkLoadBalancer(draft: Draft): void {
 function checkCilium(draft: Draft): void {
   const cni = draft.text(["network", "cni"], "flannel");
   if (cni !== undefined && cni !== "cilium") {
-    draft.fault(PROVIDER, {
+    draft.problem(PROVIDER, {
       message: "loadBalancer.provider is cilium, which needs network.cni: cilium",
       hint: USE_EXTERNAL,
     });
   }
   if (draft.text(POLICY) === "Local") {
-    draft.fault(POLICY, {
+    draft.problem(POLICY, {
       message:
         "ingress.service.externalTrafficPolicy is Local, but Cilium may announce the address from a node without Traefik",
       hint: "use Cluster, or loadBalancer.provider: metallb",

@@ -1,5 +1,5 @@
 import type { Draft } from "../draft.ts";
-import type { Path } from "../fault.ts";
+import type { Path } from "../problem.ts";
 import { type Group, outline } from "../outline.ts";
 
 export const OVERRIDES: Path = ["nodes", "overrides"];

@@ -1,5 +1,5 @@
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { dropDomain } from "../identity.ts";
 import { nearest } from "../nearest.ts";
 import { type Group, outline, POOLS } from "../outline.ts";
@@ -13,7 +13,7 @@ const RESERVED = /^(?:cp|control-?planes?|workers?|__proto__)$/;
 /** Checks that node names are unique, and that per-node settings refer to nodes or spare names. */
 export function checkNames(draft: Draft): void {
   for (const name of draft.keys(POOLS).filter((pool) => RESERVED.test(pool))) {
-    draft.fault([...POOLS, name], {
+    draft.problem([...POOLS, name], {
       message: `${name} in nodes.pools is a reserved name`,
       hint: `use nodes.${name.startsWith("w") ? "workers" : "controlPlanes"}, or rename the pool`,
       part: "key",
@@ -29,12 +29,12 @@ function checkGroup(draft: Draft, { section, names, addresses }: Group): void {
   const path = [...section, "names"];
   const tooLong = names.find((name) => name.length > MAX_NAME_LENGTH);
   if (names.length < addresses.length) {
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(path)} has names for only ${names.length} of ${addresses.length} nodes`,
       hint: "list a name for each node",
     });
   } else if (tooLong !== undefined) {
-    draft.fault(path, {
+    draft.problem(path, {
       message: `the node name ${tooLong} has ${tooLong.length} characters, expected at most ${MAX_NAME_LENGTH}`,
       hint: `shorten the pool's name, or set ${formatPath(path)}`,
     });
@@ -58,7 +58,7 @@ function checkUnique(draft: Draft): void {
     const owner = owners.get(name);
     if (owner === undefined) owners.set(name, `the same as ${formatPath(path)}`);
     else
-      draft.fault(path, {
+      draft.problem(path, {
         message: `${formatPath(path)} is ${name}, ${owner}`,
         hint: "give each node its own name",
       });
@@ -76,7 +76,7 @@ function checkReferences(draft: Draft, section: Path): void {
     if (!draft.isIntact(path) || names.includes(name)) continue;
     const meant = nearest(dropDomain(name), names);
     const hint = meant === undefined ? `nodes: ${names.join(", ")}` : `did you mean ${meant}?`;
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${name} in ${formatPath(section)} is not a node of this cluster`,
       hint,
       part: "key",

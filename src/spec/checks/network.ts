@@ -1,6 +1,6 @@
 import { type Cidr, formatAddress, isUsable, overlaps, parseCidr } from "../address.ts";
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { type Group, type Outline, outline } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
 import { findPatchedSubnets } from "../patch-facts.ts";
@@ -40,13 +40,13 @@ function checkCidr(draft: Draft): void {
   const bad = Object.keys(unusable).find((other) => overlapsText(cidr, other));
   if (bad !== undefined) {
     const message = `network.cidr is ${text}, but ${bad} ${unusable[bad]}`;
-    draft.fault(CIDR, { message, hint: "use a private network such as 192.168.1.0/24" });
+    draft.problem(CIDR, { message, hint: "use a private network such as 192.168.1.0/24" });
   } else if (cidr.prefix < MIN_PREFIX || cidr.prefix > MAX_PREFIX) {
     const message = `network.cidr is ${text}, expected a prefix length from ${MIN_PREFIX} to ${MAX_PREFIX}`;
-    draft.fault(CIDR, { message, hint: "most home networks are a /24" });
+    draft.problem(CIDR, { message, hint: "most home networks are a /24" });
   } else if (cidr.address !== cidr.base) {
     const message = `network.cidr is ${text}, which is a host address, not a network address`;
-    draft.fault(CIDR, { message, hint: `did you mean ${right}?` });
+    draft.problem(CIDR, { message, hint: `did you mean ${right}?` });
   } else {
     checkInside(draft, cidr);
   }
@@ -63,7 +63,7 @@ function checkInside(draft: Draft, cidr: Cidr): void {
     if (met === undefined) continue;
     const message = `network.cidr is ${draft.text(CIDR)}, which overlaps ${met}, the network of the ${what}`;
     const hint = `use another network, or move the ${what} with a patch of cluster.network.${patch}`;
-    draft.fault(CIDR, { message, hint });
+    draft.problem(CIDR, { message, hint });
     return;
   }
 }
@@ -96,12 +96,12 @@ function checkOutside(draft: Draft): void {
   if (outside.length * 2 > named.length && outside.length > 1) {
     const names = outside.map(({ name }) => name).join(", ");
     const message = `network.cidr is ${network}, which does not contain ${names}`;
-    draft.fault(CIDR, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
+    draft.problem(CIDR, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
     return;
   }
   for (const outsider of outside.flatMap((one) => describe(one, cidr))) {
     const message = `${outsider.message}, expected a host address in ${network}`;
-    draft.fault(outsider.path, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
+    draft.problem(outsider.path, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
   }
 }
 

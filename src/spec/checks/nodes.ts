@@ -1,7 +1,7 @@
 import type { Role } from "../castle.ts";
 import { DEFAULT_SIZE, type HypervisorKind, LAB_HOSTS, MIN_DISK_GIB, MIN_MEMORY_MIB } from "../defaults.ts";
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { resolveTaints, taints } from "../labels.ts";
 import { hypervisorKind, isOutsideLab, outline, POOLS } from "../outline.ts";
 import { checkProxmoxOptions } from "../proxmox-options.ts";
@@ -44,7 +44,7 @@ function checkTotals(draft: Draft): void {
   const hint = "split them into several clusters";
   const pools = draft.keys(POOLS).length;
   if (pools > MAX_POOLS) {
-    draft.fault(POOLS, {
+    draft.problem(POOLS, {
       message: `nodes.pools has ${pools} pools, expected at most ${MAX_POOLS}`,
       hint,
       part: "key",
@@ -52,7 +52,7 @@ function checkTotals(draft: Draft): void {
   }
   const nodes = listMembers(draft).length;
   if (nodes > MAX_NODES) {
-    draft.fault(POOLS, {
+    draft.problem(POOLS, {
       message: `the cluster has ${nodes} nodes, expected at most ${MAX_NODES}`,
       hint,
       part: "key",
@@ -65,7 +65,7 @@ function checkHosts(draft: Draft, section: Path): void {
   const several = [...section, "hosts"];
   if (draft.text(one) !== undefined && draft.texts(several) !== undefined) {
     const message = `${formatPath(section)} has both host and hosts`;
-    draft.fault(several, { message, hint: "keep one of them", part: "key" });
+    draft.problem(several, { message, hint: "keep one of them", part: "key" });
   }
   if (!draft.isIntact(["hypervisor"])) return;
   const list =
@@ -75,7 +75,7 @@ function checkHosts(draft: Draft, section: Path): void {
   for (const path of [one, ...listItems(draft, several)]) {
     const host = draft.text(path);
     if (host === undefined || hosts.includes(host)) continue;
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(path)} is ${host}, expected one of the hypervisor's hosts: ${hosts.join(", ")}`,
       hint: `correct the name, or list ${host} in ${formatPath(list)}`,
     });
@@ -88,7 +88,7 @@ function checkTaints(draft: Draft, path: Path): void {
   );
   const index = pairs.findIndex((pair, position) => pairs.indexOf(pair) < position);
   if (index < 0) return;
-  draft.fault([...path, index], {
+  draft.problem([...path, index], {
     message: `${formatPath(path)} has ${pairs[index]} twice`,
     hint: "Kubernetes allows one value for each key and effect",
   });
@@ -99,7 +99,7 @@ function checkOneWay(draft: Draft, section: Path): void {
   const others = ["count", "from"].filter((key) => draft.has([...section, key]));
   if (!draft.has(addresses) || others.length === 0) return;
   const message = `${formatPath(addresses)} cannot be combined with ${others.join(" and ")}`;
-  draft.fault(addresses, { message, hint: "keep addresses, or count and from", part: "key" });
+  draft.problem(addresses, { message, hint: "keep addresses, or count and from", part: "key" });
 }
 
 function checkQuorum(draft: Draft, section: Path): void {
@@ -114,10 +114,10 @@ function checkQuorum(draft: Draft, section: Path): void {
   if (count % 2 === 0 && count !== 2 && (count === 0 || !draft.has(["adopted"]))) {
     const why = count === 0 ? "etcd needs a member" : `${count} tolerate no more failures than ${count - 1}`;
     const description = listed ? `lists ${count} control planes` : `is ${count}`;
-    draft.fault(path, { message: `${name} ${description}, expected an odd number: ${why}`, hint });
+    draft.problem(path, { message: `${name} ${description}, expected an odd number: ${why}`, hint });
   } else if (count > MAX_CONTROL_PLANES) {
     const message = `${name} specifies ${count} control planes, expected at most ${MAX_CONTROL_PLANES}`;
-    draft.fault(path, { message, hint: "etcd gets slower with every member; add workers instead" });
+    draft.problem(path, { message, hint: "etcd gets slower with every member; add workers instead" });
   }
 }
 
@@ -169,7 +169,7 @@ function checkWholeGib(draft: Draft, disk: Path): void {
   const mebibytes = text === undefined ? undefined : parseSize(text);
   if (mebibytes !== undefined && mebibytes % 1024 !== 0) {
     const hint = `round up to ${formatSize(Math.ceil(mebibytes / 1024) * 1024)}`;
-    draft.fault(disk, { message: `${formatPath(disk)} is ${text}, expected whole GiB`, hint });
+    draft.problem(disk, { message: `${formatPath(disk)} is ${text}, expected whole GiB`, hint });
   }
 }
 
@@ -186,7 +186,7 @@ function checkLimits(draft: Draft, path: Path, { least, most, what, usual }: Lim
   if (size === undefined || (size >= least && size <= most)) return;
   const limit = size < least ? `at least ${formatSize(least)}` : `at most ${formatSize(most)}`;
   const message = `${formatPath(path)} is ${text}, expected ${limit} for ${what}`;
-  draft.fault(path, { message, hint: `usual: ${usual}` });
+  draft.problem(path, { message, hint: `usual: ${usual}` });
 }
 
 /** The keys that describe a virtual machine. */
@@ -211,7 +211,7 @@ function checkMetal(draft: Draft): void {
       const isPhysicalPool = draft.has([...group.section, "metal"]);
       for (const section of isPhysicalPool ? [group.section, own] : [own]) checkSection(draft, section, name);
     } else if (hypervisorKind(draft) === "none" && draft.isIntact(metal)) {
-      draft.fault(metal, {
+      draft.problem(metal, {
         message: `${formatPath(metal)} is missing: with hypervisor: none, ${name} must be a physical machine`,
         hint: "add metal: {}, and castle plan lists its disks",
       });
@@ -223,7 +223,7 @@ function checkSection(draft: Draft, section: Path, node: string): void {
   for (const key of VM_KEYS) {
     const path = [...section, key];
     if (!draft.has(path) || !draft.isIntact(path) || draft.text(path) === "off") continue;
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(path)} describes a virtual machine, but ${node} is a physical one`,
       hint: HINTS[key] ?? "remove it",
       part: "key",
@@ -231,5 +231,5 @@ function checkSection(draft: Draft, section: Path, node: string): void {
   }
   const disk = [...section, "metal", "disk"];
   if (typeof draft.value(disk) === "object" && draft.keys(disk).length === 0)
-    draft.fault(disk, { message: `${formatPath(disk)} is empty, expected serial, wwid, model or size` });
+    draft.problem(disk, { message: `${formatPath(disk)} is empty, expected serial, wwid, model or size` });
 }

@@ -1,5 +1,5 @@
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { hypervisorKind, isOutsideLab, outline } from "../outline.ts";
 
 /** Checks the keys that are required outside a lab, which has a default for each. */
@@ -33,7 +33,7 @@ function checkVip(draft: Draft): void {
   const count = controlPlanes.addresses?.length ?? 0;
   if (count < 2 || !isOutsideLab(draft) || !draft.has(["network"])) return;
   if (!isAbsent(draft, path) || !isAbsent(draft, ["network", "endpoint"])) return;
-  draft.fault(path, {
+  draft.problem(path, {
     message: "network.vip is missing, expected a free address for the Kubernetes API",
     hint: "set network.vip to a free address, or to the one that a running cluster has; or set network.endpoint to your own load balancer",
   });
@@ -89,7 +89,7 @@ function checkAddresses(draft: Draft, section: Path): void {
   if (!count || !from || !addresses || !isAbsent(draft, addresses)) return;
   if (isAbsent(draft, count) && isAbsent(draft, from)) {
     const message = `${formatPath(section)} has no addresses, expected count and from, or addresses`;
-    draft.fault(addresses, { message, hint: explainNoDefault(draft) });
+    draft.problem(addresses, { message, hint: explainNoDefault(draft) });
   } else if (isAbsent(draft, from)) {
     reportMissing(draft, from, "the first node's address");
   } else if (isAbsent(draft, count) && isAbsent(draft, [...section, "names"])) {
@@ -102,7 +102,7 @@ function isAbsent(draft: Draft, path: Path): boolean {
 }
 
 function reportMissing(draft: Draft, path: Path, expected: string): void {
-  draft.fault(path, {
+  draft.problem(path, {
     message: `${formatPath(path)} is missing, expected ${expected}`,
     hint: explainNoDefault(draft),
   });

@@ -16,12 +16,12 @@ export function checkSchedule(draft: Draft): void {
   if (schedule === undefined) return;
   const expected = findExpectation(schedule);
   if (expected !== undefined) {
-    draft.fault(path, {
+    draft.problem(path, {
       message: `backup.schedule is ${JSON.stringify(schedule)}, expected ${expected}`,
       hint: '"0 3 * * *" is every day at 03:00 UTC',
     });
   } else if (draft.text(["backup", "to"], "")?.startsWith("s3://") === false) {
-    draft.fault(path, {
+    draft.problem(path, {
       message: "backup.schedule needs S3, because the cluster cannot write to a folder on this computer",
       hint: "set backup.to to s3://BUCKET/PREFIX",
       part: "key",

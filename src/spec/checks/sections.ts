@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import type { Draft } from "../draft.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { checkDuplicates } from "./duplicates.ts";
 import { checkLoadBalancer } from "./load-balancer.ts";
 import { checkSchedule } from "./schedule.ts";
@@ -32,12 +32,12 @@ function checkApps(draft: Draft): void {
       .map((name) => posix.join(own, name))
       .find((folder) => isInside(folder, entry) || isInside(entry, folder));
     if (/[*\\]/.test(entry)) {
-      draft.fault(path, {
+      draft.problem(path, {
         message: `${is}, which is not the path of a folder`,
         hint: `separate folders with /; the only entry with a wildcard is ${folders}`,
       });
     } else if (overlap !== undefined) {
-      draft.fault(path, {
+      draft.problem(path, {
         message: `${is}, which overlaps with ${overlap}`,
         hint: "set gitops.path to a folder outside your tree, or list the tree's subfolders",
       });
@@ -54,7 +54,7 @@ function checkWildcards(draft: Draft): void {
   const hosts = draft.texts(["ingress", "hosts"]) ?? [];
   const index = hosts.findIndex((host) => host.startsWith("*."));
   if (index < 0 || !draft.has(["ingress", "tls"]) || draft.has(["ingress", "tls", "dns"])) return;
-  draft.fault(["ingress", "hosts", index], {
+  draft.problem(["ingress", "hosts", index], {
     message: `ingress.hosts[${index}] is ${hosts[index]}, whose certificate requires a DNS challenge`,
     hint: "set the zone's DNS provider, such as ingress: { tls: { dns: { provider: cloudflare } } }",
   });
@@ -65,7 +65,7 @@ function checkNameServers(draft: Draft): void {
   for (const key of ["recursiveNameservers", "recursiveNameserversOnly"]) {
     const path = ["ingress", "tls", key];
     if (!draft.has(path)) continue;
-    draft.fault(path, {
+    draft.problem(path, {
       message: `${formatPath(path)} has no effect with certManager: external`,
       hint: "set it in the configuration of your own cert-manager",
       part: "key",
@@ -77,7 +77,7 @@ function checkNameServers(draft: Draft): void {
 function checkDisks(draft: Draft): void {
   const path: Path = ["disks", "encryption", "state"];
   if (!draft.is(path, true) || draft.text(["disks", "encryption", "key"]) !== "static") return;
-  draft.fault(path, {
+  draft.problem(path, {
     message:
       "disks.encryption.state is true, but a static key for STATE would be stored unencrypted on the same disk",
     hint: "set disks.encryption.key to nodeID, tpm or a kms, or leave STATE unencrypted",
@@ -96,7 +96,7 @@ function checkSites(draft: Draft, key: string): void {
       seen.set(text, path);
     } else {
       const message = `${formatPath(path)} is ${text}, the same as ${formatPath(first)}`;
-      draft.fault(path, { message, hint: `give each site its own ${key}` });
+      draft.problem(path, { message, hint: `give each site its own ${key}` });
     }
   }
 }

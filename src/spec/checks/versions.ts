@@ -1,6 +1,6 @@
 import { isOlder } from "../../support/version.ts";
 import type { Draft } from "../draft.ts";
-import type { Path } from "../fault.ts";
+import type { Path } from "../problem.ts";
 import {
   DEFAULT_KUBERNETES,
   DEFAULT_TALOS,
@@ -32,7 +32,7 @@ export function checkVersions(draft: Draft): void {
     const known = [...kubernetesOfTalos.keys()].map((known) => `1.${known}`);
     const message = `talos.version is ${talos}, expected one of Talos ${known.join(", ")}`;
     const hint = isOlder(DEFAULT_TALOS, talos) ? TOO_NEW : `castle is tested with ${DEFAULT_TALOS}`;
-    draft.fault(TALOS, { message, hint });
+    draft.problem(TALOS, { message, hint });
     return;
   }
   if (kubernetes === undefined) return;
@@ -42,13 +42,13 @@ export function checkVersions(draft: Draft): void {
   // Report the error at the version that the user set.
   if (named === "") {
     const message = `talos.version is ${talos}, which supports Kubernetes ${fitting}, not ${kubernetes}`;
-    draft.fault(TALOS, {
+    draft.problem(TALOS, {
       message,
       hint: `set kubernetes.version to one of ${fitting}, or use Talos ${DEFAULT_TALOS}`,
     });
   } else {
     const message = `kubernetes.version is ${kubernetes}, expected ${fitting} with Talos ${talos}`;
-    draft.fault(KUBERNETES, { message, hint: suggestTalos(talos, kubernetes) });
+    draft.problem(KUBERNETES, { message, hint: suggestTalos(talos, kubernetes) });
   }
 }
 

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatAddress, parseAddress } from "../address.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../castle.ts";
-import { formatFaults } from "../fault-text.ts";
+import { formatProblems } from "../problem-text.ts";
 import { parseSpec } from "../parse.ts";
 import type { PoolSpec } from "../schema-nodes.ts";
 import type { Spec } from "../schema.ts";
@@ -22,7 +22,7 @@ export interface EditedSpec {
 /**
  * Edits castle.yaml to match this layout with as few changes as possible: a count for consecutive addresses, and a list
  * otherwise. Lab defaults that the edit would shift are written out.
- * @throws CastleError spec/invalid with the faults that the edited spec would have, spec/not-editable
+ * @throws CastleError spec/invalid with the problems that the edited spec would have, spec/not-editable
  */
 export function editLayout(text: string, file: string, wanted: Layout, files?: SpecFiles): EditedSpec {
   const { castle, spec } = parseOrThrow(text, file, files);
@@ -91,11 +91,11 @@ function tryEdit(edit: () => EditedSpec): EditedSpec | undefined {
 /** @throws CastleError spec/invalid */
 export function parseOrThrow(text: string, file: string, files?: SpecFiles): { castle: Castle; spec: Spec } {
   const parsed = parseSpec(text, file, files);
-  if (!("faults" in parsed)) return parsed;
+  if (!("problems" in parsed)) return parsed;
   throw new CastleError("spec/invalid", {
-    message: `${file} would not be valid after this change:\n${formatFaults(parsed.faults, text)}`,
+    message: `${file} would not be valid after this change:\n${formatProblems(parsed.problems, text)}`,
     hint: "nothing was changed; fix these errors, or request a different change",
-    details: { faults: parsed.faults },
+    details: { faults: parsed.problems },
   });
 }
 

@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { formatFaults } from "../fault-text.ts";
+import { formatProblems } from "../problem-text.ts";
 import { parseSpec } from "../parse.ts";
 import type { EditedSpec } from "./spec-edit.ts";
 import { editYaml } from "./yaml-edit.ts";
@@ -25,8 +25,8 @@ export function editVersions(
   const after = parseSpec(edited, file, files);
   if ("castle" in after) return { text: edited, castle: after.castle };
   throw new CastleError("spec/invalid", {
-    message: `${file} would not be valid with these versions:\n${formatFaults(after.faults, edited)}`,
+    message: `${file} would not be valid with these versions:\n${formatProblems(after.problems, edited)}`,
     hint: "fix these errors, and run the same command again",
-    details: { faults: after.faults },
+    details: { faults: after.problems },
   });
 }

@@ -3,7 +3,7 @@ import type { Pair, YAMLMap, YAMLSeq } from "yaml";
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isMapping } from "../config-tree.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { toWrittenPath } from "../node-names.ts";
 
 type Value = string | number | boolean | readonly string[];

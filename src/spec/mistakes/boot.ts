@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import type { CastleNode } from "../castle.ts";
 import { getAt, getList, listLeaves } from "../config-tree.ts";
 import { GUEST_AGENT, isContainer } from "../driver.ts";
-import { formatPath } from "../fault.ts";
+import { formatPath } from "../problem.ts";
 import { minorOf } from "../versions.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments } from "./node-config.ts";

@@ -1,7 +1,7 @@
 import { formatAddress, parseCidr } from "../address.ts";
 import type { Castle, MachinePatch } from "../castle.ts";
 import { getAt, getList, getMapping } from "../config-tree.ts";
-import type { Path } from "../fault.ts";
+import type { Path } from "../problem.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listClusterSubnets, listUsedSubnets, subnetsOverlap } from "./subnets.ts";
 import { isOlder } from "../../support/version.ts";

@@ -18,7 +18,7 @@ function findInFile(file: Partial<ReferencedFile>) {
   const read = { bytes: new Uint8Array(), text: new Secret(FILE), encrypted: false, ...file };
   const spec = buildProxmoxCastle({ patches: '"@a.yaml"', talos: "extensions: [siderolabs/zerotier]" });
   const parsed = parseSpec(spec, "castle.yaml", new Map([["a.yaml", read]]));
-  if ("faults" in parsed) throw new Error(parsed.faults[0].message);
+  if ("problems" in parsed) throw new Error(parsed.problems[0].message);
   return findMistakes(parsed.castle);
 }
 

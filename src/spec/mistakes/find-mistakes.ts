@@ -1,6 +1,6 @@
 import type { Castle, CastleNode, UserPatch } from "../castle.ts";
 import { getAt, listLeaves } from "../config-tree.ts";
-import { formatPath, type Path } from "../fault.ts";
+import { formatPath, type Path } from "../problem.ts";
 import { listLocked } from "../locked-files.ts";
 import { identifyDocument, listUserPatches, translatePatches } from "../patch-translation.ts";
 import { formatOrigin, isJsonPatch } from "../user-patches.ts";

@@ -1,5 +1,5 @@
 import type { Castle, CastleNode } from "../castle.ts";
-import type { Path } from "../fault.ts";
+import type { Path } from "../problem.ts";
 import type { NodeConfig } from "./node-config.ts";
 
 /** A setting that Talos, Helm and Proxmox accept, but with which a node or the cluster does not work. */

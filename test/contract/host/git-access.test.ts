@@ -14,7 +14,7 @@ import {
 
 function runOn(store: SecretStore) {
   const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
-  if ("faults" in parsed) throw new Error("the spec has faults");
+  if ("problems" in parsed) throw new Error("the spec has problems");
   return { castle: parsed.castle, store, signal: new AbortController().signal };
 }
 

@@ -7,7 +7,7 @@ import { rules } from "../../../src/features/doctor/diagnose.ts";
 import { poll } from "../../../src/support/poll.ts";
 import { COMMAND_INTERVAL_MS, type CastleCommand } from "../castle-command.ts";
 import { breakCluster } from "./break-cluster.ts";
-import { expectedDiagnoses } from "./objects.ts";
+import { expectedFindings } from "./objects.ts";
 
 const healthShape = z.object({
   healthy: z.boolean(),
@@ -115,7 +115,7 @@ export function testDoctorOnHealthy(getCastle: () => CastleCommand): void {
 }
 
 /**
- * Injects known faults and expects exactly these diagnoses.
+ * Injects known faults and expects exactly these findings.
  * @param getCastle a running castle of five nodes with its platform; its faults are left in place
  * @param folder the castle's own in its repository
  */
@@ -153,7 +153,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
   let sick: Diagnoses;
   it("reports every fault of the broken cluster with its ID and object, and nothing else", async () => {
     await breakCluster(castle, folder);
-    const expected = expectedDiagnoses(castle.name, `${castle.name}-worker-2`);
+    const expected = expectedFindings(castle.name, `${castle.name}-worker-2`);
     // Until a Service's pods are ready, only the ports that they declare are known.
     sick = await settled(castle, expected, (found) => deafService(found)?.evidence.length === 3);
     expect(names(sick)).toEqual(expected);
@@ -181,7 +181,7 @@ export function testDoctorOnFaults(getCastle: () => CastleCommand, folder: strin
       );
       await castle.run(...words.slice(1));
     }
-    const left = expectedDiagnoses(castle.name, `${castle.name}-worker-2`).filter(
+    const left = expectedFindings(castle.name, `${castle.name}-worker-2`).filter(
       (name) => !mended.some((object) => name.endsWith(`: ${object}`)),
     );
     // Awake, it applies what is in the repository's root, as any other does.

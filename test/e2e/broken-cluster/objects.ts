@@ -227,7 +227,7 @@ function alterations({ excluded }: FaultInputs): readonly object[] {
 }
 
 /** What the doctor has to find in the ward, and nothing beside it. */
-export function expectedDiagnoses(castle: string, excluded: string): readonly string[] {
+export function expectedFindings(castle: string, excluded: string): readonly string[] {
   return [
     `address-conflict: Service ${NAMESPACE}/twice 192.168.1.236`,
     "certificate-expiry: Secret ward/ending",

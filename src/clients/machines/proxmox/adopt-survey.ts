@@ -12,7 +12,7 @@ import type { Machine } from "../provider.ts";
 import { describeMachine } from "./adopt-machine.ts";
 import { adaptHint } from "./fit/draft-spec.ts";
 import { compareMachines } from "./inheritance/compare.ts";
-import { readJoinAccess } from "./inheritance/obstacles.ts";
+import { readJoinAccess } from "./inheritance/refusals.ts";
 import { readLive } from "./inheritance/records.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
 import { findConflicts } from "./machine-settings.ts";

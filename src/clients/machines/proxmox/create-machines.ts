@@ -9,7 +9,7 @@ import type { ApplyHooks, MachinePlan, MachineRun } from "../provider.ts";
 import { listReplaced } from "./handover.ts";
 import { findMissingImages, listImages, type TalosImage } from "./image.ts";
 import { joinNewMachines } from "./inheritance/join.ts";
-import { readJoinAccess, staysInBackups } from "./inheritance/obstacles.ts";
+import { readJoinAccess, staysInBackups } from "./inheritance/refusals.ts";
 import { forgetMachines, recordMachines, resolveInheritance } from "./inheritance/records.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";

@@ -20,7 +20,7 @@ import type { ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 
 /** A backup job of Proxmox may lock the machine while it is off. */
-const OBSTACLE_TIMEOUT_MS = 3_600_000;
+const BLOCKED_TIMEOUT_MS = 3_600_000;
 
 /**
  * Checks that the machine could be started again with its spec.
@@ -83,7 +83,7 @@ export async function restartMachine(
   const { node } = spec;
   const { signal } = options;
   const before = await readOwnMachine(client, spec, signal);
-  const persist = <T>(work: () => Promise<T>) => outlastObstacles(work, { warn, signal });
+  const persist = <T>(work: () => Promise<T>) => retryWhileBlocked(work, { warn, signal });
   // A guest that is already shutting down refuses a second request.
   let request: Promise<unknown> | undefined;
   const askGuest = () => (request ??= options.askGuest());
@@ -100,11 +100,11 @@ export async function restartMachine(
 }
 
 /** Repeats idempotent work while the API does not respond or the machine is locked, because giving up leaves it off. */
-async function outlastObstacles<T>(
+async function retryWhileBlocked<T>(
   work: () => Promise<T>,
   { warn, signal }: Pick<RestartOptions, "warn" | "signal">,
 ): Promise<T> {
-  let obstacle: CastleError | undefined;
+  let lastError: CastleError | undefined;
   const attempt = async () => {
     try {
       return { result: await work() };
@@ -114,13 +114,13 @@ async function outlastObstacles<T>(
         (error.code !== "infra/endpoint-unreachable" && !/VM is locked/.test(error.message))
       )
         throw error;
-      if (obstacle === undefined) warn(`${error.message}. Waiting, so that the machine is not left off`);
-      obstacle = error;
+      if (lastError === undefined) warn(`${error.message}. Waiting, so that the machine is not left off`);
+      lastError = error;
       return undefined;
     }
   };
-  const onTimeout = () => obstacle ?? new Error("expected an obstacle");
-  const waiting = { interval: 250, maxInterval: 10_000, timeout: OBSTACLE_TIMEOUT_MS, signal, onTimeout };
+  const onTimeout = () => lastError ?? new Error("expected an error");
+  const waiting = { interval: 250, maxInterval: 10_000, timeout: BLOCKED_TIMEOUT_MS, signal, onTimeout };
   return (await poll(attempt, waiting)).result;
 }
 

@@ -12,7 +12,7 @@ const TOKEN = "castle@pve!render=11111111-2222-3333-4444-555555555555";
 async function example(name: "lab" | "rack"): Promise<Castle> {
   const file = new URL(`../../../../examples/${name}/castle.yaml`, import.meta.url);
   const parsed = parseSpec(await readFile(file, "utf8"), file.pathname);
-  if ("faults" in parsed) throw new Error(`the ${name} example has faults`);
+  if ("problems" in parsed) throw new Error(`the ${name} example has problems`);
   return parsed.castle;
 }
 

@@ -103,7 +103,7 @@ export function needsInit(outcome: Pick<TerraformOutcome, "diagnostics" | "text"
   return listErrors(outcome).some((text) => pattern.test(text));
 }
 
-/** Commands without a machine-readable form (init, untaint, show) complain in plain text. */
+/** Commands without a machine-readable form (init, untaint, show) print errors in plain text. */
 function listErrors({
   diagnostics,
   text,

@@ -31,7 +31,7 @@ const SINCE = "2026-01-31T07:00:00.000Z";
 function castle(planes: number, workers: number): Castle {
   const text = `castle: fortress\nhypervisor: lab\nnodes: { controlPlanes: { count: ${planes} }, workers: { count: ${workers}, from: 192.168.1.100 } }\n`;
   const parsed = parseSpec(text, "castle.yaml");
-  if ("faults" in parsed) throw new Error(parsed.faults.map(({ message }) => message).join("; "));
+  if ("problems" in parsed) throw new Error(parsed.problems.map(({ message }) => message).join("; "));
   return parsed.castle;
 }
 

@@ -49,7 +49,7 @@ async function repositoryWith(name: string, override: string): Promise<Repositor
 
 function move(repository: Repository): Promise<void> {
   const parsed = parseSpec(SPEC, "castle.yaml");
-  if ("faults" in parsed) throw new Error("the spec has faults");
+  if ("problems" in parsed) throw new Error("the spec has problems");
   const { castle } = parsed;
   if (castle.hypervisor.kind !== "proxmox") throw new Error("the spec is for Proxmox");
   const infrastructure = createProxmoxInfrastructure(castle, castle.hypervisor, () => new Secret(""));

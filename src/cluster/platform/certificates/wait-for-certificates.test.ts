@@ -7,7 +7,7 @@ const parsed = parseSpec(
   "castle: fortress\nhypervisor: lab\ngitops: {}\nsites: [{ name: a, host: a.lan }, { name: b, host: b.lan }]\n",
   "castle.yaml",
 );
-if ("faults" in parsed) throw new Error("the spec has faults");
+if ("problems" in parsed) throw new Error("the spec has problems");
 const { castle } = parsed;
 const run = {
   castle,

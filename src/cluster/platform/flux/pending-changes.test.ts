@@ -7,7 +7,7 @@ import { type FluxComponent, type FluxState, readFluxState } from "./flux-state.
 import { findPendingChanges } from "./pending-changes.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
-if ("faults" in parsed) throw new Error("the shortest spec with a platform is valid");
+if ("problems" in parsed) throw new Error("the shortest spec with a platform is valid");
 const { castle } = parsed;
 
 const component = (name: string, revision: string): readonly [string, FluxComponent] => [

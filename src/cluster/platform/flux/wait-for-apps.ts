@@ -1,5 +1,5 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { AppProgress, listFluxObjects, type Obstacle } from "../../../clients/flux/app-progress.ts";
+import { AppProgress, listFluxObjects, type AppFinding } from "../../../clients/flux/app-progress.ts";
 import type { FluxObject } from "../../../clients/flux/model.ts";
 import { adviseOnFailure } from "../../../clients/flux/readiness.ts";
 import { waitForFlux } from "../../../clients/flux/wait.ts";
@@ -33,8 +33,8 @@ export async function waitForApps(
     );
   const checkApps = async (all: readonly FluxObject[], isLast: boolean) => {
     const apps = changes.listKustomizations(all).map(async (app) => {
-      const obstacle = await progress.check(app, all, isLast);
-      return obstacle === undefined ? checkAll(changes.listReleases(app, all), all, isLast) : [obstacle];
+      const finding = await progress.check(app, all, isLast);
+      return finding === undefined ? checkAll(changes.listReleases(app, all), all, isLast) : [finding];
     });
     const leftovers = changes
       .listRemoved(all)
@@ -61,13 +61,13 @@ export async function waitForApps(
 function waitUntilClear(
   { signal, timeout, report }: WaitRun,
   api: KubernetesApi,
-  findObstacles: (all: readonly FluxObject[]) => Promise<readonly Obstacle[]>,
+  listFindings: (all: readonly FluxObject[]) => Promise<readonly AppFinding[]>,
 ): Promise<readonly FluxObject[]> {
   const observe = async () => {
     const all = await listFluxObjects(api, signal);
-    const obstacles = await findObstacles(all);
-    if (obstacles.length === 0) return { result: all };
-    const failed = obstacles.find(({ state }) => state === "failed");
+    const findings = await listFindings(all);
+    if (findings.length === 0) return { result: all };
+    const failed = findings.find(({ state }) => state === "failed");
     if (failed !== undefined) {
       const object = objectName(failed.object);
       throw new CastleError("kubernetes/not-ready", {
@@ -76,7 +76,7 @@ function waitUntilClear(
         details: { object },
       });
     }
-    return { message: obstacles.map(({ object, words }) => `${objectName(object)}: ${words}`).join("; ") };
+    return { message: findings.map(({ object, words }) => `${objectName(object)}: ${words}`).join("; ") };
   };
   return waitForFlux(observe, {
     interval: 250,

@@ -3,7 +3,7 @@ import { parseSpec } from "../../../spec/parse.ts";
 import { preserveReleases } from "./manifests.ts";
 
 const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
-if ("faults" in parsed) throw new Error("the spec has faults");
+if ("problems" in parsed) throw new Error("the spec has problems");
 const kept = preserveReleases(parsed.castle);
 const put = (wanted: string, there: string) =>
   Buffer.from(kept.put(Buffer.from(wanted), Buffer.from(there))).toString();

@@ -27,7 +27,7 @@ afterEach(() => remote.remove());
 /** A cluster in a lab whose Git server has this repository. */
 async function labRun() {
   const parsed = parseSpec("castle: fortress\nhypervisor: lab\ngitops: {}\n", "castle.yaml");
-  if ("faults" in parsed) throw new Error("the spec has faults");
+  if ("problems" in parsed) throw new Error("the spec has problems");
   const { castle } = parsed;
   const platform = { repository: { inside: remote.url, outside: remote.url } };
   const hypervisor = { kind: "proxmox", endpoint: "", hosts: [], datastore: "", imageDatastore: "" } as const;

@@ -71,7 +71,7 @@ export function checkWorkloads(
     groups.set(nameOwner(pod), [...(groups.get(nameOwner(pod)) ?? []), pod]);
   for (const workload of workloads) {
     const name = nameObject(workload);
-    checks.set(name, findTrouble(groups.get(name) ?? [], context) ?? checkRollout(workload));
+    checks.set(name, checkFailingPods(groups.get(name) ?? [], context) ?? checkRollout(workload));
   }
   for (const job of jobs.filter(({ metadata }) => !context.leftovers.has(metadata.uid)))
     checks.set(
@@ -85,7 +85,7 @@ export function checkWorkloads(
   // The pods of operators, and those without an owner.
   for (const [name, own] of groups) {
     if (/^(?:Job|Node) /.test(name) || own.some(findWorkload)) continue;
-    checks.set(name, findTrouble(own, context) ?? { state: "ok", message: "its pods are ready" });
+    checks.set(name, checkFailingPods(own, context) ?? { state: "ok", message: "its pods are ready" });
   }
   return checks;
 }
@@ -104,20 +104,20 @@ function checkRollout(workload: Workload): Check {
 function checkJob(job: TwinObjects["jobs"][number], pods: readonly Pod[], context: CheckContext): Check {
   if (findCondition(job, "Complete", "True")) return { state: "ok", message: "it completed" };
   if (findCondition(job, "Suspended", "True")) return { state: "idle", message: "it is suspended" };
-  const trouble = findTrouble(pods, context) ?? { state: "waiting", message: "it has not finished" };
+  const check = checkFailingPods(pods, context) ?? { state: "waiting", message: "it has not finished" };
   const failure = findCondition(job, "Failed", "True");
   if (failure !== undefined)
     return {
-      ...trouble,
+      ...check,
       state: "failed",
-      message: `it failed: ${trouble.state === "failing" ? trouble.message : failure.reason}`,
+      message: `it failed: ${check.state === "failing" ? check.message : failure.reason}`,
     };
-  return trouble.crashes === undefined
-    ? trouble
-    : { ...trouble, crashes: trouble.crashes + pods.filter(hasFinished).length };
+  return check.crashes === undefined
+    ? check
+    : { ...check, crashes: check.crashes + pods.filter(hasFinished).length };
 }
 
-function findTrouble(pods: readonly Pod[], { leftovers, checkImage }: CheckContext): Check | undefined {
+function checkFailingPods(pods: readonly Pod[], { leftovers, checkImage }: CheckContext): Check | undefined {
   const found = pods
     .filter((pod) => !isSteady(pod))
     .map(

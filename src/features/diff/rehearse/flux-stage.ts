@@ -88,7 +88,7 @@ export class FluxStage {
     for (const owner of this.#owners)
       checks.set(
         owner.name,
-        this.#findObstacle(owner, last) ?? excuseRelease(owner, await this.#reconcile(owner), last),
+        this.#findBlocker(owner, last) ?? excuseRelease(owner, await this.#reconcile(owner), last),
       );
     for (const { name, manifest } of this.#earlier.filter((owner) => !checks.has(owner.name))) {
       const found = await find(api, locate(manifest), { ...manifest, signal });
@@ -98,7 +98,7 @@ export class FluxStage {
     return checks;
   }
 
-  #findObstacle(owner: Owner, last: Checks): Check | undefined {
+  #findBlocker(owner: Owner, last: Checks): Check | undefined {
     if (this.#twin.released.has(owner.name)) return undefined;
     const isOther = (one: Owner) => one !== owner && this.#owners.includes(one);
     const dependencies = this.#graph.withDependencies([owner]).filter((one) => one !== owner);

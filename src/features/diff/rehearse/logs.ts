@@ -17,7 +17,7 @@ interface LogSource {
 const LOG_LINES = 10;
 const MAX_LOG_LENGTH = 2_000;
 
-/** Adds the last lines of each troubled container, and hides the values of all Secrets in every log. */
+/** Adds the last lines of each failing container, and hides the values of all Secrets in every log. */
 export async function addLogs({ api, secrets, signal }: LogSource, checks: Checks): Promise<Checks> {
   for (const secret of await list(api, Secrets, { fieldSelector: "type!=helm.sh/release.v1", signal }))
     for (const value of Object.values(decodeSecret(secret)).flatMap(listForms)) secrets.add(value);

@@ -65,7 +65,7 @@ export class Builder {
     if (chart !== undefined && app.hasPlugin !== true)
       return this.planRelease(this.charts.describe(chart.use, files), app.origin);
     const folder = this.apps.findFolder({ ...app, chart: undefined });
-    if (app.fault !== undefined) return planOmission(app.fault.message, "", [app.fault]);
+    if (app.problem !== undefined) return planOmission(app.problem.message, "", [app.problem]);
     if (folder === undefined)
       return planMissing(app, isHere && !files.isInSubmodule(join(files.root, app.path)));
     if (chart !== undefined)
@@ -93,8 +93,8 @@ export class Builder {
       const name = `chart ${[release.chart, release.version].filter(Boolean).join(" ")}`;
       if ("failure" in chart) {
         const reason = `${name}: ${chart.failure}`;
-        const faults = chart.isRejected ? [{ place: this.files.place(file, line), message: reason }] : [];
-        return { ...EMPTY_OUTPUT, omissions: [{ reason, key: release.key }], faults };
+        const problems = chart.isRejected ? [{ place: this.files.place(file, line), message: reason }] : [];
+        return { ...EMPTY_OUTPUT, omissions: [{ reason, key: release.key }], problems };
       }
       // Argo CD prunes the folder crds like everything else.
       const objects = body["kind"] === "HelmRelease" ? chart.objects : [...chart.crds, ...chart.objects];
@@ -162,7 +162,7 @@ export class Builder {
           return {
             ...this.#finish(
               app,
-              { objects: draft.objects, faults: [...tree.faults, ...draft.faults], unseen },
+              { objects: draft.objects, problems: [...tree.problems, ...draft.problems], unseen },
               findKey,
             ),
             isDraft: true,
@@ -181,16 +181,16 @@ export class Builder {
   /** @param findKey returns what an omitted entry, or the whole build, depends on */
   #finish(
     app: App,
-    { objects, faults: all, unseen }: Build,
+    { objects, problems: all, unseen }: Build,
     findKey: (unseen?: UnseenObjects) => string,
   ): Output {
     app.finish?.(objects);
-    const faults = all.filter(({ isTolerated }) => isTolerated !== true);
+    const problems = all.filter(({ isTolerated }) => isTolerated !== true);
     const doubts = this.#kustomize.usedFallback
       ? ["the build is approximated: install kustomize or kubectl"]
       : [];
     const reasons = [
-      ...faults.map(({ place, message }) => `${place}: ${message}`),
+      ...problems.map(({ place, message }) => `${place}: ${message}`),
       ...(objects.some(({ isUncertain }) => isUncertain) ? doubts : []),
       ...(app.hasPlugin === true ? ["castle does not run Argo CD's plugins"] : []),
       ...(app.origin.isUncertain === true && app.generated
@@ -212,7 +212,7 @@ export class Builder {
     return {
       built: objects,
       omissions,
-      faults: faults.filter(({ unread }) => unread !== true),
+      problems: problems.filter(({ unread }) => unread !== true),
       doubts,
       isDraft: false,
     };
@@ -227,8 +227,8 @@ export class Builder {
 }
 
 function planMissing({ source, path, place, origin }: App, isHere: boolean): Plan {
-  const isFault = isHere && !/\$\{|\{\{/.test(path);
-  const reason = isFault
+  const isProblem = isHere && !/\$\{|\{\{/.test(path);
+  const reason = isProblem
     ? `its path ${path} is not in the repository`
     : `its path ${path || "."} is in another source, ${source.replace(/\/\/[^/]*@/, "//")}`;
   const {
@@ -239,12 +239,14 @@ function planMissing({ source, path, place, origin }: App, isHere: boolean): Pla
     ...spec
   } = asMapping(origin.body["spec"]);
 
-  const faults = isFault ? [{ place, message: reason, fix: "correct the path, or restore the folder" }] : [];
-  return planOmission(reason, JSON.stringify(spec), faults);
+  const problems = isProblem
+    ? [{ place, message: reason, fix: "correct the path, or restore the folder" }]
+    : [];
+  return planOmission(reason, JSON.stringify(spec), problems);
 }
 
-export function planOmission(reason: string, inputs: string, faults: Output["faults"] = []): Plan {
-  const output = { ...EMPTY_OUTPUT, omissions: [{ reason, key: inputs }], faults };
+export function planOmission(reason: string, inputs: string, problems: Output["problems"] = []): Plan {
+  const output = { ...EMPTY_OUTPUT, omissions: [{ reason, key: inputs }], problems };
   return { inputs, files: [], releases: [], render: async () => output };
 }
 

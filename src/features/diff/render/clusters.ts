@@ -104,7 +104,7 @@ function joinAssumedRoots(
     objects: roots.flatMap(({ objects }) => objects),
     files: roots.flatMap(({ files }) => files),
     omissions: roots.flatMap(({ omissions }) => omissions),
-    faults: roots.flatMap(({ faults }) => faults),
+    problems: roots.flatMap(({ problems }) => problems),
   };
   return [joined, ...owners.filter((owner) => !isAssumed(owner))];
 }

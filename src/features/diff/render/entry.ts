@@ -165,7 +165,7 @@ export class Entry {
       hooks: outputs.flatMap((output) => output.hooks ?? []),
       files: plans.flatMap((plan) => plan.files),
       omissions: outputs.flatMap((output) => output.omissions),
-      faults: outputs.flatMap((output) => output.faults),
+      problems: outputs.flatMap((output) => output.problems),
       doubts: outputs.flatMap((output) => output.doubts),
       isDraft: outputs.some((output) => output.isDraft),
       gaps: [],

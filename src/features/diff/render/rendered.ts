@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
-import type { BuildFault } from "../../../manifests/read/repository/build.ts";
+import type { BuildProblem } from "../../../manifests/read/repository/build.ts";
 import type { BuiltObject } from "../../../manifests/read/repository/objects.ts";
 import type { SourceFiles } from "../../../manifests/read/repository/source-files.ts";
 import type { Owner } from "../owner.ts";
@@ -12,7 +12,7 @@ export interface Omission {
   readonly namespace?: string | undefined;
   /** The objects were rendered without some values. */
   readonly lacksValues?: true;
-  /** It is left out even if the build has no fault, as a remote base is. */
+  /** It is left out even if the build has no problem, as a remote base is. */
   readonly isUnseen?: boolean;
   /** What its objects depend on. If both trees have the same key, they have the same objects. */
   readonly key: string;
@@ -26,7 +26,7 @@ export interface Output {
   readonly built: readonly BuiltObject[];
   readonly omissions: readonly Omission[];
   /** Errors that the cluster reports too. */
-  readonly faults: readonly BuildFault[];
+  readonly problems: readonly BuildProblem[];
   /** Why the cluster may get slightly different objects. */
   readonly doubts: readonly string[];
   /** Its charts were left out, or its build was approximated, because nothing has needed more. */
@@ -36,7 +36,7 @@ export interface Output {
   readonly hooks?: readonly Manifest[];
 }
 
-export const EMPTY_OUTPUT: Output = { built: [], omissions: [], faults: [], doubts: [], isDraft: false };
+export const EMPTY_OUTPUT: Output = { built: [], omissions: [], problems: [], doubts: [], isDraft: false };
 
 export interface RenderedOwner extends Owner, Output {
   /** A digest of its inputs. */

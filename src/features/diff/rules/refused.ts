@@ -45,11 +45,11 @@ export function findRefusals(change: ClusterChange): readonly Problem[] {
     if (fields.length > 0)
       return isForced(pair) ? [] : report(describeFields(after, fields), suggestFix(pair, fields));
     // This refusal is "forbidden" and not "invalid", so Flux does not force it.
-    const obstacle = explainFixedSize(pair, change);
-    return obstacle === undefined || isIgnored(pair, SIZE)
+    const reason = explainFixedSize(pair, change);
+    return reason === undefined || isIgnored(pair, SIZE)
       ? []
       : report(
-          `${SIZE} grows, but ${obstacle}`,
+          `${SIZE} grows, but ${reason}`,
           "keep the old size; for more space, add a larger claim with another name and copy the data",
         );
   });

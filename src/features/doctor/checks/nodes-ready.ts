@@ -19,7 +19,7 @@ export const nodesReady: Check = {
         ];
       }
       return [
-        ...node.troubles.map(({ type, message }) => ({
+        ...node.badConditions.map(({ type, message }) => ({
           severity: type === "Ready" ? ("critical" as const) : ("warning" as const),
           object: name,
           message: `${type}: ${message}`,

@@ -11,7 +11,7 @@ export const staticPods: Check = {
       CONTROL_PLANE_COMPONENTS.flatMap((component) => {
         const pod = pods.find(({ id }) => id.includes(component));
         const hangs = component === "kube-apiserver" && examination.hangingApiServers.includes(node.name);
-        const message = describeFault(pod, hangs);
+        const message = describeFailure(pod, hangs);
         if (message === undefined) return [];
         return [
           {
@@ -25,7 +25,7 @@ export const staticPods: Check = {
     ),
 };
 
-function describeFault(pod: { readonly ready: boolean } | undefined, hangs: boolean): string | undefined {
+function describeFailure(pod: { readonly ready: boolean } | undefined, hangs: boolean): string | undefined {
   if (pod === undefined) return "its static pod does not exist";
   if (!pod.ready) return "its static pod is not ready";
   return hangs ? "it accepts connections but does not respond" : undefined;

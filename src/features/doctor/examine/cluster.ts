@@ -51,7 +51,7 @@ function nodeState(node: Node, renewed: string | undefined): ClusterNodeState {
     kubelet: node.status.nodeInfo.kubeletVersion,
     unschedulable: node.spec.unschedulable,
     ready: isReady(node),
-    troubles: node.status.conditions
+    badConditions: node.status.conditions
       .filter(({ type, status }) => (type === "Ready" ? status !== "True" : status === "True"))
       .map(({ type, message = "" }) => ({ type, message })),
     renewed: renewed === undefined ? undefined : new Date(renewed),

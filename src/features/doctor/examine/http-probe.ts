@@ -49,9 +49,9 @@ export async function requestPage(
       connection = tls;
       certificate = readPeerCertificate(tls, `TLS of ${host}`);
       // Typed as Error, but can also be a code.
-      const fault: unknown = tls.authorizationError;
-      if (fault !== undefined && fault !== null && lan.verified) {
-        return { host, status: undefined, failed: `its certificate: ${errorText(fault)}`, certificate };
+      const error: unknown = tls.authorizationError;
+      if (error !== undefined && error !== null && lan.verified) {
+        return { host, status: undefined, failed: `its certificate: ${errorText(error)}`, certificate };
       }
     }
     const status = await readStatus(connection, host, deadline);

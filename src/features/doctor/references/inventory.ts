@@ -1,5 +1,5 @@
 import { APPS } from "../../../manifests/platform/app-names.ts";
-import type { DiagnosisBody, DoctorInput } from "../rule.ts";
+import type { FindingBody, DoctorInput } from "../rule.ts";
 import { isTrue, selectString, selectStrings } from "../../../manifests/read/objects/fields.ts";
 import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -18,8 +18,8 @@ export interface Inventory {
 }
 
 /** Runs a rule only on files. In a running cluster, the controllers report broken references. */
-export function checkFiles(rule: (inventory: Inventory) => readonly DiagnosisBody[]) {
-  return (input: DoctorInput): readonly DiagnosisBody[] => {
+export function checkFiles(rule: (inventory: Inventory) => readonly FindingBody[]) {
+  return (input: DoctorInput): readonly FindingBody[] => {
     if (input.at !== undefined) return [];
     const { manifests, roots = [] } = input;
     const unapplied = roots.filter((root) => !manifests.some(({ origin }) => origin === root.origin));

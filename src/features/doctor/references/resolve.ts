@@ -1,4 +1,4 @@
-import type { DiagnosisBody } from "../rule.ts";
+import type { FindingBody } from "../rule.ts";
 import { listStrings, selectString } from "../../../manifests/read/objects/fields.ts";
 import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
@@ -36,7 +36,7 @@ const INSTALLERS = /\bcrds?\b|\/releases\/|flux-manifests|gateway-api|metallb\/m
 const SERIAL = /\d|\b[a-z]\b/g;
 
 /** Reports a missing target, if the files are complete enough or contain the object that was probably meant. */
-export function checkReference(inventory: Inventory, reference: Reference): readonly DiagnosisBody[] {
+export function checkReference(inventory: Inventory, reference: Reference): readonly FindingBody[] {
   const { from, field, target, similarKinds = [], effect, suggest } = reference;
   if (isSuspended(from) || mayExist(inventory, target)) return [];
   const { objects, coverage } = inventory;

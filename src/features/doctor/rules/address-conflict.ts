@@ -1,4 +1,4 @@
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
 import { explainMissingArp, describeMac, collectHolders, describeOwner } from "../address-holders.ts";
 
@@ -23,7 +23,7 @@ function conflict(
   examination: Examination,
   address: string,
   macs: readonly string[],
-): DiagnosisBody {
+): FindingBody {
   const owner = describeOwner(input, address);
   const rightful = examination.castle.nodes.find((node) => node.address === address);
   const stranger = macs.find((mac) => mac !== rightful?.mac) ?? "";

@@ -1,5 +1,5 @@
 import { describeCertificates } from "../../../clients/kubernetes/certificate-progress.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { findHolders } from "../address-holders.ts";
 import { kubectlCommand } from "../../../manifests/read/remedy.ts";
 import { describeWrongTarget } from "./site-name.ts";
@@ -21,7 +21,7 @@ export const certificateStuck: Rule = {
       challenges: bodies("Challenge"),
       issuers: bodies("ClusterIssuer", "Issuer"),
     });
-    return certificates.flatMap((certificate): DiagnosisBody[] => {
+    return certificates.flatMap((certificate): FindingBody[] => {
       const { state, error, message, nextTry, namespace, name, hosts, secret } = certificate;
       if (state === "valid") return [];
       const why = hosts.flatMap((host) => explainChallenge(input, host));

@@ -1,5 +1,5 @@
 import { CLUSTER_DNS_SERVICE, findClusterDns, findWrongAnswers } from "../cluster-dns.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { endpointsOf } from "../../../manifests/read/objects/endpoints.ts";
 import type { ServiceObject } from "../../../manifests/read/objects/services.ts";
 import { kubectlCommand } from "../../../manifests/read/remedy.ts";
@@ -12,12 +12,12 @@ export const clusterDns: Rule = {
     const service = input.at === undefined ? undefined : findClusterDns(input.manifests);
     if (service === undefined) return [];
     return endpointsOf(service, input.manifests).some(({ ready }) => ready)
-      ? wrongAnswerDiagnoses(input, service)
-      : [notReadyDiagnosis(input, service)];
+      ? wrongAnswerFindings(input, service)
+      : [notReadyFinding(input, service)];
   },
 };
 
-function notReadyDiagnosis(input: DoctorInput, service: ServiceObject): DiagnosisBody {
+function notReadyFinding(input: DoctorInput, service: ServiceObject): FindingBody {
   const endpoints = endpointsOf(service, input.manifests);
   return {
     severity: "critical",
@@ -40,7 +40,7 @@ function notReadyDiagnosis(input: DoctorInput, service: ServiceObject): Diagnosi
 }
 
 /** Diagnoses pods that are ready but return incorrect results. */
-function wrongAnswerDiagnoses(input: DoctorInput, service: ServiceObject): readonly DiagnosisBody[] {
+function wrongAnswerFindings(input: DoctorInput, service: ServiceObject): readonly FindingBody[] {
   const answers = findWrongAnswers(input.manifests, input.examination?.nameServers ?? []);
   if (answers.length === 0) return [];
   return [

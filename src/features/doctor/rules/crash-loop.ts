@@ -1,6 +1,6 @@
 import { measureAge, measureSpan } from "../age.ts";
 import { type Crash, listCrashes } from "../crashes.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import { listLivePods } from "../../../manifests/read/objects/live-pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
 import { kubectlCommand } from "../../../manifests/read/remedy.ts";
@@ -21,7 +21,7 @@ export const crashLoop: Rule = {
       .map((crash) => diagnoseCrash(input, crash)),
 };
 
-function diagnoseCrash(input: DoctorInput, crash: Crash): DiagnosisBody {
+function diagnoseCrash(input: DoctorInput, crash: Crash): FindingBody {
   const { key, pod, container, end } = crash;
   const { namespace, name } = pod.manifest;
   const object = objectName(pod.workload);

@@ -1,4 +1,4 @@
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import {
   type ContainerMount,
   containsPath,
@@ -46,7 +46,7 @@ function checkFolder(
   workload: Manifest,
   container: unknown,
   mounts: readonly ContainerMount[],
-): readonly DiagnosisBody[] {
+): readonly FindingBody[] {
   const found = findMisplacedVolume(container, mounts);
   if (found === undefined) return [];
   const { database, mount, rightPath, isHidden } = found;

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { collectHelmValues } from "../helm-values.ts";
 import { explainRefusedPort } from "../low-ports.ts";
 import { Security, mayBindLowPorts, podTemplates } from "../../../manifests/read/objects/pods.ts";
@@ -28,7 +28,7 @@ export const entryPointPort: Rule = {
   diagnose: (input) => [
     ...podTemplates(input.manifests).flatMap((pod) =>
       pod.spec.containers.flatMap((container) =>
-        container.args.flatMap((argument): DiagnosisBody[] => {
+        container.args.flatMap((argument): FindingBody[] => {
           const found = /^--entry[pP]oints\.([^.]+)\.address=[^:]*:(\d+)/.exec(argument);
           const port = Number(found?.[2]);
           const reason = found === null ? undefined : explainRefusedPort(input, pod, container, port);
@@ -36,7 +36,7 @@ export const entryPointPort: Rule = {
           const { kind, namespace, name, origin } = pod.manifest;
           return [
             {
-              ...lowPortDiagnosis(`${kind} ${namespace}/${name}`, found?.[1] ?? "", port, [
+              ...lowPortFinding(`${kind} ${namespace}/${name}`, found?.[1] ?? "", port, [
                 `${origin}: ${argument}`,
                 reason,
               ]),
@@ -52,13 +52,13 @@ export const entryPointPort: Rule = {
   ],
 };
 
-function checkValues(values: unknown, origin: string): DiagnosisBody[] {
+function checkValues(values: unknown, origin: string): FindingBody[] {
   const read = Values.safeParse(values).data;
   if (read === undefined) return [];
   const { ports, hostNetwork, securityContext, podSecurityContext } = read;
   const isRoot = (securityContext?.runAsUser ?? podSecurityContext?.runAsUser) === 0;
   const mayListen = !hostNetwork || isRoot || mayBindLowPorts({ securityContext });
-  return Object.entries(ports).flatMap(([name, { port, exposedPort }]): DiagnosisBody[] => {
+  return Object.entries(ports).flatMap(([name, { port, exposedPort }]): FindingBody[] => {
     const object = `Helm values, ports.${name}`;
     if (
       exposedPort !== undefined &&
@@ -78,7 +78,7 @@ function checkValues(values: unknown, origin: string): DiagnosisBody[] {
     }
     if (port === undefined || port >= FIRST_UNPRIVILEGED_PORT || mayListen) return [];
     return [
-      lowPortDiagnosis(object, name, port, [
+      lowPortFinding(object, name, port, [
         `${origin}: ports.${name}.port ${port}`,
         `${origin}: hostNetwork true`,
       ]),
@@ -86,12 +86,12 @@ function checkValues(values: unknown, origin: string): DiagnosisBody[] {
   });
 }
 
-function lowPortDiagnosis(
+function lowPortFinding(
   object: string,
   name: string,
   port: number,
   evidence: readonly string[],
-): DiagnosisBody {
+): FindingBody {
   return {
     severity: "critical",
     object,

@@ -1,4 +1,4 @@
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { reachableControlPlanes } from "../examination.ts";
 import { ETCD_QUOTA_BYTES, isNearlyFull } from "../etcd-quota.ts";
 import { MIB } from "../../../support/units.ts";
@@ -9,7 +9,7 @@ export const etcdAlarm: Rule = {
   title: "etcd has raised an alarm, or its database is nearly full",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
-    return reachableControlPlanes(examination).flatMap(({ node, etcd }): DiagnosisBody[] => {
+    return reachableControlPlanes(examination).flatMap(({ node, etcd }): FindingBody[] => {
       if (etcd === undefined) return [];
       const { alarms, status } = etcd;
       const full = isNearlyFull(status.size);

@@ -1,5 +1,5 @@
 import { staticPodNames } from "../control-plane-pods.ts";
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { reachableControlPlanes } from "../examination.ts";
 
 /** etcd stays in Preparing because the cluster does not admit the member. */
@@ -9,7 +9,7 @@ export const etcdStuck: Rule = {
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
     const planes = reachableControlPlanes(examination);
-    return planes.flatMap(({ node, services }): DiagnosisBody[] => {
+    return planes.flatMap(({ node, services }): FindingBody[] => {
       const service = services.find(({ id }) => id === "etcd");
       if (service === undefined || service.state === "Running" || service.state === "Skipped") return [];
       const other = planes.find(({ node: { name }, etcd }) => name !== node.name && etcd !== undefined);

@@ -1,5 +1,5 @@
 import { APPS, appKustomization } from "../../../manifests/platform/app-names.ts";
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import { isTrue, selectMap, selectString, selectValues } from "../../../manifests/read/objects/fields.ts";
 import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -104,7 +104,7 @@ function isBootstrapped({ objects, coverage }: Inventory, { from, field, target 
   });
 }
 
-function checkCycles(objects: readonly Manifest[]): readonly DiagnosisBody[] {
+function checkCycles(objects: readonly Manifest[]): readonly FindingBody[] {
   const byName = new Map(objects.filter((one) => !isSuspended(one)).map((one) => [objectName(one), one]));
   const findDependencies = (from: Manifest) =>
     selectValues(from.body, "spec.dependsOn")
@@ -123,7 +123,7 @@ function checkCycles(objects: readonly Manifest[]): readonly DiagnosisBody[] {
         )
       : [];
   const visited = new Set<Manifest>();
-  const visit = (object: Manifest, path: readonly Manifest[]): readonly DiagnosisBody[] => {
+  const visit = (object: Manifest, path: readonly Manifest[]): readonly FindingBody[] => {
     if (path.includes(object)) {
       const cycle = path.slice(path.indexOf(object));
       const waiting = cycle.filter(

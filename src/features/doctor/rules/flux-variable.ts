@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import {
   isTrue,
   listStrings,
@@ -36,14 +36,14 @@ export const fluxVariable: Rule = {
   ),
 };
 
-function checkUses(inventory: Inventory, manifest: Manifest, app: Manifest): readonly DiagnosisBody[] {
+function checkUses(inventory: Inventory, manifest: Manifest, app: Manifest): readonly FindingBody[] {
   const uses = listStrings(manifest.template ?? manifest.body).flatMap(({ path, text }) =>
     [...text.matchAll(EXPRESSION)].flatMap(([, name, next = ""]) =>
       name === undefined ? [] : [{ path, name, next }],
     ),
   );
   if (uses.length === 0 || inventory.objects.some(mayAddVariables)) return [];
-  const report = (found: typeof uses, severity: DiagnosisBody["severity"], message: string, fix: string) => {
+  const report = (found: typeof uses, severity: FindingBody["severity"], message: string, fix: string) => {
     if (found.length === 0) return [];
     // In a Secret, what looks like a variable may be part of a password.
     const names = manifest.kind === "Secret" ? [] : found.map(({ name }) => name).filter(Boolean);
@@ -85,7 +85,7 @@ function mayAddVariables({ kind, name, body }: Manifest): boolean {
   return mutates && /"kustomizations"|postBuild/.test(JSON.stringify(body));
 }
 
-function checkNames(inventory: Inventory, app: Manifest): readonly DiagnosisBody[] {
+function checkNames(inventory: Inventory, app: Manifest): readonly FindingBody[] {
   if (!isKustomization(app) || isTrue(app.body, "spec.suspend")) return [];
   const invalid = collectVariables(inventory, app).names.filter((name) => /^\d|[-.]/.test(name));
   if (invalid.length === 0) return [];

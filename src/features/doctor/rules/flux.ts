@@ -1,7 +1,7 @@
 import { listComponents } from "../../../manifests/platform/components.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { measureSpan } from "../age.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { diagnoseFluxObject } from "../flux-failure.ts";
 import { indexWarnings } from "../../../manifests/read/objects/events.ts";
 import { type FluxObject, fluxObjects, keepsFlux } from "../../../manifests/read/objects/flux-objects.ts";
@@ -59,7 +59,7 @@ function isExplainedByStore({ examination }: DoctorInput, kustomization: FluxObj
   );
 }
 
-function diagnoseBranch(input: DoctorInput, source: FluxObject): DiagnosisBody | undefined {
+function diagnoseBranch(input: DoctorInput, source: FluxObject): FindingBody | undefined {
   const wanted = input.examination?.castle.gitops?.branch;
   const { branch, object, manifest, revision } = source;
   if (wanted !== undefined && branch !== undefined && branch !== wanted && isCastleSource(input, source)) {

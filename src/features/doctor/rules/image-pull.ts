@@ -1,6 +1,6 @@
 import { findWaitCause } from "../../../clients/kubernetes/container-state.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import {
   type DownloadError,
   ENABLE_INTERNET,
@@ -87,7 +87,7 @@ export const imagePull: Rule = {
     ),
 };
 
-function diagnosePull(input: DoctorInput, pod: LivePod, container: LiveContainer): DiagnosisBody | undefined {
+function diagnosePull(input: DoctorInput, pod: LivePod, container: LiveContainer): FindingBody | undefined {
   const { image, title, state } = container;
   const reason = state.waiting?.reason ?? "";
   if (findWaitCause(container) !== "pull" && REFUSALS[reason] === undefined) return undefined;

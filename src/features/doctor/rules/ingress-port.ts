@@ -1,4 +1,4 @@
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { type Backend, backendsOf, isGatewayRoute } from "../../../manifests/read/objects/backends.ts";
 import { selectMap, selectString } from "../../../manifests/read/objects/fields.ts";
 import { fluxObjects } from "../../../manifests/read/objects/flux-objects.ts";
@@ -23,8 +23,8 @@ export const ingressPort: Rule = {
         const service = known.find(({ manifest: one }) => isNamed(one, backend));
         const found =
           service === undefined
-            ? missingServiceDiagnosis(input, manifest, backend)
-            : wrongPortDiagnosis(input, manifest, backend, service);
+            ? missingServiceFinding(input, manifest, backend)
+            : wrongPortFinding(input, manifest, backend, service);
         return found.map((one) => ({ ...one, command: editCommand(input, manifest) }));
       }),
     );
@@ -41,7 +41,7 @@ function isNamed({ namespace, name }: Manifest, backend: Backend): boolean {
 }
 
 /** In files, the Services that charts create are not visible. */
-function missingServiceDiagnosis(input: DoctorInput, manifest: Manifest, backend: Backend): DiagnosisBody[] {
+function missingServiceFinding(input: DoctorInput, manifest: Manifest, backend: Backend): FindingBody[] {
   const { service, namespace } = backend;
   const found = { object: objectName(manifest), evidence: [evidenceOf(manifest, backend)] };
   if (input.at !== undefined) {
@@ -78,12 +78,12 @@ function evidenceOf({ origin }: Manifest, { service, namespace, port }: Backend)
   return `${origin}: Service ${namespace}/${service}${port === undefined ? "" : `, port ${port}`}`;
 }
 
-function wrongPortDiagnosis(
+function wrongPortFinding(
   input: DoctorInput,
   manifest: Manifest,
   backend: Backend,
   service: ServiceObject,
-): DiagnosisBody[] {
+): FindingBody[] {
   const { service: name, namespace, port } = backend;
   // An ExternalName Service accepts any port, listed or not.
   if (port === undefined || service.type === "ExternalName" || service.hasUnreadablePorts) return [];

@@ -1,6 +1,6 @@
 import { hasEnded } from "../../../clients/talos/service-state.ts";
 import { staticPodNames } from "../control-plane-pods.ts";
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
 
 export const kubeletEnded: Rule = {
@@ -8,7 +8,7 @@ export const kubeletEnded: Rule = {
   title: "The kubelet has stopped and does not restart",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
-    return reachableNodes(examination).flatMap(({ node, services }): DiagnosisBody[] => {
+    return reachableNodes(examination).flatMap(({ node, services }): FindingBody[] => {
       const kubelet = services.find(({ id }) => id === "kubelet");
       if (kubelet === undefined || !hasEnded(kubelet)) return [];
       return [

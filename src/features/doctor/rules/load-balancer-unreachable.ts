@@ -1,6 +1,6 @@
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { addressPools, isAdvertised } from "../../../manifests/read/objects/address-pools.ts";
 import { endpointsOf } from "../../../manifests/read/objects/endpoints.ts";
 import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
@@ -21,7 +21,7 @@ export const loadBalancerUnreachable: Rule = {
   byArp: true,
   diagnose: (input) =>
     services(input.manifests).flatMap((service) =>
-      service.addresses.flatMap((address): DiagnosisBody[] => {
+      service.addresses.flatMap((address): FindingBody[] => {
         const noResponse = findNoResponse(input, address);
         const cause = noResponse === undefined ? undefined : findCause(input, service, address, noResponse);
         if (cause === undefined) return [];
@@ -72,7 +72,7 @@ const ADVICE = {
   },
 };
 
-type Cause = Pick<DiagnosisBody, "object" | "message" | "fix" | "command" | "explainedBy"> & {
+type Cause = Pick<FindingBody, "object" | "message" | "fix" | "command" | "explainedBy"> & {
   evidence: readonly string[];
 };
 

@@ -1,7 +1,7 @@
 import { findWaitCause } from "../../../clients/kubernetes/container-state.ts";
 import { Certificates } from "../../../clients/kubernetes/model/cert-manager.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import { type LivePod, listLivePods } from "../../../manifests/read/objects/live-pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -31,11 +31,11 @@ export function listBlockedPods(input: Pick<DoctorInput, "at" | "manifests">): r
   });
 }
 
-function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Reference): readonly DiagnosisBody[] {
+function diagnoseReference(input: DoctorInput, pod: LivePod, reference: Reference): readonly FindingBody[] {
   const { kind, namespace, name, use } = reference;
   const target = objectName(reference);
   const keys = input.details?.keys.get(target) ?? inferKeys(pod, reference);
-  const describe = (message: string, fix: string): DiagnosisBody => ({
+  const describe = (message: string, fix: string): FindingBody => ({
     severity: "critical",
     object: objectName(pod.workload),
     cause: message,

@@ -1,5 +1,5 @@
 import { findChartNeeds } from "../chart-needs.ts";
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import { listChartReleases } from "../../../manifests/read/objects/chart-releases.ts";
 import { listStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
 import { checkFiles } from "../references/inventory.ts";
@@ -18,7 +18,7 @@ export const missingExtension: Rule = {
     const listed = specs
       .flatMap(({ body }) => listStrings(body))
       .flatMap(({ path, text }) => (path.endsWith(".extensions") ? [text] : []));
-    return listChartReleases(input).flatMap(({ chart, values, object, origin }): DiagnosisBody[] => {
+    return listChartReleases(input).flatMap(({ chart, values, object, origin }): FindingBody[] => {
       const missing = (findChartNeeds(chart, values)?.extensions ?? []).filter(
         (name) => !listed.some((one) => one === name || name.endsWith(`/${one}`)),
       );

@@ -1,4 +1,4 @@
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import { selectString, selectStrings } from "../../../manifests/read/objects/fields.ts";
 import { isLegacyKustomization, isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -52,7 +52,7 @@ function isNamespaced({ apiVersion, kind }: Manifest, definitions: readonly Mani
 }
 
 /** Unlike kubectl, Flux does not fall back to the default namespace. */
-function checkSpecified(inventory: Inventory, manifest: Manifest): readonly DiagnosisBody[] {
+function checkSpecified(inventory: Inventory, manifest: Manifest): readonly FindingBody[] {
   const app = findFluxApp(inventory, manifest);
   if (app === undefined || readNamespace(manifest) !== undefined) return [];
   if (selectString(app.body, "spec.targetNamespace") !== undefined) return [];
@@ -71,7 +71,7 @@ function checkSpecified(inventory: Inventory, manifest: Manifest): readonly Diag
   ];
 }
 
-function checkCreated(inventory: Inventory, objects: readonly Manifest[]): readonly DiagnosisBody[] {
+function checkCreated(inventory: Inventory, objects: readonly Manifest[]): readonly FindingBody[] {
   const { coverage, input } = inventory;
   const managesNamespaces = inventory.objects.some(
     ({ kind, name }) => kind === "Namespace" && !PREEXISTING.includes(name),
@@ -88,7 +88,7 @@ function checkCreated(inventory: Inventory, objects: readonly Manifest[]): reado
   const uses = objects
     .filter((one) => !isSuspended(one))
     .flatMap((manifest) => listUsedNamespaces(manifest).map((name) => ({ manifest, name })));
-  return uses.flatMap(({ manifest, name }): DiagnosisBody[] => {
+  return uses.flatMap(({ manifest, name }): FindingBody[] => {
     if (known.has(name)) return [];
     known.add(name);
     if (mayExist(inventory, { kind: "Namespace", name })) return [];

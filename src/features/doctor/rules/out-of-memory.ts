@@ -1,6 +1,6 @@
 import { measureAge } from "../age.ts";
 import { STABLE_MS, findFailure, isOutOfMemory } from "../crashes.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import {
   type LiveContainer,
   type LivePod,
@@ -14,7 +14,7 @@ export const outOfMemory: Rule = {
   title: "A container runs out of memory",
   requiredKinds: ["Pod"],
   diagnose: (input) =>
-    listLiveContainers(input.manifests).flatMap(({ pod, container }): DiagnosisBody[] => {
+    listLiveContainers(input.manifests).flatMap(({ pod, container }): FindingBody[] => {
       const kill = describeKill(input, pod, container);
       if (kill === undefined) return [];
       const { name, title, ready, memoryLimit } = container;

@@ -1,8 +1,8 @@
 import { CLUSTER_DNS_SERVICE } from "../cluster-dns.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import type { ClusterExamination } from "../examination.ts";
 import { clusterState } from "../examine/cluster.ts";
-import type { Diagnosis } from "../../../manifests/read/finding.ts";
+import type { RuleFinding } from "../../../manifests/read/finding.ts";
 import {
   describeReadiness,
   INSTALL_NETWORK,
@@ -39,12 +39,12 @@ export const podNetwork: Rule = {
 };
 
 /** Without a pod network, most other findings are its consequences. */
-export function putNetworkFirst(diagnoses: readonly Diagnosis[]): readonly Diagnosis[] {
+export function putNetworkFirst(diagnoses: readonly RuleFinding[]): readonly RuleFinding[] {
   return diagnoses.toSorted((one, other) => Number(stopsNetwork(other)) - Number(stopsNetwork(one)));
 }
 
 /** Matches on symptoms, because an agent's crash or missing image replaces the network's diagnosis. */
-function stopsNetwork({ symptoms = [] }: Diagnosis): boolean {
+function stopsNetwork({ symptoms = [] }: RuleFinding): boolean {
   return symptoms.includes(CLUSTER_DNS_SERVICE);
 }
 
@@ -52,7 +52,7 @@ function diagnoseAgent(
   input: DoctorInput,
   cluster: ClusterExamination,
   agent: SystemWorkload | undefined,
-): DiagnosisBody {
+): FindingBody {
   const object = agent === undefined ? POD_NETWORK : nameWorkload(agent);
   const nodes = listUnconnectedNodes(cluster);
   const isInstalled = agent !== undefined && agent.isMissing !== true;
@@ -84,7 +84,7 @@ function diagnoseAgent(
 function suggestRemedy(
   input: DoctorInput,
   agent: SystemWorkload | undefined,
-): Pick<DiagnosisBody, "fix" | "command"> {
+): Pick<FindingBody, "fix" | "command"> {
   if (agent === undefined) return { fix: input.castle === undefined ? "install a CNI" : INSTALL_NETWORK };
   if (agent.isMissing !== true) {
     const command = kubectlCommand(input, `-n ${agent.namespace} describe daemonset ${agent.name}`);

@@ -2,7 +2,7 @@ import { type Node, Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { findCondition } from "../../../clients/kubernetes/model/meta.ts";
 import { findRefusal } from "../../../clients/kubernetes/unschedulable.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import { listLivePods } from "../../../manifests/read/objects/live-pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -20,7 +20,7 @@ export const podPending: Rule = {
     const { at, manifests } = input;
     // Spread replicas are expected to be pending while a node is down.
     if (at === undefined || selectObjects(manifests, Nodes).some(isNodeAway)) return [];
-    return listLivePods(manifests).flatMap(({ manifest, workload, conditions, claims }): DiagnosisBody[] => {
+    return listLivePods(manifests).flatMap(({ manifest, workload, conditions, claims }): FindingBody[] => {
       const refusal = findRefusal(conditions);
       if (refusal === undefined || measureAge(input, refusal.condition.lastTransitionTime) < SETTLE_MS)
         return [];

@@ -4,7 +4,7 @@ import { countPods } from "../../../clients/kubernetes/model/rollout.ts";
 import { Jobs, WORKLOAD_KINDS } from "../../../clients/kubernetes/model/workload.ts";
 import { measureAge } from "../age.ts";
 import { findChartNeeds } from "../chart-needs.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import { listChartReleases } from "../../../manifests/read/objects/chart-releases.ts";
 import { indexWarnings } from "../../../manifests/read/objects/events.ts";
 import { selectMap, selectValues } from "../../../manifests/read/objects/fields.ts";
@@ -38,7 +38,7 @@ export const podSecurity: Rule = {
     const findWarnings = indexWarnings(input.manifests);
     return input.manifests
       .filter(({ kind }) => WORKLOADS.has(kind))
-      .flatMap((workload): DiagnosisBody[] => {
+      .flatMap((workload): FindingBody[] => {
         const [, level, violations] =
           DENIED.exec(findCreateError(input, workload, findWarnings(workload)) ?? "") ?? [];
         if (violations === undefined) return [];
@@ -57,9 +57,9 @@ export const podSecurity: Rule = {
   },
 };
 
-function diagnoseTemplates(input: DoctorInput): readonly DiagnosisBody[] {
+function diagnoseTemplates(input: DoctorInput): readonly FindingBody[] {
   const findPolicy = indexPolicies(input);
-  return podTemplates(input.manifests).flatMap(({ manifest }): DiagnosisBody[] => {
+  return podTemplates(input.manifests).flatMap(({ manifest }): FindingBody[] => {
     const policy = findPolicy(readNamespace(manifest), manifest.appliedBy);
     if (policy === undefined) return [];
     // The existing object may have the settings that restricted requires.
@@ -80,10 +80,10 @@ function diagnoseTemplates(input: DoctorInput): readonly DiagnosisBody[] {
   });
 }
 
-function diagnoseCharts(input: DoctorInput): readonly DiagnosisBody[] {
+function diagnoseCharts(input: DoctorInput): readonly FindingBody[] {
   const findPolicy = indexPolicies(input);
   return listChartReleases(input).flatMap(
-    ({ chart, namespace, values, manifest, object, origin }): DiagnosisBody[] => {
+    ({ chart, namespace, values, manifest, object, origin }): FindingBody[] => {
       const needs = findChartNeeds(chart, values);
       const policy = needs && findPolicy(namespace, manifest?.appliedBy);
       if (needs === undefined || policy === undefined) return [];

@@ -1,5 +1,5 @@
 import { parseAddress } from "../../../spec/address.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import type { Examination } from "../examination.ts";
 import { type AddressPool, addressPools } from "../../../manifests/read/objects/address-pools.ts";
 import { services } from "../../../manifests/read/objects/services.ts";
@@ -25,7 +25,7 @@ export const poolClash: Rule = {
   },
 };
 
-function findOverlaps(input: DoctorInput, pools: readonly AddressPool[]): readonly DiagnosisBody[] {
+function findOverlaps(input: DoctorInput, pools: readonly AddressPool[]): readonly FindingBody[] {
   return pools.flatMap((pool, index) =>
     pools
       .slice(index + 1)
@@ -50,7 +50,7 @@ function findSpecClashes(
   input: DoctorInput,
   pool: AddressPool,
   { castle }: Examination,
-): readonly DiagnosisBody[] {
+): readonly FindingBody[] {
   const { nodes, network } = castle;
   const taken = [
     ...nodes.map(({ name, address }) => ({ who: name, address })),
@@ -75,7 +75,7 @@ function findForeignHolders(
   pool: AddressPool,
   examination: Examination,
   assigned: ReadonlySet<string>,
-): readonly DiagnosisBody[] {
+): readonly FindingBody[] {
   const { lan, castle } = examination;
   if (lan.unreachable !== undefined) return [];
   const known = new Set([
@@ -83,7 +83,7 @@ function findForeignHolders(
     castle.network.vip,
     castle.network.gateway,
   ]);
-  return [...(lan.holders?.keys() ?? [])].flatMap((address): DiagnosisBody[] => {
+  return [...(lan.holders?.keys() ?? [])].flatMap((address): FindingBody[] => {
     const [mac, ...others] = findHolders(input, address) ?? [];
     // Multiple holders are reported by `address-conflict`.
     if (mac === undefined || others.length > 0 || assigned.has(address) || known.has(address)) return [];

@@ -1,4 +1,4 @@
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import { addressPools, advertises } from "../../../manifests/read/objects/address-pools.ts";
 import { selectMap, selectStrings } from "../../../manifests/read/objects/fields.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
@@ -26,7 +26,7 @@ export const poolReference: Rule = {
   }),
 };
 
-function checkAdvertised(inventory: Inventory, pool: Manifest): readonly DiagnosisBody[] {
+function checkAdvertised(inventory: Inventory, pool: Manifest): readonly FindingBody[] {
   const { objects, input, coverage } = inventory;
   const namespace = readNamespace(pool);
   if ([...objects, ...(input.elsewhere ?? [])].some((one) => isAdvertisement(one) && advertises(one, pool)))
@@ -53,7 +53,7 @@ function checkAdvertised(inventory: Inventory, pool: Manifest): readonly Diagnos
   ];
 }
 
-function checkAdvertisement(inventory: Inventory, from: Manifest): readonly DiagnosisBody[] {
+function checkAdvertisement(inventory: Inventory, from: Manifest): readonly FindingBody[] {
   const field = "spec.ipAddressPools";
   return selectStrings(from.body, field).flatMap((name) =>
     checkReference(inventory, {
@@ -71,7 +71,7 @@ function checkService(
   inventory: Inventory,
   from: Manifest,
   pool: Manifest | undefined,
-): readonly DiagnosisBody[] {
+): readonly FindingBody[] {
   if (pool === undefined || !isLoadBalancer(from)) return [];
   return ANNOTATIONS.flatMap((key) => {
     const name = selectMap(from.body, "metadata.annotations")[key];

@@ -1,4 +1,4 @@
-import type { Rule, DiagnosisBody, DoctorInput } from "../rule.ts";
+import type { Rule, FindingBody, DoctorInput } from "../rule.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import { mayBePartial } from "../../../manifests/read/objects/partial-objects.ts";
 import { isVariable } from "../../../manifests/read/objects/variables.ts";
@@ -9,7 +9,7 @@ import { checkObjectRules } from "../../../manifests/read/schema/rules.ts";
 import { isTypo } from "../../../manifests/read/schema/suggest.ts";
 import { listLeaves, asText } from "../../../spec/config-tree.ts";
 
-type Problem = Required<Pick<DiagnosisBody, "severity" | "message" | "evidence" | "fix">>;
+type Problem = Required<Pick<FindingBody, "severity" | "message" | "evidence" | "fix">>;
 
 /** Applies only to files: the objects in a cluster have already passed validation. */
 export const refusedObject: Rule = {

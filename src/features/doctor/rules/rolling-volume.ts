@@ -1,4 +1,4 @@
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import { containsPath, listContainerMounts } from "../../../manifests/read/objects/container-mounts.ts";
 import { findDatabaseFolder } from "../../../manifests/read/objects/database-engines.ts";
 import {
@@ -17,7 +17,7 @@ export const rollingVolume: Rule = {
   title: "A rolling update starts a second pod on a volume that is meant for one",
   requiredKinds: ["Deployment", "PersistentVolumeClaim"],
   diagnose: (input) =>
-    input.manifests.filter(startsSecondPod).flatMap((deployment): readonly DiagnosisBody[] => {
+    input.manifests.filter(startsSecondPod).flatMap((deployment): readonly FindingBody[] => {
       const uses = listContainerMounts(deployment).flatMap(({ container, mounts }) => {
         const database =
           selectValues(container, "command").length > 0 ? undefined : findDatabaseFolder(container);

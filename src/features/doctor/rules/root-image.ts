@@ -1,4 +1,4 @@
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { listLiveContainers } from "../../../manifests/read/objects/live-pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
@@ -12,7 +12,7 @@ export const rootImage: Rule = {
   title: "A container sets runAsNonRoot, but its image runs as root",
   requiredKinds: ["Pod", "Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) =>
-    listLiveContainers(input.manifests).flatMap(({ pod, container }): DiagnosisBody[] => {
+    listLiveContainers(input.manifests).flatMap(({ pod, container }): FindingBody[] => {
       const message = container.state.waiting?.message ?? "";
       if (!REFUSED.test(message)) return [];
       const object = objectName(pod.workload);

@@ -1,4 +1,4 @@
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { backendsOf } from "../../../manifests/read/objects/backends.ts";
 import {
   type GatewayObject,
@@ -28,31 +28,31 @@ export const routeParent: Rule = {
   },
 };
 
-type Fault = Pick<DiagnosisBody, "severity" | "message" | "evidence" | "fix">;
+type ParentFinding = Pick<FindingBody, "severity" | "message" | "evidence" | "fix">;
 
 function diagnoseParent(
   input: DoctorInput,
   route: GatewayRoute,
   parent: ParentReference,
   known: readonly GatewayObject[],
-): DiagnosisBody[] {
+): FindingBody[] {
   if (isVariable(`${parent.namespace}/${parent.name}`)) return [];
   const named = known.filter(
     ({ manifest }) => manifest.name === parent.name && manifest.namespace === parent.namespace,
   );
-  const faults = named.map((gateway) => explainRefusal(route, parent, gateway));
-  const fault = named.length === 0 ? missingGatewayDiagnosis(input, route, parent, known) : faults[0];
+  const findings = named.map((gateway) => explainRefusal(route, parent, gateway));
+  const finding = named.length === 0 ? missingGatewayFinding(input, route, parent, known) : findings[0];
   // Gateways with the same name belong to different clusters, so one match is enough.
-  if (fault === undefined || faults.includes(undefined)) return [];
-  return [{ ...fault, object: objectName(route.manifest), command: editCommand(input, route.manifest) }];
+  if (finding === undefined || findings.includes(undefined)) return [];
+  return [{ ...finding, object: objectName(route.manifest), command: editCommand(input, route.manifest) }];
 }
 
-function missingGatewayDiagnosis(
+function missingGatewayFinding(
   input: DoctorInput,
   { manifest }: GatewayRoute,
   { name, namespace }: ParentReference,
   known: readonly GatewayObject[],
-): Fault | undefined {
+): ParentFinding | undefined {
   const namesake = known.find((one) => one.manifest.name === name);
   const evidence = [
     `${manifest.origin}: parentRefs: Gateway ${namespace}/${name}`,
@@ -75,7 +75,7 @@ function explainRefusal(
   { manifest, hostnames }: GatewayRoute,
   { sectionName, port }: ParentReference,
   { manifest: gateway, listeners }: GatewayObject,
-): Fault | undefined {
+): ParentFinding | undefined {
   const evidence = [
     `${manifest.origin}: parentRefs: Gateway ${gateway.namespace}/${gateway.name}`,
     `${gateway.origin}: listeners ${listeners.map(({ name }) => name).join(", ")}`,
@@ -120,13 +120,13 @@ function explainRefusal(
 }
 
 /** A backend in another namespace requires a ReferenceGrant there. */
-function diagnoseMissingGrants(input: DoctorInput, { manifest }: GatewayRoute): DiagnosisBody[] {
+function diagnoseMissingGrants(input: DoctorInput, { manifest }: GatewayRoute): FindingBody[] {
   const { namespace } = manifest;
   const known = [...input.manifests, ...(input.elsewhere ?? [])];
   const targets = new Map(
     backendsOf(manifest).map((one) => [`${one.namespace}/${one.service}`, one] as const),
   );
-  return [...targets].flatMap(([name, { service, namespace: other }]): DiagnosisBody[] => {
+  return [...targets].flatMap(([name, { service, namespace: other }]): FindingBody[] => {
     if (other === namespace || isVariable(`${namespace}/${name}`)) return [];
     if (isGranted(known, manifest, { namespace: other, name: service })) return [];
     if (findUnseenObjects(input, other).length > 0) return [];

@@ -1,4 +1,4 @@
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { endpointsOf } from "../../../manifests/read/objects/endpoints.ts";
 import { mayBePartial } from "../../../manifests/read/objects/partial-objects.ts";
 import { type PodTemplate, podTemplates } from "../../../manifests/read/objects/pods.ts";
@@ -15,7 +15,7 @@ export const servicePods: Rule = {
   diagnose: (input) => {
     const templates = podTemplates(input.manifests);
     const elsewhere = podTemplates(input.elsewhere ?? []);
-    return services(input.manifests).flatMap((service): DiagnosisBody[] => {
+    return services(input.manifests).flatMap((service): FindingBody[] => {
       const { manifest, selector, addresses, type } = service;
       if (type === "ExternalName" || Object.keys(selector).length === 0) return [];
       if (endpointsOf(service, input.manifests).length > 0) return [];

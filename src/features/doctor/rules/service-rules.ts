@@ -2,7 +2,7 @@ import { hasLabels } from "../../../clients/kubernetes/model/meta.ts";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { isNetworkAgent } from "../../../clients/kubernetes/network-agents.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import type { ExposedPort, Examination } from "../examination.ts";
 import { parseObject } from "../../../manifests/read/objects/live-objects.ts";
 import { type Hop, traceHops } from "../open-ports.ts";
@@ -34,7 +34,7 @@ export const serviceRules: Rule = {
       return way === undefined || taker === undefined
         ? []
         : [
-            lostConnectionDiagnosis(input, examination, {
+            lostConnectionFinding(input, examination, {
               service,
               unreachable,
               workingPath: way,
@@ -67,11 +67,11 @@ interface LostConnection {
   readonly announcingNode: CastleNode;
 }
 
-function lostConnectionDiagnosis(
+function lostConnectionFinding(
   input: DoctorInput,
   examination: Examination,
   { service, unreachable, workingPath, announcingNode }: LostConnection,
-): DiagnosisBody {
+): FindingBody {
   const { address, port: outside } = workingPath.door;
   const { kubeProxy } = examination.castle.network;
   const proxy = findProxy(input, announcingNode, kubeProxy);

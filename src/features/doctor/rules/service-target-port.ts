@@ -1,4 +1,4 @@
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { mayBePartial } from "../../../manifests/read/objects/partial-objects.ts";
 import { isStillOpening, traceHops } from "../open-ports.ts";
 import type { Endpoint } from "../../../manifests/read/objects/endpoints.ts";
@@ -35,7 +35,7 @@ function traceConnection(
   input: DoctorInput,
   service: ServiceObject,
   port: ServicePort,
-): DiagnosisBody[] | undefined {
+): FindingBody[] | undefined {
   const { examination, manifests } = input;
   if (examination === undefined) return undefined;
   const hopList = traceHops(examination, manifests, service, port).flatMap(({ open, ...hop }) =>
@@ -122,7 +122,7 @@ function checkDeclaredPorts(
   service: ServiceObject,
   { port, protocol, targetPort = port }: ServicePort,
   templates: readonly PodTemplate[],
-): DiagnosisBody[] {
+): FindingBody[] {
   const pods = podsOf(service, templates);
   const has = (pod: PodTemplate) =>
     listDeclaredPorts(pod).some(

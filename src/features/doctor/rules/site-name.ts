@@ -3,7 +3,7 @@ import { parseAddress, parseCidr } from "../../../spec/address.ts";
 import { hasPublicAuthority, isProvedByDns } from "../../../spec/authority.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { hasLabServices } from "../../../spec/lab.ts";
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import type { NameAnswer } from "../examination.ts";
 
 export const siteName: Rule = {
@@ -19,7 +19,7 @@ export const siteName: Rule = {
   diagnose: ({ examination }) => {
     if (examination === undefined || examination.lan.unreachable !== undefined) return [];
     const { castle, lan } = examination;
-    return lan.names.flatMap((name): DiagnosisBody[] => {
+    return lan.names.flatMap((name): FindingBody[] => {
       const wrong = describeWrongTarget(castle, name);
       if (wrong === undefined) return [];
       const ingress = ingressAddress(castle) ?? "";

@@ -1,4 +1,4 @@
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { reachableNodes } from "../examination.ts";
 import { describeMac, findHolders, describeOwner } from "../address-holders.ts";
 
@@ -11,7 +11,7 @@ export const staleNeighbour: Rule = {
     const { examination } = input;
     if (examination === undefined) return [];
     return reachableNodes(examination).flatMap(({ node, neighbours }) =>
-      (neighbours ?? []).flatMap(({ address, mac, permanent }): DiagnosisBody[] => {
+      (neighbours ?? []).flatMap(({ address, mac, permanent }): FindingBody[] => {
         // Multiple holders are reported by `address-conflict`.
         const [holder, ...others] = findHolders(input, address) ?? [];
         if (holder === undefined || others.length > 0 || holder === mac) return [];

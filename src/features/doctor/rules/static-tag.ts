@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isMovingTag } from "../../../clients/registry/moving-tag.ts";
 import { platformImages } from "../../../manifests/platform/components.ts";
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { type HelmValues, collectHelmValues } from "../helm-values.ts";
 import { selectMap } from "../../../manifests/read/objects/fields.ts";
 import { podTemplates } from "../../../manifests/read/objects/pods.ts";
@@ -57,7 +57,7 @@ const Image = z.object({
 });
 
 /** Charts specify images as `image: {repository, tag}`, at the top level or inside a component. */
-function diagnoseValues({ values, origin, command }: HelmValues): DiagnosisBody[] {
+function diagnoseValues({ values, origin, command }: HelmValues): FindingBody[] {
   return findImages(values, []).flatMap(({ path, image: { registry, repository, tag, digest } }) => {
     // Without a tag, a chart uses its appVersion.
     if (tag === "" || tag.includes("@") || isVariable(tag)) return [];

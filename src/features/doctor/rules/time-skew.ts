@@ -1,4 +1,4 @@
-import type { Rule, DiagnosisBody } from "../rule.ts";
+import type { Rule, FindingBody } from "../rule.ts";
 import { reachableNodes } from "../examination.ts";
 import { describeSkew } from "../clock-skew.ts";
 
@@ -8,7 +8,7 @@ export const timeSkew: Rule = {
   title: "A node's clock is wrong",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
-    return reachableNodes(examination).flatMap(({ node, skew = 0, clock }): DiagnosisBody[] => {
+    return reachableNodes(examination).flatMap(({ node, skew = 0, clock }): FindingBody[] => {
       const message = describeSkew(skew);
       if (message === undefined) return [];
       return [

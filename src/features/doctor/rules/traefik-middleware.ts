@@ -1,4 +1,4 @@
-import type { DiagnosisBody, Rule } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import {
   type StringField,
   selectString,
@@ -29,11 +29,11 @@ export const traefikMiddleware: Rule = {
   ),
 };
 
-function checkEntries(inventory: Inventory, from: Manifest, field: string): readonly DiagnosisBody[] {
+function checkEntries(inventory: Inventory, from: Manifest, field: string): readonly FindingBody[] {
   return selectValues(from.body, field)
     .filter((entry) => (selectString(entry, "group") ?? from.apiVersion).startsWith("traefik."))
     .flatMap((entry) => readTarget(from, entry, chooseKind(from)))
-    .flatMap((target): readonly DiagnosisBody[] => {
+    .flatMap((target): readonly FindingBody[] => {
       const { name, namespace = "" } = target;
       if (isVariable(`${from.namespace} ${namespace} ${name}`)) return [];
       const crosses = name.includes("@")
@@ -61,11 +61,7 @@ function checkEntries(inventory: Inventory, from: Manifest, field: string): read
 }
 
 /** Checks a reference of the form NAMESPACE-NAME@kubernetescrd. Other providers are configured outside Kubernetes. */
-function checkId(
-  inventory: Inventory,
-  from: Manifest,
-  { path, text }: StringField,
-): readonly DiagnosisBody[] {
+function checkId(inventory: Inventory, from: Manifest, { path, text }: StringField): readonly FindingBody[] {
   const [id = "", provider] = text.split("@");
   if (
     id === "" ||

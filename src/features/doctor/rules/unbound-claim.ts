@@ -8,7 +8,7 @@ import {
 } from "../../../clients/kubernetes/model/storage.ts";
 import { findRefusal } from "../../../clients/kubernetes/unschedulable.ts";
 import { SETTLE_MS, measureAge } from "../age.ts";
-import type { DiagnosisBody, Rule, DoctorInput } from "../rule.ts";
+import type { FindingBody, Rule, DoctorInput } from "../rule.ts";
 import { indexWarnings } from "../../../manifests/read/objects/events.ts";
 import { parseObject, selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import { type LivePod, listLivePods } from "../../../manifests/read/objects/live-pods.ts";
@@ -41,7 +41,7 @@ export const unboundClaim: Rule = {
     if (input.at === undefined) return [];
     const classes = input.manifests.filter(({ kind }) => kind === "StorageClass");
     const findWarnings = indexWarnings(input.manifests);
-    return selectObjects(input.manifests, PersistentVolumeClaims).flatMap((claim): DiagnosisBody[] => {
+    return selectObjects(input.manifests, PersistentVolumeClaims).flatMap((claim): FindingBody[] => {
       if (claim.status.phase !== "Pending" || isTerminating(claim)) return [];
       if (measureAge(input, claim.metadata.creationTimestamp) < SETTLE_MS) return [];
       const { manifest } = claim;

@@ -1,5 +1,5 @@
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
-import type { DoctorInput, Rule, DiagnosisBody } from "../rule.ts";
+import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { parseObject } from "../../../manifests/read/objects/live-objects.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { podTemplates } from "../../../manifests/read/objects/pods.ts";
@@ -20,7 +20,7 @@ export const versionSkew: Rule = {
     return [
       ...input.manifests.flatMap((manifest) => diagnoseNode(manifest, server)),
       ...podTemplates(input.manifests).flatMap(({ manifest, spec }) =>
-        spec.containers.flatMap(({ image }): DiagnosisBody[] => {
+        spec.containers.flatMap(({ image }): FindingBody[] => {
           const version = /\/kube-proxy:(v[\d.]+)/.exec(image)?.[1];
           const wrong = version === undefined ? undefined : describeSkew(version, server);
           if (wrong === undefined) return [];
@@ -46,7 +46,7 @@ function findServerVersion({ examination }: DoctorInput): string | undefined {
   return cluster === undefined || cluster.unreachable !== undefined ? undefined : cluster.version;
 }
 
-function diagnoseNode(manifest: Manifest, server: string): DiagnosisBody[] {
+function diagnoseNode(manifest: Manifest, server: string): FindingBody[] {
   const info = parseObject(manifest, Nodes)?.status.nodeInfo;
   const wrong = info === undefined ? undefined : describeSkew(info.kubeletVersion, server);
   if (info === undefined || wrong === undefined) return [];

@@ -70,7 +70,7 @@ describe("no ghost is reported", () => {
   });
 
   it.each(["Starting", "Waiting", "Preparing"])("while a node restarts with its data: %s", (state) => {
-    const restarting = { state, seconds: 1, healthy: false, complaints: [] };
+    const restarting = { state, seconds: 1, healthy: false, logFindings: [] };
     expect(
       verdicts(changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd: restarting } })),
     ).toEqual([]);
@@ -99,7 +99,7 @@ describe("no ghost is reported", () => {
   });
 
   it("for a running member that logs errors about another cluster", () => {
-    const etcd = { ...runningEtcd(memberId(1)), healthy: false, complaints: ["other-cluster"] as const };
+    const etcd = { ...runningEtcd(memberId(1)), healthy: false, logFindings: ["other-cluster"] as const };
     expect(verdicts(changeReport(healthyReport(), { node: { name: "fortress-cp-2", etcd } }))).toEqual([]);
   });
 
@@ -243,7 +243,7 @@ describe("G5: the data of a removed member", () => {
     const { etcd, ...rest } = changeReport(healthyReport(), {
       node: {
         name: "fortress-cp-3",
-        etcd: { state: "Failed", seconds: 2, healthy: false, complaints: ["removed"] },
+        etcd: { state: "Failed", seconds: 2, healthy: false, logFindings: ["removed"] },
       },
     });
     const members = (etcd?.members ?? []).slice(0, 2);
@@ -259,7 +259,7 @@ describe("G5: the data of a removed member", () => {
 
 describe("G5: an old disk in a node that has since rejoined", () => {
   it("is detected between two crashes, and the cure also removes the node's newer member", () => {
-    const etcd = { ...runningEtcd("a".repeat(16)), healthy: false, complaints: ["removed"] as const };
+    const etcd = { ...runningEtcd("a".repeat(16)), healthy: false, logFindings: ["removed"] as const };
     const [ghost] = classify(changeReport(healthyReport(), { node: { name: "fortress-cp-3", etcd } }));
     expect(ghost).toMatchObject({
       class: "G5",

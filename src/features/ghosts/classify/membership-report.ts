@@ -50,13 +50,13 @@ export interface EtcdService {
   readonly healthy: boolean;
   readonly version?: string;
   /** The known errors in its log or console since it last started. */
-  readonly complaints: readonly Complaint[];
+  readonly logFindings: readonly LogFinding[];
   /** Its own alarms, as etcd names them: NOSPACE, CORRUPT. */
   readonly alarms?: readonly string[];
 }
 
 /** Log messages of etcd and Talos v1.11 that indicate a problem with a node's own membership. */
-export type Complaint =
+export type LogFinding =
   /** "etcd is waiting to join the cluster": it has no data and wants to become a member. Normal while it joins. */
   | "waits-to-join"
   /** "the member has been permanently removed from the cluster" */

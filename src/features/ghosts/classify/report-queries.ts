@@ -1,5 +1,5 @@
 import type {
-  Complaint,
+  LogFinding,
   EtcdService,
   ExpectedNode,
   Member,
@@ -29,7 +29,7 @@ export function listEtcdMembers({ etcd }: MembershipReport): readonly Member[] {
 }
 
 /** The messages that Talos logs while it tries to join etcd, which it does only if it has no data. */
-const JOIN_COMPLAINTS: ReadonlySet<Complaint> = new Set([
+const JOIN_FINDINGS: ReadonlySet<LogFinding> = new Set([
   "waits-to-join",
   "peer-exists",
   "unhealthy-cluster",
@@ -44,14 +44,14 @@ export function isJoining(etcd: EtcdService | undefined): etcd is EtcdService {
   return (
     etcd?.member === undefined &&
     etcd?.state === "Preparing" &&
-    etcd.complaints.some((complaint) => JOIN_COMPLAINTS.has(complaint))
+    etcd.logFindings.some((finding) => JOIN_FINDINGS.has(finding))
   );
 }
 
 /** For evidence: "etcd is Preparing for 31 s: Peer URLs already exists". */
-export function formatEtcdService({ state, seconds, complaints }: EtcdService): string {
+export function formatEtcdService({ state, seconds, logFindings }: EtcdService): string {
   const time = seconds === undefined ? "" : ` for ${Math.round(seconds)} s`;
-  const words = complaints.map((complaint) => COMPLAINT_TEXTS[complaint]);
+  const words = logFindings.map((finding) => LOG_FINDING_TEXTS[finding]);
   return `etcd is ${state}${time}${words.length === 0 ? "" : `: ${words.join("; ")}`}`;
 }
 
@@ -60,7 +60,7 @@ export function formatMember({ id, name, peers, learner }: Member): string {
   return `${kind} ${id}, name ${name === "" ? "none (never started)" : name}, peer ${peers.join(", ")}`;
 }
 
-const COMPLAINT_TEXTS = {
+const LOG_FINDING_TEXTS = {
   "waits-to-join": "it has no data and is waiting to join",
   removed: "the member has been permanently removed from the cluster",
   "peer-exists": "Peer URLs already exists",

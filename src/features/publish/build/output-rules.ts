@@ -1,4 +1,4 @@
-import { formatPaths } from "../source/source-fault.ts";
+import { formatPaths } from "../source/source-problem.ts";
 
 /**
  * Files of other hosts, Git and desktop systems that no visitor needs. In lower case, because some file systems ignore

@@ -207,7 +207,7 @@ describe("the check for unsafe files in the output", () => {
   });
 
   it("detects names that differ only in Unicode normalization", () => {
-    expect(findCollisions(["caf\u00e9.html", "cafe\u0301.html", "tea.html"]).faults).toHaveLength(1);
+    expect(findCollisions(["caf\u00e9.html", "cafe\u0301.html", "tea.html"]).problems).toHaveLength(1);
   });
 });
 

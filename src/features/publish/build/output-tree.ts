@@ -45,7 +45,7 @@ interface OutputOptions {
  */
 export function readOutput(options: OutputOptions): OutputTree {
   const { folder, machinePaths } = options;
-  const found: FoundOutput = { files: [], links: [], hidden: [], faults: [] };
+  const found: FoundOutput = { files: [], links: [], hidden: [], problems: [] };
   // A missing folder is reported later, as a site without pages.
   if (existsSync(folder)) walkFolder(options, "", found);
   addLinkedHiddenPages(options, found);
@@ -54,18 +54,18 @@ export function readOutput(options: OutputOptions): OutputTree {
   const files = found.files.map((path): OutputFile => {
     const content = readFileSync(join(folder, path));
     if (isRedirect(path, content)) redirects.add(path);
-    found.faults.push(...toSecretFaults(options, path, findSecrets(path, content)));
+    found.problems.push(...toSecretProblems(options, path, findSecrets(path, content)));
     if (machinePaths.some((name) => content.includes(name))) {
-      found.faults.push({ code: "build/machine-path", path, why: "contains the path of its build folder" });
+      found.problems.push({ code: "build/machine-path", path, why: "contains the path of its build folder" });
     }
     const sniffedType = sniffMediaType(path, content);
     return { path, sha256: sha256(content), sha1: sha1(content), bytes: content.byteLength, sniffedType };
   });
   // A redirect may differ from its target in case only: both lead to the same page.
   const own = found.files.filter((path) => !redirects.has(path));
-  const { faults, folders } = findCollisions([...own, ...found.links.map(({ path }) => path)]);
-  found.faults.push(...faults);
-  const [first, ...others] = found.faults.toSorted((a, b) => byBytes(a.path, b.path));
+  const { problems, folders } = findCollisions([...own, ...found.links.map(({ path }) => path)]);
+  found.problems.push(...problems);
+  const [first, ...others] = found.problems.toSorted((a, b) => byBytes(a.path, b.path));
   if (first !== undefined) throw outputError([first, ...others]);
   return {
     folder,
@@ -92,7 +92,7 @@ interface FoundOutput {
   readonly links: { readonly path: string; readonly target: string }[];
   /** Left out. */
   hidden: string[];
-  readonly faults: OutputFault[];
+  readonly problems: OutputProblem[];
 }
 
 function walkFolder(options: OutputOptions, below: string, found: FoundOutput): void {
@@ -107,9 +107,9 @@ function walkFolder(options: OutputOptions, below: string, found: FoundOutput): 
     } else if (entry.isSymbolicLink()) {
       addLink(options.folder, path, found);
     } else if (!entry.isFile()) {
-      found.faults.push({ code: "build/unsafe-file", path, why: "is a device, socket or pipe" });
+      found.problems.push({ code: "build/unsafe-file", path, why: "is a device, socket or pipe" });
     } else if ((lstatSync(join(options.folder, path)).mode & 0o6000) !== 0) {
-      found.faults.push({ code: "build/unsafe-file", path, why: "is setuid or setgid" });
+      found.problems.push({ code: "build/unsafe-file", path, why: "is setuid or setgid" });
     } else {
       found.files.push(path);
     }
@@ -155,17 +155,17 @@ function checkHiddenEntry(options: OutputOptions, path: string, found: FoundOutp
   const entry = lstatSync(file);
   if (isIgnoredFile(name) || entry.isSymbolicLink()) return;
   if (name.toLowerCase() === ".git") {
-    found.faults.push(...toSecretFaults(options, path, [SECRET_FILE_RULE]));
+    found.problems.push(...toSecretProblems(options, path, [SECRET_FILE_RULE]));
   } else if (/^\..*\.html?$/i.test(name)) {
-    found.faults.push({ code: "build/hidden-file", path, why: "is a hidden page" });
+    found.problems.push({ code: "build/hidden-file", path, why: "is a hidden page" });
   } else if (hasCredentialName(path) && entry.isDirectory()) {
     for (const child of readdirSync(file)) checkHiddenEntry(options, `${path}/${child}`, found);
   } else if (hasCredentialName(path) && entry.isFile()) {
-    found.faults.push(...toSecretFaults(options, path, findSecrets(path, readFileSync(file))));
+    found.problems.push(...toSecretProblems(options, path, findSecrets(path, readFileSync(file))));
   }
 }
 
-function toSecretFaults(options: OutputOptions, path: string, rules: readonly string[]): OutputFault[] {
+function toSecretProblems(options: OutputOptions, path: string, rules: readonly string[]): OutputProblem[] {
   const { notSecret = [] } = options;
   return rules
     .filter(
@@ -178,11 +178,11 @@ function stripPrefix({ prefix = "" }: OutputOptions, path: string): string {
   return path.startsWith(`${prefix}/`) ? path.slice(prefix.length + 1) : path;
 }
 
-function addLink(folder: string, path: string, { links, faults }: FoundOutput): void {
+function addLink(folder: string, path: string, { links, problems }: FoundOutput): void {
   const target = readlinkSync(join(folder, path));
   const end = posix.join(posix.dirname(path), target);
   if (target.startsWith("/") || end === ".." || end.startsWith("../")) {
-    faults.push({ code: "build/unsafe-file", path, why: "links outside the site" });
+    problems.push({ code: "build/unsafe-file", path, why: "links outside the site" });
   } else {
     links.push({ path, target });
   }
@@ -190,12 +190,12 @@ function addLink(folder: string, path: string, { links, faults }: FoundOutput): 
 
 /**
  * Finds names that differ only in case. Where the file system ignores case, a build would overwrite such a file, which
- * is a fault. Such folders would only be merged.
+ * is a problem. Such folders would only be merged.
  */
-export function findCollisions(paths: readonly string[]): { faults: OutputFault[]; folders: string[] } {
+export function findCollisions(paths: readonly string[]): { problems: OutputProblem[]; folders: string[] } {
   const files = new Set(paths);
   const seen = new Map<string, string>();
-  const faults = new Map<string, OutputFault>();
+  const problems = new Map<string, OutputProblem>();
   const folders = new Set<string>();
   for (const path of paths) {
     const parts = path.split("/");
@@ -206,7 +206,7 @@ export function findCollisions(paths: readonly string[]): { faults: OutputFault[
       seen.set(folded, other);
       if (other === name) continue;
       if (files.has(name) || files.has(other))
-        faults.set(name, {
+        problems.set(name, {
           code: "build/case-collision",
           path: name,
           why: `differs from ${other} only in case`,
@@ -214,7 +214,7 @@ export function findCollisions(paths: readonly string[]): { faults: OutputFault[
       else if (posix.basename(other) !== posix.basename(name)) folders.add(other).add(name);
     }
   }
-  return { faults: [...faults.values()], folders: [...folders] };
+  return { problems: [...problems.values()], folders: [...folders] };
 }
 
 function byPath(a: { readonly path: string }, b: { readonly path: string }): number {
@@ -226,29 +226,30 @@ function byBytes(a: string, b: string): number {
 }
 
 /** A file that must not be published. */
-interface OutputFault {
+interface OutputProblem {
   readonly code: Extract<ErrorCode, `build/${string}`>;
   readonly path: string;
   /** The broken rule, never the secret itself. */
   readonly why: string;
 }
 
-const MAX_SHOWN_FAULTS = 10;
+const MAX_SHOWN_PROBLEMS = 10;
 
-/** Combines all faults into one error with the code of the first. */
-function outputError(faults: readonly [OutputFault, ...OutputFault[]]): CastleError {
-  const shown = faults.slice(0, MAX_SHOWN_FAULTS).map(({ path, why }) => `${path} (${why})`);
-  const more = faults.length > MAX_SHOWN_FAULTS ? ` and ${faults.length - MAX_SHOWN_FAULTS} more` : "";
-  const entries = faults
+/** Combines all problems into one error with the code of the first. */
+function outputError(problems: readonly [OutputProblem, ...OutputProblem[]]): CastleError {
+  const shown = problems.slice(0, MAX_SHOWN_PROBLEMS).map(({ path, why }) => `${path} (${why})`);
+  const more =
+    problems.length > MAX_SHOWN_PROBLEMS ? ` and ${problems.length - MAX_SHOWN_PROBLEMS} more` : "";
+  const entries = problems
     .filter(({ code }) => code === "build/secret")
     .map(({ path, why }) => JSON.stringify(`${path}: ${why}`));
   const allow =
     entries.length === 0
       ? ""
       : `; if they contain no real secret, allow them in castle.lock: notSecret: [${entries.join(", ")}]`;
-  return new CastleError(faults[0].code, {
+  return new CastleError(problems[0].code, {
     message: `the site's output cannot be published: ${shown.join(", ")}${more}. Nothing was pushed`,
     hint: `fix or remove the files, then commit and push${allow}`,
-    details: { faults },
+    details: { faults: problems },
   });
 }

@@ -3,7 +3,7 @@ import { unescape } from "node:querystring";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { exists } from "../../../support/exists.ts";
-import { formatPaths } from "../source/source-fault.ts";
+import { formatPaths } from "../source/source-problem.ts";
 import type { HugoSettings } from "./hugo-settings.ts";
 import type { BuiltPages } from "./site-program.ts";
 

@@ -1,7 +1,7 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { readReleaseHistory } from "../history.ts";
 import { type PackedRelease, releaseAnnotations, type ReleaseFile } from "../release.ts";
-import { formatPaths } from "../source/source-fault.ts";
+import { formatPaths } from "../source/source-problem.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
 import { annotationsOf, readReleaseFacts, type ReleaseFacts } from "./release-facts.ts";
 

@@ -20,14 +20,14 @@ import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
 import type { FluxSync } from "./flux-sync.ts";
 import { assessApply } from "./reconcile.ts";
 import {
-  deadlineFault,
-  findRolloutFault,
+  deadlineFinding,
+  diagnoseRollout,
   hasProblem,
   isPulling,
   rolloutError,
-  type RolloutFault,
+  type RolloutFinding,
   SchedulingWatcher,
-} from "./rollout-fault.ts";
+} from "./rollout-finding.ts";
 import { findContainer, findNewestReplicaSet, findWorkloads, listPods } from "./workload.ts";
 import { splitReference } from "../../../clients/registry/image-name.ts";
 
@@ -153,8 +153,8 @@ class RolloutWatcher {
     const watched = listed.filter(
       ({ metadata, spec }) => this.#isCurrent(spec) && !leftovers.includes(metadata.uid),
     );
-    const fault = isObserved(workload) ? await this.#fault(workload, watched) : undefined;
-    if (fault !== undefined) throw await rolloutError(api, workload, fault, signal);
+    const finding = isObserved(workload) ? await this.#finding(workload, watched) : undefined;
+    if (finding !== undefined) throw await rolloutError(api, workload, finding, signal);
     const pods = listed.filter((pod) => !hasFinished(pod));
     const ours = pods.filter(({ spec }) => this.#isCurrent(spec));
     const ready = ours.filter(isReady);
@@ -167,7 +167,7 @@ class RolloutWatcher {
   }
 
   /** Sends another request only if there may be a problem. */
-  async #fault(workload: Deployment, ours: readonly Pod[]): Promise<RolloutFault | undefined> {
+  async #finding(workload: Deployment, ours: readonly Pod[]): Promise<RolloutFinding | undefined> {
     if (workload.spec.replicas === 0) {
       return { reason: "ScaledToZero", message: "it is scaled to 0, so nothing serves the release" };
     }
@@ -177,18 +177,18 @@ class RolloutWatcher {
     if (!this.#missed.has(uid)) this.#missed.set(uid, late?.lastUpdateTime);
     else if (late !== undefined && late.lastUpdateTime !== this.#missed.get(uid)) {
       if (!(await isPulling(this.#cluster.api, ours, this.#delivery.signal)))
-        return deadlineFault(late, ours);
+        return deadlineFinding(late, ours);
       // A slow pull gets the whole timeout.
       this.#missed.set(uid, late.lastUpdateTime);
     }
     if (!hasProblem(workload, ours)) {
       const scheduling = this.#scheduling.get(uid) ?? new SchedulingWatcher();
       this.#scheduling.set(uid, scheduling);
-      return scheduling.findFault(this.#cluster.api, ours, this.#delivery.signal);
+      return scheduling.diagnose(this.#cluster.api, ours, this.#delivery.signal);
     }
     const newest = await findNewestReplicaSet(this.#cluster.api, workload, this.#delivery.signal);
     if (newest === undefined || !this.#isCurrent(newest.spec.template.spec)) return undefined;
-    return findRolloutFault(newest, ours);
+    return diagnoseRollout(newest, ours);
   }
 }
 

@@ -65,7 +65,7 @@ it.each([
   const parsed = parseSiteLock(text);
   expect(parsed).toMatchObject({
     ok: false,
-    faults: expect.arrayContaining([{ line, message: expect.stringContaining(message) }]),
+    problems: expect.arrayContaining([{ line, message: expect.stringContaining(message) }]),
   });
 });
 

@@ -70,28 +70,28 @@ const shape = z
     error: "required with a build command, and not allowed with `build: hugo`",
   });
 
-interface LockFault {
+interface LockProblem {
   readonly line: number;
   readonly message: string;
 }
 
 type ParsedLock =
   | { readonly ok: true; readonly lock: SiteLock }
-  | { readonly ok: false; readonly faults: readonly LockFault[] };
+  | { readonly ok: false; readonly problems: readonly LockProblem[] };
 
 export function parseSiteLock(text: string): ParsedLock {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines });
   if (document.errors.length > 0) {
-    const faults = document.errors.map(({ pos, message }) => ({
+    const problems = document.errors.map(({ pos, message }) => ({
       line: lines.linePos(pos[0]).line,
       message: message.split("\n")[0] ?? message,
     }));
-    return { ok: false, faults };
+    return { ok: false, problems };
   }
   const parsed = shape.safeParse(document.toJS());
   if (!parsed.success) {
-    const faults = parsed.error.issues.map(({ path, message }) => {
+    const problems = parsed.error.issues.map(({ path, message }) => {
       const node: unknown = document.getIn(
         path.map((key) => (typeof key === "number" ? key : String(key))),
         true,
@@ -102,7 +102,7 @@ export function parseSiteLock(text: string): ParsedLock {
         message: `${path.join(".") || "the file"}: ${message}`,
       };
     });
-    return { ok: false, faults };
+    return { ok: false, problems };
   }
   const { build, output: folder, hugo, notSecret, remote, ...rest } = parsed.data;
   return {
@@ -161,11 +161,11 @@ export async function readSiteLock(
   }
   const parsed = parseSiteLock(stdout.toString("utf8"));
   if (parsed.ok) return parsed.lock;
-  const faults = parsed.faults.map(({ line, message }) => `${LOCK_FILE}:${line}: ${message}`);
+  const problems = parsed.problems.map(({ line, message }) => `${LOCK_FILE}:${line}: ${message}`);
   throw new CastleError("source/lock-invalid", {
-    message: `${LOCK_FILE} of commit ${short} is invalid: ${faults.join("; ")}. Nothing was built or pushed`,
+    message: `${LOCK_FILE} of commit ${short} is invalid: ${problems.join("; ")}. Nothing was built or pushed`,
     hint: `fix it, or run castle publish --lock; then commit and push`,
-    details: { faults: parsed.faults },
+    details: { faults: parsed.problems },
   });
 }
 

@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => source.remove());
 
-/** What the preflight says; a test that expects a fault fails where there is none. */
+/** What the preflight says; a test that expects a problem fails where there is none. */
 async function refusal(folder = source.folder): Promise<CastleError> {
   try {
     await checkSource({ ...source.access, folder });
@@ -278,7 +278,7 @@ describe("a source is refused", () => {
     expect(await refusal(source.home)).toMatchObject({ code: "source/not-a-repository" });
   });
 
-  it("with all of its faults in one error", async () => {
+  it("with all of its problems in one error", async () => {
     await source.commit({ "posts/b.md": "b\n" });
     await source.write({ "index.md": "edited\n", "new.md": "new\n" });
     const { message } = await refusal();

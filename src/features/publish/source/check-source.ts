@@ -1,5 +1,5 @@
 import type { SourceFacts } from "../release.ts";
-import { formatPaths, sourceError, type SourceFault } from "./source-fault.ts";
+import { formatPaths, sourceError, type SourceProblem } from "./source-problem.ts";
 import { openSource, runGit, type SourceAccess, type SourceRepository } from "./source-repository.ts";
 import { checkLargeFiles, folderName, listSourceTrees } from "./source-tree.ts";
 import {
@@ -32,7 +32,13 @@ export async function checkSource(access: SourceAccess): Promise<SourceFacts> {
     checkShallow(repository),
     warnOfHiddenEdits(repository),
   ]);
-  const [first, ...others] = [...operations, ...workTree, ...branch.faults, ...shallow, ...content.faults];
+  const [first, ...others] = [
+    ...operations,
+    ...workTree,
+    ...branch.problems,
+    ...shallow,
+    ...content.problems,
+  ];
   if (first !== undefined) throw sourceError(folder, [first, ...others]);
   const { upstream } = branch;
   if (name === undefined || upstream === undefined) throw new Error("the branch has no name or upstream");
@@ -62,7 +68,7 @@ async function readHead({ git }: SourceRepository): Promise<Head | undefined> {
 
 interface BranchFacts {
   readonly upstream?: SourceFacts["upstream"];
-  readonly faults: readonly SourceFault[];
+  readonly problems: readonly SourceProblem[];
 }
 
 /** Undefined for a detached HEAD. */
@@ -78,25 +84,25 @@ async function checkBranch(
 ): Promise<BranchFacts> {
   if (name === undefined) {
     const message = `HEAD is detached at ${commit.slice(0, 12)}`;
-    return { faults: [{ code: "source/detached", message, hint: "git switch BRANCH" }] };
+    return { problems: [{ code: "source/detached", message, hint: "git switch BRANCH" }] };
   }
   const followed = await findTrackedBranch(repository, name);
   if (followed === undefined) {
     const message = `its branch ${name} has no upstream`;
     const hint = `git push -u origin ${name}`;
-    return { faults: [{ code: "source/no-upstream", message, hint }] };
+    return { problems: [{ code: "source/no-upstream", message, hint }] };
   }
   const upstream = readUpstream(repository, followed);
-  const faults = await checkPushed(repository, commit, upstream, followed);
-  return { upstream: await upstream, faults };
+  const problems = await checkPushed(repository, commit, upstream, followed);
+  return { upstream: await upstream, problems };
 }
 
 async function checkContent(
   repository: SourceRepository,
   commit: string,
   access: SourceAccess,
-): Promise<Pick<SourceFacts, "bytes" | "warnings"> & { readonly faults: readonly SourceFault[] }> {
-  const { pieces, faults, skipped } = await listSourceTrees(repository, commit, access);
+): Promise<Pick<SourceFacts, "bytes" | "warnings"> & { readonly problems: readonly SourceProblem[] }> {
+  const { pieces, problems, skipped } = await listSourceTrees(repository, commit, access);
   const large = await checkLargeFiles(pieces);
   const sizes = pieces.flatMap(({ entries }) => entries.map(({ size }) => size));
   const bytes = sizes.reduce((sum, size) => sum + size, large.bytes);
@@ -105,10 +111,10 @@ async function checkContent(
     unknown.length === 0
       ? []
       : [`skipSubmodules lists paths that are not submodules of the site: ${formatPaths(unknown)}`];
-  return { bytes, warnings, faults: [...faults, ...large.faults] };
+  return { bytes, warnings, problems: [...problems, ...large.problems] };
 }
 
-async function checkShallow(repository: SourceRepository): Promise<SourceFault[]> {
+async function checkShallow(repository: SourceRepository): Promise<SourceProblem[]> {
   const output = await runGit(repository, ["rev-parse", "--is-shallow-repository"]);
   if (output.toString("utf8").trim() !== "true") return [];
   return [

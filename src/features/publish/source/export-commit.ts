@@ -12,7 +12,7 @@ import { dirname, join, resolve } from "node:path";
 import { LINK } from "../../../clients/git/tree-entry.ts";
 import { exists } from "../../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
-import { formatPaths, sourceError } from "./source-fault.ts";
+import { formatPaths, sourceError } from "./source-problem.ts";
 import { openSource, type SourceAccess, type SourceRepository } from "./source-repository.ts";
 import {
   listSourceTrees,
@@ -36,8 +36,8 @@ export async function exportCommit(
 ): Promise<string> {
   const found = { ...access, folder: source.folder, skipSubmodules: source.skipSubmodules };
   const repository = await openSource(found);
-  const { pieces, faults } = await listSourceTrees(repository, source.commit, found);
-  const [first, ...others] = faults;
+  const { pieces, problems } = await listSourceTrees(repository, source.commit, found);
+  const [first, ...others] = problems;
   if (first !== undefined) throw sourceError(source.folder, [first, ...others]);
   const site = resolve(target, repository.prefix);
   await mkdir(site, { recursive: true });

@@ -11,7 +11,7 @@ import {
 } from "../../../clients/git/tree-entry.ts";
 import { exists } from "../../../support/exists.ts";
 import { sha256 } from "../../../support/sha256.ts";
-import { formatPaths, sourceError, type SourceFault } from "./source-fault.ts";
+import { formatPaths, sourceError, type SourceProblem } from "./source-problem.ts";
 import { openSource, runGit, type SourceAccess, type SourceRepository } from "./source-repository.ts";
 
 /** A commit at a path of the export: the site itself, or a submodule, usually a theme. */
@@ -26,7 +26,7 @@ export interface SourceTree {
 
 interface SourceTrees {
   readonly pieces: readonly SourceTree[];
-  readonly faults: readonly SourceFault[];
+  readonly problems: readonly SourceProblem[];
   /** Submodules that were skipped as requested. */
   readonly skipped: readonly string[];
 }
@@ -49,7 +49,7 @@ async function collectTrees(
   const pieces: SourceTree[] = [
     { repository, commit, at, entries: all.filter(({ mode }) => mode !== SUBMODULE) },
   ];
-  const faults = checkPaths(all, at);
+  const problems = checkPaths(all, at);
   const skipped: string[] = [];
   const unwanted = new Set(access.skipSubmodules?.map(folderName));
   for (const { path, id } of all.filter(({ mode }) => mode === SUBMODULE)) {
@@ -62,7 +62,7 @@ async function collectTrees(
     const here =
       submodule === undefined ? undefined : await submodule.git.call(["cat-file", "-e", `${id}^{commit}`]);
     if (submodule === undefined || here?.exitCode !== 0) {
-      faults.push({
+      problems.push({
         code: "source/submodule-missing",
         message: `the submodule ${place} is missing commit ${id.slice(0, 12)} (if it is not needed, add skipSubmodules: [${place}] to the site)`,
         hint: (await hasAddress(repository, commit, `${prefix}${path}`))
@@ -75,13 +75,13 @@ async function collectTrees(
     const below = await collectTrees({ repository: submodule, commit: id, at: `${place}/` }, "", access);
     pieces.push(...below.pieces);
     skipped.push(...below.skipped);
-    faults.push(...below.faults, ...(await checkPushed(submodule, id, place)));
+    problems.push(...below.problems, ...(await checkPushed(submodule, id, place)));
   }
-  return { pieces, faults, skipped };
+  return { pieces, problems, skipped };
 }
 
 /** A path such as `../a` would be written outside the export. */
-function checkPaths(entries: readonly SizedEntry[], at: string): SourceFault[] {
+function checkPaths(entries: readonly SizedEntry[], at: string): SourceProblem[] {
   const paths = entries.flatMap(({ path }) => (isUnsafePath(path) ? at + path : []));
   if (paths.length === 0) return [];
   const message = `the commit has paths that Git does not check out: ${formatPaths(paths)}`;
@@ -130,7 +130,11 @@ async function openSubmodule(
 }
 
 /** Whether a submodule's commit was pushed, as far as its remotes are known. A submodule without remotes passes. */
-async function checkPushed({ git }: SourceRepository, commit: string, place: string): Promise<SourceFault[]> {
+async function checkPushed(
+  { git }: SourceRepository,
+  commit: string,
+  place: string,
+): Promise<SourceProblem[]> {
   const refs = async (...more: string[]) =>
     (await git.call(["for-each-ref", "--count=1", ...more, "refs/remotes", "refs/tags"])).stdout.length;
   if ((await refs()) === 0 || (await refs(`--contains=${commit}`)) > 0) return [];
@@ -194,7 +198,7 @@ export async function readLargeFile({ repository }: SourceTree, oid: string): Pr
 /** Checks files in Git LFS: their size, and whether they were fetched. Otherwise a page would show a broken picture. */
 export async function checkLargeFiles(
   pieces: readonly SourceTree[],
-): Promise<{ readonly bytes: number; readonly faults: readonly SourceFault[] }> {
+): Promise<{ readonly bytes: number; readonly problems: readonly SourceProblem[] }> {
   const missing: string[] = [];
   let bytes = 0;
   for (const piece of pieces) {
@@ -209,14 +213,14 @@ export async function checkLargeFiles(
       else bytes += found.byteLength;
     }
   }
-  if (missing.length === 0) return { bytes, faults: [] };
-  const fault: SourceFault = {
+  if (missing.length === 0) return { bytes, problems: [] };
+  const problem: SourceProblem = {
     code: "source/lfs-missing",
     message: `Git LFS has not fetched ${formatPaths(missing)}`,
     hint: "git lfs pull",
     paths: missing,
   };
-  return { bytes, faults: [fault] };
+  return { bytes, problems: [problem] };
 }
 
 /** Minimum bytes of a pointer file: version, hash and size. */

@@ -4,7 +4,7 @@ import { toRemoteError } from "../../../clients/git/failure.ts";
 import type { GitResult } from "../../../clients/git/spawn.ts";
 import { exists } from "../../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
-import { formatPaths, type SourceFault } from "./source-fault.ts";
+import { formatPaths, type SourceProblem } from "./source-problem.ts";
 import { runGit, type SourceRepository } from "./source-repository.ts";
 import { folderName } from "./source-tree.ts";
 
@@ -14,7 +14,7 @@ const CLEAN_UP_COMMAND = "git commit or git stash -u";
 export async function checkWorkTree(
   repository: SourceRepository,
   skipSubmodules: readonly string[] = [],
-): Promise<SourceFault[]> {
+): Promise<SourceProblem[]> {
   const { workTree, prefix } = repository;
   const args = ["status", "--porcelain=v1", "-z", "--untracked-files=all", "--ignore-submodules=none"];
   const output = await runGit(repository, [...args, "--", prefix === "" ? "." : prefix], { env: workTree });
@@ -79,7 +79,7 @@ const OPERATIONS: readonly Operation[] = [
 ];
 
 /** Unfinished operations of Git, such as a merge. */
-export async function checkOperations({ gitFolder }: SourceRepository): Promise<SourceFault[]> {
+export async function checkOperations({ gitFolder }: SourceRepository): Promise<SourceProblem[]> {
   const found = await Promise.all(
     OPERATIONS.map(async (operation) => ((await exists(join(gitFolder, operation.mark))) ? [operation] : [])),
   );
@@ -146,7 +146,7 @@ export async function checkPushed(
   commit: string,
   upstreamLookup: Promise<Upstream>,
   followed: TrackedBranch,
-): Promise<SourceFault[]> {
+): Promise<SourceProblem[]> {
   const [answer, upstream] = await Promise.all([queryRemote(repository, followed), upstreamLookup]);
   try {
     const tip = parseRemoteTip(answer, upstream);

@@ -46,7 +46,7 @@ function describePlaces(error: string): string {
 }
 
 /** The items of a schema error that each fail the release. Alternatives stay with the item that lists them. */
-function listFaults(error: string): readonly string[] {
+function listProblems(error: string): readonly string[] {
   return error.match(/^( *)- (?!.*(?:validation failed|'allOf' failed|\(allOf\))$).*(?:\n\1 .*)*/gm) ?? [];
 }
 
@@ -57,9 +57,9 @@ function isCertain(error: string, { values, lacksValues, usesLookup }: FailedRun
   if (isSchemaError(error) && !error.includes("metaschema")) {
     // The paths in a subchart's errors lack its name, so only their ends are compared.
     const ends = unknown.flatMap(({ path }) => [`/${path.at(-1)}':`, `${path.at(-1)}: `]);
-    return listFaults(error)
-      .filter((fault) => !PLACEHOLDER.test(fault) && !ends.some((end) => fault.includes(end)))
-      .some((fault) => !lacksValues || /^.*additional propert/i.test(fault));
+    return listProblems(error)
+      .filter((problem) => !PLACEHOLDER.test(problem) && !ends.some((end) => problem.includes(end)))
+      .some((problem) => !lacksValues || /^.*additional propert/i.test(problem));
   }
   if (DEPENDS_ON_CLUSTER.test(error)) return false;
   if (error.startsWith("parse error")) return true;

@@ -26,8 +26,8 @@ export function splitOutput(output: string): { crds: string; templates: string }
 }
 
 /** @throws ChartError */
-export function listObjects({ documents, faults }: YamlFile): readonly Fields[] {
-  if (faults.length > 0) throw new ChartError("castle cannot read the YAML that the chart renders");
+export function listObjects({ documents, problems }: YamlFile): readonly Fields[] {
+  if (problems.length > 0) throw new ChartError("castle cannot read the YAML that the chart renders");
   return documents
     .flatMap(({ body }) => itemsOf(body))
     .filter(isMapping)

@@ -4,7 +4,7 @@ import { readDocuments } from "../objects/yaml-documents.ts";
 import { copyFields, type Fields } from "../repository/objects.ts";
 import { ChartError, type ChartFiles, type ReleaseInputs, unwrap } from "./inputs.ts";
 import { asMapping, isMapping } from "../../../spec/config-tree.ts";
-import type { Path } from "../../../spec/fault.ts";
+import type { Path } from "../../../spec/problem.ts";
 
 export const ENCRYPTED = "ENC[AES256_GCM,";
 
@@ -19,9 +19,9 @@ export function mergeValues(base: Fields, over: Fields): Fields {
 
 /** @throws ChartError */
 export function parseValues(text: string, name: string): Fields {
-  const { documents, faults } = readDocuments(text);
-  const [fault] = faults;
-  if (fault !== undefined) throw new ChartError(`${name} is not valid YAML at line ${fault.line}`);
+  const { documents, problems } = readDocuments(text);
+  const [problem] = problems;
+  if (problem !== undefined) throw new ChartError(`${name} is not valid YAML at line ${problem.line}`);
   const values = documents.reduce<Fields>((all, { body }) => mergeValues(all, asMapping(body)), {});
   if (text.includes(ENCRYPTED)) delete values["sops"];
   try {

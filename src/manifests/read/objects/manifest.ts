@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type YamlFault, type YamlFile, readDocuments } from "./yaml-documents.ts";
+import { type YamlProblem, type YamlFile, readDocuments } from "./yaml-documents.ts";
 import { isMapping } from "../../../spec/config-tree.ts";
 
 /** One Kubernetes object as it was written or applied. */
@@ -79,7 +79,7 @@ export interface ReadYaml {
   readonly manifests: readonly Manifest[];
   readonly others: readonly LooseDocument[];
   /** Documents that are not valid YAML. */
-  readonly faults: readonly YamlFault[];
+  readonly problems: readonly YamlProblem[];
 }
 
 /**
@@ -90,7 +90,7 @@ export function readYaml(text: string, file: string, line = 1): ReadYaml {
   return manifestsOf(readDocuments(text, line), file);
 }
 
-export function manifestsOf({ documents, faults }: YamlFile, file: string): ReadYaml {
+export function manifestsOf({ documents, problems }: YamlFile, file: string): ReadYaml {
   const manifests: Manifest[] = [];
   const others: LooseDocument[] = [];
   for (const { body, line: start } of documents) {
@@ -101,7 +101,7 @@ export function manifestsOf({ documents, faults }: YamlFile, file: string): Read
     if (known.length > 0) manifests.push(...known);
     else others.push({ body, origin });
   }
-  return { manifests, others, faults };
+  return { manifests, others, problems };
 }
 
 const List = z.object({ kind: z.string().regex(/List$/), items: z.array(z.unknown()) });

@@ -8,14 +8,14 @@ export interface YamlDocument {
   readonly line: number;
 }
 
-export interface YamlFault {
+export interface YamlProblem {
   readonly line: number;
   readonly reason: string;
 }
 
 export interface YamlFile {
   readonly documents: readonly YamlDocument[];
-  readonly faults: readonly YamlFault[];
+  readonly problems: readonly YamlProblem[];
 }
 
 /** yes, off and n are booleans for kubectl, Argo CD and in kustomization.yaml, but strings in kustomize's resources. */
@@ -49,7 +49,7 @@ export function isReadAlike(text: string): boolean {
 /** @param line where the text starts in its file, if it is embedded */
 export function readDocuments(text: string, line = 1, reader: YamlReader = "kubectl"): YamlFile {
   const documents: YamlDocument[] = [];
-  const faults: YamlFault[] = [];
+  const problems: YamlProblem[] = [];
   for (const part of splitDefinitions(text)) {
     const counter = new LineCounter();
     const first = line + part.line;
@@ -57,7 +57,7 @@ export function readDocuments(text: string, line = 1, reader: YamlReader = "kube
       const [error] = document.errors;
       if (error !== undefined) {
         const reason = describeError(error);
-        faults.push({ line: first + counter.linePos(error.pos[0]).line - 1, reason });
+        problems.push({ line: first + counter.linePos(error.pos[0]).line - 1, reason });
         continue;
       }
       const start = document.contents?.range[0] ?? 0;
@@ -69,11 +69,11 @@ export function readDocuments(text: string, line = 1, reader: YamlReader = "kube
         if (part.text.includes("&")) JSON.stringify(body);
         documents.push({ body, line: at });
       } catch (error) {
-        faults.push({ line: at, reason: describeError(error) });
+        problems.push({ line: at, reason: describeError(error) });
       }
     }
   }
-  return { documents, faults };
+  return { documents, problems };
 }
 
 /** YAML for a body from `readDocuments`, which leaves the rest of a long CRD as text. */

@@ -29,7 +29,7 @@ export function listFolderApps(release: BuiltObject, place: string, files: Sourc
   const isIgnored = parseIgnoreFile(files.textOrEmpty(join(folder, ".helmignore")));
   const hasFiles = (name: string) =>
     files.filesBelow(join(folder, name)).some((file) => !isIgnored(relative(folder, file), false));
-  const fault = files.isFile(join(folder, APPS_MARKER))
+  const problem = files.isFile(join(folder, APPS_MARKER))
     ? undefined
     : {
         place,
@@ -51,7 +51,7 @@ export function listFolderApps(release: BuiltObject, place: string, files: Sourc
       origin: release,
       generated: createKustomization(appKustomization(name), release, { ...spec, path: `${path}/${name}` }),
       source: APPS,
-      fault,
+      problem,
       path: posix.join(path, name),
       pathField: ["spec", "values", "spec", "path"],
       overlay: {

@@ -1,6 +1,6 @@
 import type { ChartUse } from "../charts/release.ts";
 import type { UnseenObjects } from "../objects/input.ts";
-import type { BuildFault } from "./build.ts";
+import type { BuildProblem } from "./build.ts";
 import type { Overlay } from "./kustomization.ts";
 import type { BuiltObject, Fields } from "./objects.ts";
 
@@ -23,7 +23,7 @@ export interface App {
   /** The Kustomization or Application, if `origin` only generates it. */
   readonly generated?: Fields | undefined;
   /** Why it cannot be applied, whatever its folder contains. */
-  readonly fault?: BuildFault | undefined;
+  readonly problem?: BuildProblem | undefined;
   readonly suspended?: boolean;
   /** An Argo CD plugin may change the files before they are built. */
   readonly hasPlugin?: boolean;

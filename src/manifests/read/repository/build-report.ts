@@ -1,5 +1,5 @@
 import { join, relative } from "node:path";
-import type { Diagnosis } from "../finding.ts";
+import type { RuleFinding } from "../finding.ts";
 import { openCommand } from "../remedy.ts";
 import type { App } from "./app.ts";
 import type { Build } from "./build.ts";
@@ -8,14 +8,14 @@ import type { SourceFiles } from "./source-files.ts";
 /** Collects the findings of a repository's builds. */
 export class BuildReport {
   readonly #files: SourceFiles;
-  readonly #diagnoses = new Map<string, Diagnosis>();
+  readonly #diagnoses = new Map<string, RuleFinding>();
   readonly #unread = new Set<string>();
 
   constructor(files: SourceFiles) {
     this.#files = files;
   }
 
-  list(): { diagnoses: readonly Diagnosis[]; unread: readonly string[] } {
+  list(): { diagnoses: readonly RuleFinding[]; unread: readonly string[] } {
     return {
       diagnoses: [...this.#diagnoses]
         .toSorted(([one], [other]) => one.localeCompare(other, "en", { numeric: true }))
@@ -27,7 +27,7 @@ export class BuildReport {
   /** @param root the subfolder in which the path does exist */
   addMissingPath(
     { name, path, origin, pathField }: App,
-    severity: Diagnosis["severity"],
+    severity: RuleFinding["severity"],
     root?: string,
   ): void {
     const folder = join(this.#files.root, path);
@@ -49,8 +49,8 @@ export class BuildReport {
     });
   }
 
-  addFaults({ faults }: Build, name: string, severity: Diagnosis["severity"]): void {
-    for (const { place, message, fix, unread, program, isTolerated = false } of faults) {
+  addProblems({ problems }: Build, name: string, severity: RuleFinding["severity"]): void {
+    for (const { place, message, fix, unread, program, isTolerated = false } of problems) {
       if (unread === true) {
         this.#unread.add(`${place} ${message}`);
         continue;
@@ -69,7 +69,7 @@ export class BuildReport {
   }
 
   /** Several builds can fail at the same place. Which one is reported must not depend on which finishes first. */
-  #add(place: string, found: Omit<Diagnosis, "disease">): void {
+  #add(place: string, found: Omit<RuleFinding, "disease">): void {
     const key = `${place} ${found.message}`;
     const known = this.#diagnoses.get(key);
     if (known && `${known.severity} ${known.evidence[0]}` <= `${found.severity} ${found.evidence[0]}`) return;

@@ -4,7 +4,7 @@ import { type BuiltObject, copyFields, nameOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
 
 /** Why a build fails. */
-export interface BuildFault {
+export interface BuildProblem {
   /** FILE:LINE */
   readonly place: string;
   readonly message: string;
@@ -20,13 +20,13 @@ export interface BuildFault {
 /** What a cluster would receive from one folder. */
 export interface Build {
   readonly objects: readonly BuiltObject[];
-  readonly faults: readonly BuildFault[];
+  readonly problems: readonly BuildProblem[];
   /** Sources of further objects, such as charts and remote bases. */
   readonly unseen: readonly UnseenObjects[];
 }
 
-export function listUnreadable(files: SourceFiles, file: string): readonly BuildFault[] {
-  return files.yaml(file).faults.map(({ line, reason }) => ({
+export function listUnreadable(files: SourceFiles, file: string): readonly BuildProblem[] {
+  return files.yaml(file).problems.map(({ line, reason }) => ({
     place: files.place(file, line),
     message: `cannot be read: ${reason}`,
     unread: true,
@@ -44,5 +44,5 @@ export function readDirectory(
     .flatMap((file) => files.objects(file, "kubectl"))
     .filter((object) => nameOf(object) !== "")
     .map((object) => ({ ...object, body: copyFields(object.body) }));
-  return { objects, faults: found.flatMap((file) => listUnreadable(files, file)), unseen: [] };
+  return { objects, problems: found.flatMap((file) => listUnreadable(files, file)), unseen: [] };
 }

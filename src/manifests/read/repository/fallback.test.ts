@@ -23,7 +23,7 @@ function build(files: Readonly<Record<string, string>>) {
   const tree = loadTree(source, join(root, "app"));
   const built = buildWithoutProgram(source, tree);
   const object = (kind: string) => built.objects.find(({ body }) => body["kind"] === kind)?.body;
-  return { ...built, faults: [...tree.faults, ...built.faults], unseen: tree.unseen, object };
+  return { ...built, problems: [...tree.problems, ...built.problems], unseen: tree.unseen, object };
 }
 
 const DEPLOYMENT = `
@@ -49,7 +49,7 @@ spec: {selector: {app: films}, ports: [{port: 80, targetPort: http}]}
 
 describe("the fallback applies", () => {
   test("namespace and labels, including selectors", () => {
-    const { object, faults } = build({
+    const { object, problems } = build({
       "app/kustomization.yaml": `
 namespace: media
 resources: [films.yaml, service.yaml, account.yaml]
@@ -59,7 +59,7 @@ labels: [{pairs: {part: tv}, includeSelectors: true}, {pairs: {only: here}}]
       "app/service.yaml": SERVICE,
       "app/account.yaml": "{apiVersion: v1, kind: ServiceAccount, metadata: {name: films}}",
     });
-    expect(faults).toEqual([]);
+    expect(problems).toEqual([]);
     expect(object("Deployment")).toMatchObject({
       metadata: { name: "films", namespace: "media", labels: { part: "tv", only: "here" } },
       spec: {
@@ -77,7 +77,7 @@ labels: [{pairs: {part: tv}, includeSelectors: true}, {pairs: {only: here}}]
   });
 
   test("strategic merge patches by key, and JSON patches by index", () => {
-    const { object, faults } = build({
+    const { object, problems } = build({
       "app/kustomization.yaml": `
 resources: [films.yaml]
 patches:
@@ -98,7 +98,7 @@ spec:
         - {name: proxy, $patch: delete}
 `,
     });
-    expect(faults).toEqual([]);
+    expect(problems).toEqual([]);
     const env = [
       { name: "B", value: "c" },
       { name: "C", value: "d" },
@@ -112,7 +112,7 @@ spec:
   });
 
   test("bases, components, images and generators", () => {
-    const { object, faults } = build({
+    const { object, problems } = build({
       "base/kustomization.yaml":
         "resources: [films.yaml]\nconfigMapGenerator: [{name: settings, literals: [HOST=a.example.org, PORT=80]}]",
       "base/films.yaml": DEPLOYMENT,
@@ -125,7 +125,7 @@ images: [{name: registry.lan/films, newName: mirror.lan/films, newTag: 1.0.1}]
 configMapGenerator: [{name: settings, behavior: merge, literals: [HOST=b.example.org]}]
 `,
     });
-    expect(faults).toEqual([]);
+    expect(problems).toEqual([]);
     expect(object("Service")).toBeUndefined();
     expect(object("ConfigMap")?.["data"]).toEqual({ HOST: "b.example.org", PORT: "80" });
     const env = [
@@ -162,24 +162,24 @@ describe("errors have a file and line", () => {
     ],
     ["resources: [films.yaml, broken.yaml]", "app/broken.yaml:2", "cannot be read"],
   ])("%s", (kustomization, place, message) => {
-    const { faults } = build({
+    const { problems } = build({
       "app/kustomization.yaml": kustomization,
       "app/a.yaml": "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
       "app/films.yaml": DEPLOYMENT,
       "app/broken.yaml": "kind: ConfigMap\n\tmetadata: {name: a}",
       "empty/readme.txt": "",
     });
-    expect(faults).toEqual([expect.objectContaining({ place, message: expect.stringContaining(message) })]);
+    expect(problems).toEqual([expect.objectContaining({ place, message: expect.stringContaining(message) })]);
   });
 
   test("a remote base is omitted, and a patch for it is not an error", () => {
-    const { faults, unseen } = build({
+    const { problems, unseen } = build({
       "app/kustomization.yaml": `
 resources: ["https://github.com/example/app//deploy?ref=v1"]
 patches: [{patch: "{apiVersion: apps/v1, kind: Deployment, metadata: {name: songs}}"}]
 `,
     });
-    expect(faults).toEqual([]);
+    expect(problems).toEqual([]);
     expect(unseen.map(({ source }) => source)).toEqual([
       "remote base https://github.com/example/app//deploy?ref=v1",
     ]);

@@ -1,4 +1,4 @@
-import { type Build, type BuildFault, listUnreadable } from "./build.ts";
+import { type Build, type BuildProblem, listUnreadable } from "./build.ts";
 import {
   type Entry,
   FIELDS,
@@ -40,11 +40,14 @@ export function buildWithoutProgram(files: SourceFiles, tree: KustomizationTree)
     const local = asMapping(metadataOf(object)["annotations"])["config.kubernetes.io/local-config"];
     return asText(local ?? false) === "false";
   });
-  return { objects, faults: fallback.faults.filter(({ unread }) => unread === true || !tree.isUncertain) };
+  return {
+    objects,
+    problems: fallback.problems.filter(({ unread }) => unread === true || !tree.isUncertain),
+  };
 }
 
 class Fallback {
-  readonly faults: BuildFault[] = [];
+  readonly problems: BuildProblem[] = [];
   readonly #files: SourceFiles;
 
   constructor(files: SourceFiles) {
@@ -68,14 +71,14 @@ class Fallback {
   }
 
   #addResources(objects: BuiltObject[], entry: Entry): void {
-    this.faults.push(...entry.files.flatMap((file) => listUnreadable(this.#files, file)));
+    this.problems.push(...entry.files.flatMap((file) => listUnreadable(this.#files, file)));
     const known = new Set(objects.filter(({ isUncertain }) => isUncertain !== true).map(keyOf));
     for (const object of entry.child ? this.accumulate(entry.child, []) : readObjects(this.#files, entry)) {
       const kind = asText(object.body["kind"]);
       if (kind.endsWith("List") && nameOf(object) === "") continue;
       if (kind === "" || nameOf(object) === "") {
         const message = `the resource has no ${kind === "" ? "kind" : "metadata.name"}`;
-        this.faults.push({
+        this.problems.push({
           place: this.#files.place(object.file, object.line),
           message,
           fix: "add the field, or remove the file from resources",
@@ -105,7 +108,7 @@ class Fallback {
   }
 
   #patch(objects: BuiltObject[], entry: Entry): void {
-    this.faults.push(...entry.files.flatMap((file) => listUnreadable(this.#files, file)));
+    this.problems.push(...entry.files.flatMap((file) => listUnreadable(this.#files, file)));
     const { target, path: _path, patch: _patch, ...options } = asMapping(entry.value);
     const isExact = Object.keys(options).length === 0;
     if (!isExact) for (const object of objects) object.isUncertain ||= selects(target, object);
@@ -116,7 +119,7 @@ class Fallback {
       const selected = objects.filter((object) => selects(target ?? { kind, name, namespace }, object));
       const isComplete =
         entry.mayLackTarget !== true &&
-        this.faults.length === 0 &&
+        this.problems.length === 0 &&
         !objects.some(({ isUncertain }) => isUncertain);
       if (!target && isComplete && !objects.some((object) => selects({ kind, name }, object))) {
         const message = `no resource matches the patch for ${asText(kind)} ${asText(name)}`;
@@ -130,8 +133,8 @@ class Fallback {
     }
   }
 
-  #fail({ at }: Entry, fault: Omit<BuildFault, "place">): void {
-    this.faults.push({ place: this.#files.placeOf(at), ...fault });
+  #fail({ at }: Entry, problem: Omit<BuildProblem, "place">): void {
+    this.problems.push({ place: this.#files.placeOf(at), ...problem });
   }
 }
 

@@ -100,12 +100,12 @@ export function createKustomization(name: string, creator: BuiltObject, spec: Fi
 /** Early Flux releases used kustomize 3, which accepts duplicate keys. */
 export function relaxForLegacyFlux({ origin }: App, build: Build): Build {
   if (!isLegacyKustomization(origin.body["apiVersion"])) return build;
-  const faults = build.faults.map((fault) =>
-    /mapping key .* already defined/.test(fault.message)
-      ? { ...fault, isTolerated: true, fix: "remove one of the two keys; Flux 0.15 and later reject them" }
-      : fault,
+  const problems = build.problems.map((problem) =>
+    /mapping key .* already defined/.test(problem.message)
+      ? { ...problem, isTolerated: true, fix: "remove one of the two keys; Flux 0.15 and later reject them" }
+      : problem,
   );
-  return { ...build, faults };
+  return { ...build, problems };
 }
 
 /** An OCI artifact or a bucket is often built from a subfolder, and its paths are relative to that folder. */

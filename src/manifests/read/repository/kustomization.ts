@@ -1,7 +1,7 @@
 import type { ChartUse } from "../charts/release.ts";
 import type { UnseenObjects } from "../objects/input.ts";
 import { type YamlDocument, readDocuments } from "../objects/yaml-documents.ts";
-import type { BuildFault } from "./build.ts";
+import type { BuildProblem } from "./build.ts";
 import type { BuiltObject, Fields } from "./objects.ts";
 import type { Position, SourceFiles } from "./source-files.ts";
 import { asMapping, asList, asText } from "../../../spec/config-tree.ts";
@@ -41,7 +41,7 @@ export interface Kustomization {
 /** A kustomization with its bases, without the entries that need the network or a plugin. All paths are absolute. */
 export interface KustomizationTree {
   readonly root: Kustomization;
-  readonly faults: readonly BuildFault[];
+  readonly problems: readonly BuildProblem[];
   readonly unseen: readonly UnseenObjects[];
   readonly files: ReadonlySet<string>;
   /** The omitted items of `helmCharts`. */

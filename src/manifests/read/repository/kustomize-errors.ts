@@ -1,5 +1,5 @@
 import { findDuplicateKey } from "../objects/yaml-documents.ts";
-import { type BuildFault, listUnreadable } from "./build.ts";
+import { type BuildProblem, listUnreadable } from "./build.ts";
 import { type Entry, isResource, readObjects, readPatches } from "./kustomization.ts";
 import { nameOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
@@ -75,7 +75,7 @@ export function describeError(
   cause: string,
   entry: Entry | undefined,
   all: readonly Entry[],
-): Omit<BuildFault, "place"> & { readonly place?: string } {
+): Omit<BuildProblem, "place"> & { readonly place?: string } {
   const [file = ""] = entry?.files ?? [];
   const [unread] = /\/kustomization[^/]*$/i.test(file) ? listUnreadable(files, file) : [];
   // kustomize can parse this kustomization, but castle cannot.
@@ -113,7 +113,7 @@ function findPlace(
   if (file !== undefined && (isResource(entry) || entry.field.startsWith("patches"))) {
     const isIncomplete = /missing (?:kind|metadata|Resource)/.test(cause);
     const found =
-      files.yaml(file).faults[0] ??
+      files.yaml(file).problems[0] ??
       files.objects(file).find((one) => isIncomplete && (nameOf(one) === "" || !("kind" in one.body)));
     if (found !== undefined) return files.place(file, found.line);
   }

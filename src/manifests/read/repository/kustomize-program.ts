@@ -142,7 +142,7 @@ export class KustomizeProgram {
       return { error };
     }
     const output = readDocuments(outcome.output, 1, "kustomize");
-    return output.faults.length === 0 ? { output } : { failure: "printed invalid YAML" };
+    return output.problems.length === 0 ? { output } : { failure: "printed invalid YAML" };
   }
 
   #run(args: readonly string[]): Promise<Outcome<string>> {

@@ -1,6 +1,6 @@
 import type { Charts } from "../charts/release.ts";
 import type { App } from "./app.ts";
-import type { Build, BuildFault } from "./build.ts";
+import type { Build, BuildProblem } from "./build.ts";
 import { buildWithoutProgram } from "./fallback.ts";
 import {
   type Entry,
@@ -54,7 +54,7 @@ export class Kustomize {
       }),
     );
     const inflated = tree.inflate(rendered.map(({ file }) => file));
-    const { objects, faults, unseen } = await this.#buildLoaded(inflated);
+    const { objects, problems, unseen } = await this.#buildLoaded(inflated);
     return {
       objects: objects.map((object) => {
         const at = rendered.find(({ file }) => file === object.file)?.at;
@@ -62,7 +62,7 @@ export class Kustomize {
           ? object
           : Object.assign(object, { file: at.file, line: this.#files.lineOf(at) });
       }),
-      faults,
+      problems,
       unseen: [
         ...unseen.filter((one) => !inflated.charts.some((chart) => chart.unseen === one)),
         ...rendered.flatMap((one) => one.unseen ?? []),
@@ -77,7 +77,7 @@ export class Kustomize {
         ? { failure: "castle does not run Argo CD's plugins" }
         : await this.#charts?.render(this.#charts.describe(use, this.#files));
     if (chart === undefined || "failure" in chart)
-      return { objects: [], faults: [], unseen: [{ ...unseen, ...(chart && { reason: chart.failure }) }] };
+      return { objects: [], problems: [], unseen: [{ ...unseen, ...(chart && { reason: chart.failure }) }] };
     const { file, line } = app.origin;
     const objects = [...chart.crds, ...chart.objects].map((body) => ({
       body: copyFields(body),
@@ -85,19 +85,19 @@ export class Kustomize {
       line,
       formerly: [],
     }));
-    return { objects, faults: [], unseen: [] };
+    return { objects, problems: [], unseen: [] };
   }
 
   async #buildLoaded(tree: KustomizationTree): Promise<Build> {
     const name = await this.#program?.select();
     if (name === undefined) this.usedFallback = true;
-    const { objects, faults } =
+    const { objects, problems } =
       this.#program === undefined || name === undefined
         ? buildWithoutProgram(this.#files, tree)
         : await this.#run(this.#program, name, tree);
     trackChanges(this.#files, listEntries(tree.root), objects);
     if (tree.isUncertain) for (const object of objects) object.isUncertain = true;
-    return { objects, faults: [...tree.faults, ...faults], unseen: tree.unseen };
+    return { objects, problems: [...tree.problems, ...problems], unseen: tree.unseen };
   }
 
   async #run(
@@ -108,11 +108,11 @@ export class Kustomize {
     const files = this.#files;
     const all = listEntries(tree.root);
     const sources = all.flatMap((entry) => readObjects(files, entry));
-    const faults: BuildFault[] = [];
+    const problems: BuildProblem[] = [];
     // After a failure, the fallback still finds the objects and the apps that they lead to.
-    const fail = (...last: readonly BuildFault[]) => ({
+    const fail = (...last: readonly BuildProblem[]) => ({
       ...buildWithoutProgram(files, tree),
-      faults: [...faults, ...last],
+      problems: [...problems, ...last],
     });
     const file = files.kustomizationOf(tree.root.folder) ?? tree.root.folder;
     const top = files.place(file, 1);
@@ -126,7 +126,7 @@ export class Kustomize {
       const outcome = await program.build(root, entries);
       if ("output" in outcome) {
         const objects = locateObjects(outcome.output, sources, file);
-        return { objects: objects.map((object) => ({ ...object, isUncertain })), faults };
+        return { objects: objects.map((object) => ({ ...object, isUncertain })), problems };
       }
       if ("failure" in outcome) {
         return fail({ place: top, message: `cannot be built: ${name} ${outcome.failure}`, unread: true });
@@ -143,10 +143,10 @@ export class Kustomize {
           /^(?:replacements|transformers)$/.test(entry.field) || readPatches(files, entry).length > 1;
         continue;
       }
-      const fault = { place: top, ...describeError(files, cause, entry, all), program: name };
-      faults.push(fault);
+      const problem = { place: top, ...describeError(files, cause, entry, all), program: name };
+      problems.push(problem);
       // Flux drops an unknown field and continues.
-      if (fault.isTolerated !== true || FIELDS.includes(entry?.field ?? "")) return fail();
+      if (problem.isTolerated !== true || FIELDS.includes(entry?.field ?? "")) return fail();
     }
   }
 }
@@ -183,7 +183,7 @@ function targetsOmitted(files: SourceFiles, entry: Entry, sources: readonly Buil
  */
 function needsSchema(files: SourceFiles, entry: Entry, sources: readonly BuiltObject[]): boolean {
   if (entry.field === "openapi" || entry.isPlugin === true) return true;
-  if (!entry.field.endsWith("Generator") && entry.files.some((file) => files.yaml(file).faults.length > 0))
+  if (!entry.field.endsWith("Generator") && entry.files.some((file) => files.yaml(file).problems.length > 0))
     return true;
   const patches = readPatches(files, entry);
   if (patches.length === 0) return entry.field.startsWith("patches");

@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { UnseenObjects } from "../objects/input.ts";
 import { itemsOf } from "../objects/manifest.ts";
 import { readDocuments } from "../objects/yaml-documents.ts";
-import { type BuildFault, listUnreadable } from "./build.ts";
+import { type BuildProblem, listUnreadable } from "./build.ts";
 import { isInline, isRemote, mapPaths } from "./entry-paths.ts";
 import {
   type Entry,
@@ -41,7 +41,7 @@ interface Scope {
 
 class TreeLoader implements KustomizationTree {
   readonly root: Kustomization;
-  readonly faults: BuildFault[] = [];
+  readonly problems: BuildProblem[] = [];
   readonly unseen: UnseenObjects[] = [];
   readonly files = new Set<string>();
   readonly charts: TreeChart[] = [];
@@ -76,7 +76,7 @@ class TreeLoader implements KustomizationTree {
     if (file !== undefined) this.files.add(file);
     if (second !== undefined) {
       const message = `${this.#source.show(outer.folder)} has more than one kustomization file`;
-      this.faults.push({ place: this.#source.place(second, 1), message, fix: "keep only one of them" });
+      this.problems.push({ place: this.#source.place(second, 1), message, fix: "keep only one of them" });
     }
     const written = readKustomization(this.#source, outer.folder, overlay);
     const own = written.entries.find(({ field }) => field === "namespace");
@@ -93,7 +93,7 @@ class TreeLoader implements KustomizationTree {
     this.#count += 1;
     if (this.#count === MAX_ENTRIES) {
       const message = `cannot be built: the kustomization and its bases exceed ${MAX_ENTRIES} entries`;
-      this.faults.push({ place: this.#source.placeOf(entry.at), message, unread: true });
+      this.problems.push({ place: this.#source.placeOf(entry.at), message, unread: true });
       this.isUncertain = true;
       this.#omit(entry, "a kustomization that is too large");
     }
@@ -151,9 +151,9 @@ class TreeLoader implements KustomizationTree {
     const configs = isInline(text)
       ? readDocuments(text, 1, "kustomize").documents.map(({ body }) => ({ body, at: entry.at }))
       : this.#findPluginFiles(entry, scope).flatMap((file) => {
-          const faults = listUnreadable(this.#source, file);
-          this.faults.push(...faults);
-          if (faults.length > 0) this.#omit(entry, text);
+          const problems = listUnreadable(this.#source, file);
+          this.problems.push(...problems);
+          if (problems.length > 0) this.#omit(entry, text);
           return this.#source
             .yaml(file)
             .documents.map(({ body, line }) => ({ body, at: { file, line, path: [] } }));
@@ -204,10 +204,10 @@ class TreeLoader implements KustomizationTree {
     if (/generator/i.test(entry.field) && folder.includes("="))
       return this.#omit(entry, `generator input ${shown}`);
     // kustomize would expand these aliases until it runs out of memory.
-    const faults = entry.field.endsWith("Generator") ? [] : listUnreadable(this.#source, file);
-    if (!faults.some(({ message }) => /Excessive alias count|inside its own anchor/.test(message)))
+    const problems = entry.field.endsWith("Generator") ? [] : listUnreadable(this.#source, file);
+    if (!problems.some(({ message }) => /Excessive alias count|inside its own anchor/.test(message)))
       return [file];
-    this.faults.push(...faults);
+    this.problems.push(...problems);
     return this.#omit(entry, shown);
   }
 
@@ -243,7 +243,7 @@ class TreeLoader implements KustomizationTree {
   }
 
   #fail(entry: Entry, message: string, fix: string): readonly never[] {
-    this.faults.push({ place: this.#source.placeOf(entry.at), message, fix });
+    this.problems.push({ place: this.#source.placeOf(entry.at), message, fix });
     return this.#omit(entry, `a broken entry in ${entry.field}`);
   }
 

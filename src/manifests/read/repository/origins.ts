@@ -1,5 +1,5 @@
 import { parse } from "yaml";
-import type { Diagnosis } from "../finding.ts";
+import type { RuleFinding } from "../finding.ts";
 import type { FieldChange, Manifest } from "../objects/manifest.ts";
 import { type YamlFile, lineAt } from "../objects/yaml-documents.ts";
 import { openCommand } from "../remedy.ts";
@@ -132,8 +132,8 @@ function locateInPatch(
 }
 
 /** If a finding mentions a value that a patch sets, points it to that patch. */
-export function traceToPatches(diagnosis: Diagnosis, manifests: readonly Manifest[]): Diagnosis {
-  const { command, object, message, evidence } = diagnosis;
+export function traceToPatches(finding: RuleFinding, manifests: readonly Manifest[]): RuleFinding {
+  const { command, object, message, evidence } = finding;
   const cited = manifests.filter(({ origin }) => command === openCommand(origin));
   const manifest = cited.find(({ namespace, name }) => object.endsWith(`${namespace}/${name}`)) ?? cited[0];
   const words = new Set(message.split(/[\s"(),;=]+|: /));
@@ -142,9 +142,9 @@ export function traceToPatches(diagnosis: Diagnosis, manifests: readonly Manifes
   const [change] = (manifest?.listChanges?.() ?? [])
     .filter((one) => rank(one) > 0)
     .toSorted((one, other) => rank(other) - rank(one));
-  if (change === undefined) return diagnosis;
+  if (change === undefined) return finding;
   return {
-    ...diagnosis,
+    ...finding,
     evidence: [...evidence, `${change.place}: ${change.key} is set here`],
     command: openCommand(change.place),
   };

@@ -1,6 +1,6 @@
 import { APPS } from "../../platform/app-names.ts";
 import type { Charts } from "../charts/release.ts";
-import type { Diagnosis } from "../finding.ts";
+import type { RuleFinding } from "../finding.ts";
 import { selectValues } from "../objects/fields.ts";
 import { isSuspended } from "../objects/flux-objects.ts";
 import type { UnseenObjects } from "../objects/input.ts";
@@ -75,9 +75,9 @@ export class ChartReader extends Kustomize {
   }
 
   /** Outside a whole repository, a parent that was not read may add the missing values. */
-  diagnose({ manifests, unseen, isLeftOver }: Cluster): readonly Diagnosis[] {
+  diagnose({ manifests, unseen, isLeftOver }: Cluster): readonly RuleFinding[] {
     if (isLeftOver === true || this.#files.given !== this.#files.root) return [];
-    return unseen.flatMap(({ source, origin, reason = "" }): Diagnosis[] => {
+    return unseen.flatMap(({ source, origin, reason = "" }): RuleFinding[] => {
       if (!this.#rejections.has(reason)) return [];
       const release = manifests.find((one) => one.origin === origin);
       if (release !== undefined && isSuspended(release)) return [];

@@ -41,10 +41,10 @@ function isEmptyList(value: unknown): boolean {
 }
 
 function readEntries(files: SourceFiles, file: string): readonly Entry[] {
-  const { documents, faults } = files.yaml(file, "kubectl");
+  const { documents, problems } = files.yaml(file, "kubectl");
   const { body = null, line = 1 } = documents[0] ?? {};
   // As a resource, the file gets kustomize's syntax error without any of its URLs being followed.
-  if (faults.length > 0 || (body !== null && !isMapping(body))) return [asResource(file)];
+  if (problems.length > 0 || (body !== null && !isMapping(body))) return [asResource(file)];
   return splitFields(asMapping(body), { file, line, path: [] });
 }
 

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { basename, dirname, extname, join, resolve } from "node:path";
 import { APPS } from "../../platform/app-names.ts";
 import type { Charts } from "../charts/release.ts";
-import type { Diagnosis } from "../finding.ts";
+import type { RuleFinding } from "../finding.ts";
 import { listChartReleases } from "../objects/chart-releases.ts";
 import { parseHeredocs } from "../objects/heredoc.ts";
 import type { ManifestInput } from "../objects/input.ts";
@@ -27,7 +27,7 @@ export interface ReadPath {
   /** One for each cluster, and for each app whose cluster is unknown. */
   readonly charts: readonly ManifestInput[];
   /** Build errors. */
-  readonly diagnoses: readonly Diagnosis[];
+  readonly diagnoses: readonly RuleFinding[];
   /** Messages about files that cannot be read or built, with FILE:LINE. */
   readonly unread: readonly string[];
   /** Messages about what was not checked. */
@@ -53,18 +53,18 @@ export async function readPath(
   const unseen: string[] = [];
   for (const file of all) {
     const governed = isGoverned(file);
-    const { manifests, others, faults } =
+    const { manifests, others, problems } =
       readerOf(file) === "yaml"
         ? manifestsOf(files.yaml(file, "kubectl"), files.show(file))
         : readEmbedded(files, file);
     if (!governed) plain.manifests.push(...manifests);
     plain.others.push(...others);
-    const [fault] = governed && !files.isTemplate(file) ? [] : faults;
-    if (fault === undefined) continue;
-    const place = files.place(file, fault.line);
+    const [problem] = governed && !files.isTemplate(file) ? [] : problems;
+    if (problem === undefined) continue;
+    const place = files.place(file, problem.line);
     if (files.isTemplate(file)) unseen.push(`${place} is a template and was not checked`);
-    else if (/encrypted/.test(fault.reason)) unseen.push(`${files.show(file)}: ${fault.reason}`);
-    else unread.push(`${place} cannot be read: ${fault.reason}`);
+    else if (/encrypted/.test(problem.reason)) unseen.push(`${files.show(file)}: ${problem.reason}`);
+    else unread.push(`${place} cannot be read: ${problem.reason}`);
   }
   const beside = { manifests: plain.manifests, uncertain: [], unseen: [], isLeftOver: hasApps };
   const built: readonly Cluster[] = [...clusters, beside].filter(
@@ -174,6 +174,6 @@ function readEmbedded(files: SourceFiles, file: string): ReadYaml {
   return {
     manifests: found.flatMap(({ manifests }) => manifests),
     others: found.flatMap(({ others }) => others),
-    faults: [],
+    problems: [],
   };
 }

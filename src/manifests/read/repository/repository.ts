@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { mapLimit } from "../../../support/map-limit.ts";
-import type { Diagnosis } from "../finding.ts";
+import type { RuleFinding } from "../finding.ts";
 import type { UnseenObjects } from "../objects/input.ts";
 import { type Manifest, manifestOf } from "../objects/manifest.ts";
 import type { App } from "./app.ts";
@@ -30,7 +30,7 @@ export interface Cluster {
 
 export interface Rendered {
   readonly clusters: readonly Cluster[];
-  readonly diagnoses: readonly Diagnosis[];
+  readonly diagnoses: readonly RuleFinding[];
   /** Messages about files and builds that could not be checked. */
   readonly unread: readonly string[];
   /** Whether Flux or Argo CD deploy folders of the repository. */
@@ -135,7 +135,7 @@ class Renderer {
     }));
   }
 
-  async #buildApp(app: App, isLeftOver: boolean): Promise<Omit<Build, "faults">> {
+  async #buildApp(app: App, isLeftOver: boolean): Promise<Omit<Build, "problems">> {
     if (app.chart !== undefined) return this.#kustomize.buildChart(app, app.chart);
     const certainty = this.#apps.here.get(app.source);
     const folder = this.#apps.findFolder(app);
@@ -153,12 +153,12 @@ class Renderer {
     app.finish?.(build.objects);
     if (app.origin.isUncertain === true) for (const object of build.objects) object.isUncertain = true;
     if (isReported)
-      this.#report.addFaults(
+      this.#report.addProblems(
         relaxForLegacyFlux(app, build),
         app.name,
         isLeftOver || app.hasPlugin === true ? "warning" : "critical",
       );
-    const broken = build.faults.length > 0 ? [{ source: app.name, origin: app.place }] : [];
+    const broken = build.problems.length > 0 ? [{ source: app.name, origin: app.place }] : [];
     return { objects: build.objects, unseen: [...build.unseen, ...broken] };
   }
 
@@ -176,7 +176,7 @@ class Renderer {
         (file) =>
           !this.#taken.has(file) && !this.#isBelowApp(file) && files.kustomizationOf(dirname(file)) === file,
       )
-      .filter((file) => files.yaml(file).faults.length === 0 || !files.isTemplate(file))
+      .filter((file) => files.yaml(file).problems.length === 0 || !files.isTemplate(file))
       .map((file) => ({ file, tree: loadTree(files, dirname(file)) }))
       .filter(
         ({ file, tree }) => tree.root.header["kind"] !== "Component" && !files.objects(file).some(isApp),
@@ -189,8 +189,8 @@ class Renderer {
       const source = `kustomization ${files.show(tree.root.folder)}`;
       // A kustomization in a chart is built after Helm has written its input.
       const isInChart = files.isFile(join(tree.root.folder, "Chart.yaml"));
-      this.#report.addFaults(build, source, isLeftOver || isInChart ? "warning" : "critical");
-      const broken = build.faults.map(({ place }) => ({ source, origin: place }));
+      this.#report.addProblems(build, source, isLeftOver || isInChart ? "warning" : "critical");
+      const broken = build.problems.map(({ place }) => ({ source, origin: place }));
       return { ...this.#createCluster(build.objects, [...build.unseen, ...broken]), isLeftOver };
     });
   }

@@ -21,7 +21,7 @@ import {
 } from "../objects/yaml-documents.ts";
 import type { BuiltObject } from "./objects.ts";
 import { isMapping } from "../../../spec/config-tree.ts";
-import type { Path } from "../../../spec/fault.ts";
+import type { Path } from "../../../spec/problem.ts";
 
 /** Folders that tools manage. */
 const SKIPPED: ReadonlySet<string> = new Set([".git", ".terraform", ".castle", "node_modules"]);
@@ -197,7 +197,7 @@ export class SourceFiles {
       return read;
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      return { documents: [], faults: [{ line: 1, reason }] };
+      return { documents: [], problems: [{ line: 1, reason }] };
     }
   }
 

@@ -6,8 +6,8 @@ import { readYaml } from "../objects/manifest.ts";
 import { platformSchema } from "./schema.ts";
 
 function read(yaml: string) {
-  const { manifests, faults } = readYaml(yaml, "a.yaml");
-  expect(faults).toEqual([]);
+  const { manifests, problems } = readYaml(yaml, "a.yaml");
+  expect(problems).toEqual([]);
   return manifests;
 }
 

@@ -59,9 +59,9 @@ export function draftProxmoxSpec(
     }
     const text = renderProxmoxSpec(name, fit.sections);
     const parsed = parseSpec(text, file);
-    if ("faults" in parsed) {
+    if ("problems" in parsed) {
       const hint = "choose another --bridge or --gateway, or omit --endpoint and edit the template";
-      throw preflightError(parsed.faults.map(({ message }) => ({ message, hint })));
+      throw preflightError(parsed.problems.map(({ message }) => ({ message, hint })));
     }
     const { castle } = parsed;
     assertNoFaults(await preflight(castle, { ...castle.hypervisor, ...access }, { client, signal }));

@@ -26,7 +26,7 @@ interface ProxmoxFit {
 /** Chooses the values for a new castle.yaml, or reports why the hosts lack the capacity. */
 export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFit | PreflightFault {
   const { name, endpoint, trust } = options;
-  const fault = findObstacle(inventory, name);
+  const fault = checkInventory(inventory, name);
   if (fault !== undefined) return fault;
   const network = chooseNetwork(inventory.hosts, options);
   if ("message" in network) return network;
@@ -92,7 +92,7 @@ export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFi
   };
 }
 
-function findObstacle({ hosts, unavailable, guests }: Inventory, name: string): PreflightFault | undefined {
+function checkInventory({ hosts, unavailable, guests }: Inventory, name: string): PreflightFault | undefined {
   if (hosts.length === 0) {
     const reasons = [...unavailable].map(([host, reason]) => `${host}: ${reason}`);
     return {

@@ -17,7 +17,7 @@ import { isIdentity } from "./describe.ts";
 import { listOtherCards } from "./layout.ts";
 import { formatMembership } from "./memberships.ts";
 import { planOptions } from "./new-options.ts";
-import { findObstacle, isOfBackup, type JoinAccess, readJoinAccess, staysInBackups } from "./obstacles.ts";
+import { explainRefusal, isOfBackup, type JoinAccess, readJoinAccess, staysInBackups } from "./refusals.ts";
 import { INERT, joinParts, readEffectiveParts } from "./options.ts";
 import { findPredecessors, type InheritanceQuery, inheritFrom, type Predecessor } from "./records.ts";
 
@@ -75,7 +75,7 @@ function compareMemberships(node: CastleNode, access: JoinAccess, old: Predecess
   const stays = old.node.name === node.name && staysInBackups(access, old);
   const lost = new Map<string, readonly string[]>();
   for (const membership of old.memberships.filter((one) => !(stays && isOfBackup(one)))) {
-    const reason = findObstacle(access, node, old, membership);
+    const reason = explainRefusal(access, node, old, membership);
     const title = `${formatMembership(membership)}${membership.kind === "pool" ? " with any backup job that selects it" : ""}`;
     if (reason !== undefined) lost.set(reason, [...(lost.get(reason) ?? []), title]);
   }

@@ -15,7 +15,7 @@ import {
   readRows,
   splitList,
 } from "./memberships.ts";
-import { findObstacle, readJoinAccess } from "./obstacles.ts";
+import { explainRefusal, readJoinAccess } from "./refusals.ts";
 import type { Inheritance, Predecessor } from "./records.ts";
 import { omitFields } from "../../../../spec/config-tree.ts";
 
@@ -53,7 +53,8 @@ export async function joinNewMachines(run: JoinRun, stage: "created" | "started"
   for (const kind of stage === "created" ? KINDS.slice(0, first) : KINDS.slice(first)) {
     for (const { node, old, guest, missing } of heirs) {
       for (const membership of missing.filter((one) => one.kind === kind)) {
-        const reason = findObstacle(access, node, old, membership) ?? (await tryJoin(run, guest, membership));
+        const reason =
+          explainRefusal(access, node, old, membership) ?? (await tryJoin(run, guest, membership));
         if (reason === undefined) continue;
         const message = `${node.name} (VM ${guest.vmid}) did not inherit ${formatMembership(membership)}: ${reason}`;
         report({ type: "warning", message, hint: "if the machine needs it, add it in Proxmox" });

@@ -58,7 +58,7 @@ function findForeignEvidence(
   }
   // Both sides log a cluster ID mismatch; the foreign node is the one that is not a member.
   if (members.some(({ id }) => id === etcd?.member)) return undefined;
-  if (etcd?.complaints.includes("other-cluster") === true) {
+  if (etcd?.logFindings.includes("other-cluster") === true) {
     return { source: "machine", fact: `${name}: ${formatEtcdService(etcd)}` };
   }
   return undefined;

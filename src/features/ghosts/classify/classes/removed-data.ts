@@ -5,7 +5,7 @@ import { formatMember, listEtcdMembers, formatEtcdService } from "../report-quer
 /** G5: a node boots with the data of a removed member, so its etcd exits immediately on every start. */
 export function findRemovedData(membership: MembershipReport): Ghost[] {
   return membership.nodes.flatMap(({ name, answer, etcd }): Ghost[] => {
-    if (answer !== "trusted" || !(etcd?.complaints.includes("removed") === true)) return [];
+    if (answer !== "trusted" || !(etcd?.logFindings.includes("removed") === true)) return [];
     const members = listEtcdMembers(membership);
     // Between crashes it responds briefly, with the ID of the removed member.
     if (members.some(({ id }) => id === etcd.member)) return [];

@@ -19,7 +19,7 @@ export function findSameName(membership: MembershipReport): Ghost[] {
     const node = expected && findNodeReport(membership, expected.name);
     if (expected === undefined || !member.peers.includes(expected.address)) return [];
     if (node?.answer !== "trusted" || !isJoining(node.etcd)) return [];
-    if (node.etcd.complaints.includes("removed")) return [];
+    if (node.etcd.logFindings.includes("removed")) return [];
     // With a different hostname, Talos does not recognize the member as its own.
     if (node.hostname !== undefined && node.hostname !== member.name) return [];
     const seconds = node.etcd.seconds ?? 0;

@@ -1,7 +1,7 @@
-import type { Complaint } from "./membership-report.ts";
+import type { LogFinding } from "./membership-report.ts";
 
 /** Log messages of etcd 3.5 and 3.6 and of Talos 1.10 and newer. */
-const COMPLAINT_PATTERNS: readonly (readonly [Complaint, RegExp])[] = [
+const LOG_PATTERNS: readonly (readonly [LogFinding, RegExp])[] = [
   ["waits-to-join", /etcd is waiting to join the cluster/],
   ["peer-exists", /Peer URLs already exists/],
   ["unhealthy-cluster", /etcdserver: unhealthy cluster/],
@@ -11,11 +11,11 @@ const COMPLAINT_PATTERNS: readonly (readonly [Complaint, RegExp])[] = [
 ];
 
 /** The etcd errors in the Talos log since the service last started. */
-export function parseTalosComplaints(lines: Iterable<string>): Complaint[] {
-  const found = new Set<Complaint>();
+export function parseTalosFindings(lines: Iterable<string>): LogFinding[] {
+  const found = new Set<LogFinding>();
   for (const line of lines) {
     if (line.includes("service[etcd](Starting)")) found.clear();
-    else for (const complaint of matchComplaints(line)) found.add(complaint);
+    else for (const finding of matchFindings(line)) found.add(finding);
   }
   return [...found];
 }
@@ -24,20 +24,20 @@ export function parseTalosComplaints(lines: Iterable<string>): Complaint[] {
  * The errors in the etcd log (one JSON object per line) since the given time on etcd's clock.
  * @param since undefined: the whole log
  */
-export function parseEtcdComplaints(lines: Iterable<string>, since: Date | undefined): Complaint[] {
-  const found = new Set<Complaint>();
+export function parseEtcdFindings(lines: Iterable<string>, since: Date | undefined): LogFinding[] {
+  const found = new Set<LogFinding>();
   for (const line of lines) {
-    const complaints = matchComplaints(line);
-    if (complaints.length === 0) continue;
+    const logFindings = matchFindings(line);
+    if (logFindings.length === 0) continue;
     const at = parseLogTime(line);
     if (since !== undefined && at !== undefined && at < since) continue;
-    for (const complaint of complaints) found.add(complaint);
+    for (const finding of logFindings) found.add(finding);
   }
   return [...found];
 }
 
-function matchComplaints(line: string): Complaint[] {
-  return COMPLAINT_PATTERNS.flatMap(([complaint, words]) => (words.test(line) ? [complaint] : []));
+function matchFindings(line: string): LogFinding[] {
+  return LOG_PATTERNS.flatMap(([finding, words]) => (words.test(line) ? [finding] : []));
 }
 
 /**

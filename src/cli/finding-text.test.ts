@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { Diagnosis } from "../manifests/read/finding.ts";
-import { formatFindings } from "./diagnosis-text.ts";
+import type { RuleFinding } from "../manifests/read/finding.ts";
+import { formatFindings } from "./finding-text.ts";
 
-const tag = (name: string): Diagnosis => ({
+const tag = (name: string): RuleFinding => ({
   disease: "static-tag",
   severity: "warning",
   object: `Job ci/${name}`,
@@ -11,7 +11,7 @@ const tag = (name: string): Diagnosis => ({
   fix: "pin it",
   command: `\${EDITOR:-vi} +4 ${name}.yaml`,
 });
-const format = (...diagnoses: Diagnosis[]) =>
+const format = (...diagnoses: RuleFinding[]) =>
   formatFindings({ read: 9, diagnoses, unknown: [], blindSpots: [] });
 
 test("repeated findings share a heading and a fix, and keep their locations", () => {

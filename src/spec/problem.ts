@@ -1,5 +1,5 @@
 /** An error in castle.yaml, with its location. */
-export interface Fault {
+export interface SpecProblem {
   readonly file: string;
   /** From 1. */
   readonly line: number;
@@ -29,7 +29,7 @@ export function withoutCredentials(text: string): string {
   return text.replaceAll(/:\/\/[^\s/@]+:[^\s/@]*@/g, "://***@");
 }
 
-/** Whether a setting may be a token, or a URL with one. A fault then quotes neither its value nor its line. */
+/** Whether a setting may be a token, or a URL with one. A problem then quotes neither its value nor its line. */
 export function isConfidential(path: Path): boolean {
   return /^(?:backup\.ping|monitoring\.(?:heartbeat|receivers))\b/.test(path.join("."));
 }

@@ -2,7 +2,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { ErrorCode } from "../../../support/errors/catalogue.ts";
 
 /** A reason why a repository cannot be published as it is. */
-export interface SourceFault {
+export interface SourceProblem {
   readonly code: Extract<ErrorCode, `source/${string}`>;
   readonly message: string;
   /** The command that fixes it. */
@@ -19,16 +19,19 @@ export function formatPaths(paths: readonly string[]): string {
   return paths.slice(0, MAX_SHOWN_PATHS).join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
-/** Combines all faults into one error with the code of the first. */
-export function sourceError(folder: string, faults: readonly [SourceFault, ...SourceFault[]]): CastleError {
-  const [first] = faults;
+/** Combines all problems into one error with the code of the first. */
+export function sourceError(
+  folder: string,
+  problems: readonly [SourceProblem, ...SourceProblem[]],
+): CastleError {
+  const [first] = problems;
   return new CastleError(first.code, {
-    message: `Cannot publish from ${folder}: ${faults.map(({ message }) => message).join("; ")}. Nothing was built or pushed`,
-    hint: faults.map(({ hint }) => hint).join("; "),
+    message: `Cannot publish from ${folder}: ${problems.map(({ message }) => message).join("; ")}. Nothing was built or pushed`,
+    hint: problems.map(({ hint }) => hint).join("; "),
     cause: first.cause,
     details: {
       folder,
-      faults: faults.map(({ code, message, hint, paths }) => ({ code, message, hint, paths })),
+      faults: problems.map(({ code, message, hint, paths }) => ({ code, message, hint, paths })),
     },
   });
 }

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { formatFaults } from "./fault-text.ts";
+import { formatProblems } from "./problem-text.ts";
 import { parseSpec } from "./parse.ts";
 
 function formatted(text: string): string {
   const parsed = parseSpec(text, "castle.yaml");
-  return "faults" in parsed ? formatFaults(parsed.faults, text) : "";
+  return "problems" in parsed ? formatProblems(parsed.problems, text) : "";
 }
 
 test("an error shows its line, a caret at its column, and a hint", () => {

@@ -31,7 +31,7 @@ export async function readJoinAccess(api: Api, pool: string | undefined): Promis
 const ROOT_FIELDS = ["dumpdir", "tmpdir", "script"];
 
 /** Why the node's new machine cannot get a membership of the old one; undefined: it can. */
-export function findObstacle(
+export function explainRefusal(
   access: JoinAccess,
   node: CastleNode,
   old: Predecessor,
@@ -118,7 +118,7 @@ export function staysInBackups(access: JoinAccess, old: Predecessor): boolean {
       .some(
         (job) =>
           ROOT_FIELDS.some((key) => key in job.fields) ||
-          findObstacle(access, old.node, old, job) !== undefined,
+          explainRefusal(access, old.node, old, job) !== undefined,
       )
   );
 }

@@ -9,7 +9,7 @@ import type { Deployment, ReplicaSet } from "../../../clients/kubernetes/model/w
 import { findFinalRefusals, SCHEDULER_RETRY_MS } from "../../../clients/kubernetes/unschedulable.ts";
 
 /** A reason why a rollout cannot finish by itself. */
-export interface RolloutFault {
+export interface RolloutFinding {
   readonly reason: string;
   readonly message: string;
   /** The affected pod; undefined if no pod was created. */
@@ -22,7 +22,7 @@ export interface RolloutFault {
  * Only checks the release's own ReplicaSet and its pods, because a Deployment also reports problems of earlier
  * releases, which this one may fix.
  */
-export function findRolloutFault(own: ReplicaSet, pods: readonly Pod[]): RolloutFault | undefined {
+export function diagnoseRollout(own: ReplicaSet, pods: readonly Pod[]): RolloutFinding | undefined {
   // The API server rejects the pods: Pod Security, a quota or a webhook.
   const refused = findCondition(own, "ReplicaFailure", "True");
   if (refused !== undefined) {
@@ -30,15 +30,15 @@ export function findRolloutFault(own: ReplicaSet, pods: readonly Pod[]): Rollout
   }
   return pods
     .filter((pod) => isOwnedBy(pod, own))
-    .map(podFault)
-    .find((fault) => fault !== undefined);
+    .map(podFinding)
+    .find((finding) => finding !== undefined);
 }
 
 /** Whether there may be a problem, without another request. */
 export function hasProblem(workload: Deployment, pods: readonly Pod[]): boolean {
   return (
     findCondition(workload, "ReplicaFailure", "True") !== undefined ||
-    pods.some((pod) => podFault(pod) !== undefined)
+    pods.some((pod) => podFinding(pod) !== undefined)
   );
 }
 
@@ -57,7 +57,7 @@ export class SchedulingWatcher {
   /** When each pod's refusal became final, by uid. */
   #since = new Map<string, number>();
 
-  async findFault(api: Api, pods: readonly Pod[], signal: AbortSignal): Promise<RolloutFault | undefined> {
+  async diagnose(api: Api, pods: readonly Pod[], signal: AbortSignal): Promise<RolloutFinding | undefined> {
     const now = performance.now();
     if (now - this.#checkedAt < SCHEDULING_INTERVAL_MS) return undefined;
     this.#checkedAt = now;
@@ -69,11 +69,11 @@ export class SchedulingWatcher {
   }
 }
 
-export function deadlineFault({ message = "" }: Condition, pods: readonly Pod[]): RolloutFault {
+export function deadlineFinding({ message = "" }: Condition, pods: readonly Pod[]): RolloutFinding {
   return { reason: "ProgressDeadlineExceeded", message, pod: pods.find((one) => !isReady(one)) };
 }
 
-function podFault(pod: Pod): RolloutFault | undefined {
+function podFinding(pod: Pod): RolloutFinding | undefined {
   // ErrImagePull becomes ImagePullBackOff within seconds, unless the next attempt succeeds.
   const stuck = listWaiting(pod).find(
     ({ cause, reason }) =>
@@ -94,7 +94,7 @@ function podFault(pod: Pod): RolloutFault | undefined {
 export async function rolloutError(
   api: Api,
   { metadata: { namespace, name } }: Deployment,
-  { reason, message, pod, fix }: RolloutFault,
+  { reason, message, pod, fix }: RolloutFinding,
   signal: AbortSignal,
 ): Promise<CastleError> {
   const event =

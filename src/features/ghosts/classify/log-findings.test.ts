@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseEtcdComplaints, parseTalosComplaints, secondsSinceAdded } from "./complaints.ts";
+import { parseEtcdFindings, parseTalosFindings, secondsSinceAdded } from "./log-findings.ts";
 
 const added = (id: string, second: number) =>
   `{"level":"info","ts":"2026-11-23T10:00:${String(second).padStart(2, "0")}.067567Z","caller":"membership/cluster.go:424","msg":"added member","cluster-id":"a","local-member-id":"b","added-peer-id":"${id}","added-peer-peer-urls":["https://192.168.1.212:2380"],"added-peer-is-learner":true}`;
@@ -14,7 +14,7 @@ describe("Talos' log", () => {
       "[talos] 2026/11/23 10:00:01 retrying error: error adding member: etcdserver: unhealthy cluster",
       "[talos] 2026/11/23 10:00:05 retrying error: error adding member: etcdserver: Peer URLs already exists",
     ];
-    expect(parseTalosComplaints(lines)).toEqual(["waits-to-join", "unhealthy-cluster", "peer-exists"]);
+    expect(parseTalosFindings(lines)).toEqual(["waits-to-join", "unhealthy-cluster", "peer-exists"]);
   });
 
   it("is read only from the last start of etcd", () => {
@@ -23,15 +23,15 @@ describe("Talos' log", () => {
       "[talos] 2026/11/23 10:00:09 service[etcd](Starting): Starting service",
       "[talos] 2026/11/23 10:00:09 service[etcd](Preparing): Running pre state",
     ];
-    expect(parseTalosComplaints(lines)).toEqual([]);
+    expect(parseTalosFindings(lines)).toEqual([]);
   });
 });
 
 describe("etcd's log", () => {
   it("reports a removal, unless it was before the last start", () => {
-    expect(parseEtcdComplaints([removed], undefined)).toEqual(["removed"]);
-    expect(parseEtcdComplaints([removed], new Date("2026-11-23T10:00:29Z"))).toEqual(["removed"]);
-    expect(parseEtcdComplaints([removed], new Date("2026-11-23T10:00:31Z"))).toEqual([]);
+    expect(parseEtcdFindings([removed], undefined)).toEqual(["removed"]);
+    expect(parseEtcdFindings([removed], new Date("2026-11-23T10:00:29Z"))).toEqual(["removed"]);
+    expect(parseEtcdFindings([removed], new Date("2026-11-23T10:00:31Z"))).toEqual([]);
   });
 });
 
