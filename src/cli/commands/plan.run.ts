@@ -9,9 +9,9 @@ import { createResult } from "../create-result.ts";
 import type { BudgetFlags } from "../flags.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
-import type { PlatformPlan } from "../../cluster/platform/documents.ts";
 import type { NodePlan } from "../../features/up/documents.ts";
 import type { PlanFlags } from "./plan.ts";
+import type { PlatformPlan } from "../../cluster/platform/gitops/documents.ts";
 
 export const showPlan = createCommand((context, flags: PlanFlags) => describePlan(context, flags));
 

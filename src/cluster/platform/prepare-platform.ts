@@ -24,7 +24,7 @@ import { restoreManifests } from "./gitops/saved-manifests.ts";
 import { describeStoppedAlerts } from "./gitops/stopped-alerts.ts";
 import { buildCiliumSecrets, buildWebhookObjects } from "./cluster-secrets.ts";
 import type { PlatformInputs, PlatformRun } from "./platform-run.ts";
-import type { PlatformPlan } from "./documents.ts";
+import type { PlatformPlan } from "./gitops/documents.ts";
 
 /** The part of the platform that exists before the cluster: manifests in Git and images in the registry. */
 export interface PreparedPlatform {

@@ -121,7 +121,6 @@ export type Unrendered = Infer<typeof unrendered>;
 export type Restart = DiffReport["restarts"][number];
 export type ImageChange = DiffReport["images"][number];
 export type ObjectChange = DiffReport["objects"][number];
-export type NewFinding = DiffReport["findings"][number];
 export type ChangeRehearsal = Infer<typeof rehearsal>;
 export type RehearsalStage = Infer<typeof stage>;
 export type RehearsalNote = Infer<typeof note>;

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { machineChange, values } from "../../clients/machines/documents.ts";
-import { platformPlan, platformInstalled } from "../../cluster/platform/documents.ts";
+import { platformInstalled } from "../../cluster/platform/documents.ts";
+import { platformPlan } from "../../cluster/platform/gitops/documents.ts";
 import { type Infer, milliseconds, path, valueFields, warningsWithIds } from "../../support/documents.ts";
 
 const versionChange = z

@@ -31,8 +31,8 @@ import { describeEntries, planBootstrapList } from "../../cluster/platform/pod-n
 import { findCniChange } from "../../cluster/platform/pod-network/guard.ts";
 import { describeNetworkPlan, planBootstrap } from "../../cluster/platform/pod-network/plan.ts";
 import { readRunningConfigs } from "../../cluster/node/preconditions.ts";
-import type { PlatformPlan } from "../../cluster/platform/documents.ts";
 import type { NodePlan } from "./documents.ts";
+import type { PlatformPlan } from "../../cluster/platform/gitops/documents.ts";
 
 /** Milliseconds for which an unresponsive node is queried again before its state counts as unknown. */
 const UNREACHABLE_TIMEOUT_MS = 6_000;

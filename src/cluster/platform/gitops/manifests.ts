@@ -42,7 +42,7 @@ import { findPreviousPath, findRenamedFolders, readFollowedPath } from "./previo
 import { findStoppedAlerts } from "./stopped-alerts.ts";
 import { queryRunningCluster } from "../../infrastructure/cluster-access.ts";
 import { assertNoForeignFlux, findForeignFlux } from "../flux/foreign-flux.ts";
-import type { PreviousPath } from "../documents.ts";
+import type { PreviousPath } from "./documents.ts";
 
 /** The platform for this spec and infrastructure. */
 export interface PlatformManifests {

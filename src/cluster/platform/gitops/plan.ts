@@ -11,7 +11,7 @@ import { openRepository, readGitAccess } from "./git-access.ts";
 import { describeNewPath } from "./previous-path.ts";
 import { handEditedError } from "./publish-manifests.ts";
 import { describeStoppedAlerts } from "./stopped-alerts.ts";
-import type { FileChange, PlatformPlan } from "../documents.ts";
+import type { FileChange, PlatformPlan } from "./documents.ts";
 
 /** The plan for a cluster without infrastructure: every component is new. */
 export function planNewPlatform(castle: Castle): PlatformPlan {

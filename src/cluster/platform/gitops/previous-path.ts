@@ -13,7 +13,7 @@ import type { Castle, GitopsSettings } from "../../../spec/castle.ts";
 import type { Loss } from "../../infrastructure/agreement.ts";
 import type { RunningFlux } from "../flux/running-flux.ts";
 import { isAppsFolderActive } from "./apps-folder.ts";
-import type { PreviousPath } from "../documents.ts";
+import type { PreviousPath } from "./documents.ts";
 
 const RECORD = `/castle/${RECORD_FILE}`;
 
