@@ -310,14 +310,8 @@ test("an unreachable API makes its checks unknown, and the cluster is not report
 test("if no node responds, the checks that need nodes are not reported as healthy", () => {
   const examination = healthyExamination();
   const nodes = examination.nodes.map(({ node }) => ({ node, unreachable: "connection refused" }));
-  const noResponse = { unreachable: "no answer" };
-  const { checks } = judgeHealth({
-    ...examination,
-    nodes,
-    cluster: noResponse,
-    objects: noResponse,
-    lan: noResponse,
-  });
+  const down = { unreachable: "no answer" };
+  const { checks } = judgeHealth({ ...examination, nodes, cluster: down, objects: down, lan: down });
   // A castle without gitops has neither Flux nor releases.
   expect(checks.filter(({ verdict }) => verdict === "healthy").map(({ id }) => id)).toEqual([
     "flux",
