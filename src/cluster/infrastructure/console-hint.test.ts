@@ -13,10 +13,10 @@ it.each([
 
 /** Code that only runs for a lab, or checks for one before it mentions a lab command. */
 const LAB_ONLY = [
-  /^lab\//,
+  /^(?:features\/)?lab\//,
   /^cli\/(?:commands|documents)\/lab\b/,
-  /^(?:cluster\/context\/lab|features\/rotate\/flux\/git)\.ts/,
-  /\/(?:console-hint|missing-workloads|watch-consoles|render\.run|app\.run|down\.run|rules\/image-pull)\.ts/,
+  /^(?:cluster\/context\/lab|features\/rotate\/flux\/git|features\/up\/render)\.ts/,
+  /\/(?:console-hint|missing-workloads|watch-consoles|app\.run|down\.run|rules\/image-pull)\.ts/,
 ];
 
 it("no message that can appear on Proxmox suggests castle lab", () => {
