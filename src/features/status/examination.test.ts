@@ -8,6 +8,10 @@ import { selectProviders } from "../../clients/machines/providers.ts";
 import { Secret } from "../../support/secret.ts";
 import { readPowerStates } from "./examination.ts";
 
+// Compiling the provider on first use would take the time that the hypervisor has to answer.
+await import("../../clients/machines/managed.ts");
+await import("../../clients/machines/proxmox/provider.ts");
+
 const WORKER = "fortress-worker-1";
 
 async function findProblems(hypervisor: RequestListener, unreachable?: string) {
