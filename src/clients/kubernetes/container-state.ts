@@ -44,7 +44,7 @@ export interface WaitingContainer extends Pick<ContainerStatus, "name" | "image"
 
 /** The containers of a pod that wait. Init containers come first. */
 export function listWaiting(pod: Pod): readonly WaitingContainer[] {
-  const unfinished = pod.status.initContainerStatuses.find(({ ready }) => !ready);
+  const unfinished = findUnfinishedInit(pod);
   return listContainerStatuses(pod).flatMap((container) => {
     const { name, image, state } = container;
     const cause = findWaitCause(container);
@@ -52,6 +52,15 @@ export function listWaiting(pod: Pod): readonly WaitingContainer[] {
     const isQueued = cause === "creating" && unfinished !== undefined && unfinished !== container;
     return { name, image, ...state.waiting, cause: isQueued ? "init" : cause };
   });
+}
+
+/** The kubelet goes on once an init container has completed, or once a sidecar has started, even if it is not ready. */
+function findUnfinishedInit({ spec, status }: Pod): ContainerStatus | undefined {
+  const isSidecar = (name: string) =>
+    spec.initContainers.some((one) => one.name === name && one.restartPolicy === "Always");
+  return status.initContainerStatuses.find(
+    ({ name, ready, started }) => !ready && !(started && isSidecar(name)),
+  );
 }
 
 export function isCreating(pod: Pod): boolean {

@@ -64,6 +64,8 @@ const containerStatusShape = z.object({
   /** Empty until the image is pulled. */
   imageID: text,
   containerID: optionalText,
+  /** It runs, and has passed its startup probe. */
+  started: flag,
   ready: flag,
   restartCount: count,
   state: stateShape,
