@@ -70,7 +70,9 @@ export async function readWorkloads(
   for (const pod of await list(api, Pods, { signal })) {
     // One-off pods, such as those of Jobs, and the pods of the control plane have no workload.
     const owner = pod.metadata.labels["cnpg.io/podRole"] === "instance" ? findOwner(pod) : findWorkload(pod);
-    if (owner === undefined || isTerminating(pod) || hasFinished(pod)) continue;
+    if (owner === undefined || isTerminating(pod)) continue;
+    // Only a ReplicaSet keeps a finished pod beside its replacement. Other owners lack that pod until they delete it.
+    if (hasFinished(pod) && ["Deployment", "ReplicaSet"].includes(owner.kind)) continue;
     const name = `${owner.kind} ${pod.metadata.namespace}/${owner.name}`;
     if (workloads.get(name)?.notReadyReason !== undefined) continue;
     const lacksImage = listWaiting(pod).some(({ cause }) => cause === "pull");
