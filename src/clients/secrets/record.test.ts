@@ -1,7 +1,8 @@
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { beforeEach, expect, it } from "vitest";
 import { z } from "zod";
 import { createComputer, createRoot, FIRST, key, locate } from "../../../test/fixtures/checkouts.ts";
+import { castle } from "../../../test/fixtures/cli-context.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { assertNoCaRotation } from "../../cluster/infrastructure/ca-rotation.ts";
@@ -124,4 +125,27 @@ it("the stored settings of 0.4.0 apply if those in the cluster are unreadable", 
   const body = { metadata: SCHEDULE_SECRET, data: { "settings.json": btoa("{") } };
   const api = { call: () => Promise.resolve({ status: 200, body, warnings: [] }) };
   expect(await readProtection(run.store, api, signal)).toEqual(settings);
+});
+
+it("a computer without a history can clear an unreadable record, and nothing else", async () => {
+  const { computer, run } = await open();
+  await computer.put({ "saved-claims": "{" });
+  await rm(computer.home, { recursive: true });
+  expect((await computer.run("history")).versions).toEqual([]);
+  expect(await computer.run("rollback none --yes")).toMatchObject({ changed: false });
+  expect(await computer.run("rollback none talos-secrets --yes")).toMatchObject({ code: "secrets/no-value" });
+  expect(await computer.run("rollback none saved-claims")).toMatchObject({ code: "lifecycle/needs-yes" });
+  expect(await computer.run("rollback none saved-claims --yes")).toMatchObject({ entries: ["saved-claims"] });
+  expect(await listAwaitedClaims(run, undefined)).toEqual([]);
+  expect(await computer.read()).toEqual({ ...FIRST, "saved-claims": "{}" });
+  expect((await computer.run("history")).versions).toHaveLength(2);
+});
+
+it("a rollback says that it clears an entry which the version lacks", async () => {
+  const { computer } = await open();
+  const [{ id }] = (await computer.run("history")).versions;
+  await computer.put({ "saved-claims": '{"claims":[]}', "value-A": "b" });
+  const words = ["secrets", "rollback", id, "A", "saved-claims", "--dry-run"];
+  const { stderr } = await castle({ cwd: computer.cwd, env: computer.env }, ...words);
+  expect(stderr).toContain(`This clears saved-claims, which version ${id} does not have`);
 });

@@ -6,7 +6,13 @@ import { PROGRESS_PREFIX, type SecretName, type SecretStore } from "./store.ts";
 /** Stores cannot delete, so this replaces a record that no longer applies, such as that of a finished operation. */
 export const FINISHED = "{}";
 
+export const REPAIR_GUIDE = '"Repair an unreadable record" in docs/secrets.md';
+
 type Store = Pick<SecretStore, "get">;
+
+export interface ReadingRun {
+  readonly store: Store;
+}
 
 /** An unreadable one stops commands, so `castle secrets rollback` can also clear it. */
 const REQUIRED_RECORDS: ReadonlySet<string> = new Set<SecretName>([
@@ -53,7 +59,7 @@ export async function readIntactRecord<T>(
   if (record !== "unreadable") return record;
   throw new CastleError("secrets/unreadable", {
     message: `${name} in the secret store cannot be read`,
-    hint: suggestRepair(name) + more,
+    hint: suggestRepair(name, more),
   });
 }
 
@@ -71,10 +77,10 @@ export async function readReplaceableRecord<T>(
 export function unreadableRecordError(name: SecretName, operation: string, more = ""): CastleError {
   return new CastleError("lifecycle/unfinished", {
     message: `${name} in the secret store cannot be read, so ${operation} may be unfinished`,
-    hint: suggestRepair(name) + more,
+    hint: suggestRepair(name, more),
   });
 }
 
-function suggestRepair(name: SecretName): string {
-  return `update castle if a newer one has written it. Otherwise, find its last intact version with castle secrets history, and run castle secrets rollback VERSION ${name}`;
+function suggestRepair(name: SecretName, more: string): string {
+  return `update castle if a newer one has written it. Otherwise, find its last intact version with castle secrets history, and run castle secrets rollback VERSION ${name}${more}. Without an intact version, see ${REPAIR_GUIDE}`;
 }

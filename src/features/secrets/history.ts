@@ -1,3 +1,4 @@
+import { REPAIR_GUIDE } from "../../clients/secrets/record.ts";
 import { EMPTY, isSameCluster, listChanged, type Version } from "../../clients/secrets/version.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { fetchSecrets, warnIfOutdated } from "../../cluster/context/current-secrets.ts";
@@ -71,7 +72,14 @@ export async function rollBackStore(
   confirm: (what: string) => Promise<void>,
 ): Promise<StoreUpdate> {
   await fetchSecrets(context);
-  const { entries, values } = await planRollback(context, id, names, from);
+  const { entries, cleared, values } = await planRollback(context, id, names, from);
+  if (cleared.length > 0) {
+    context.report({
+      type: "warning",
+      message: `This clears ${cleared.join(", ")}, which version ${id} does not have`,
+      hint: `for the consequences, see ${REPAIR_GUIDE}`,
+    });
+  }
   const store = openSecretStore(context);
   if (!dryRun && entries.length > 0) {
     await confirm(

@@ -211,7 +211,9 @@ const NOT_ROLLED_BACK = new RegExp(`^(former-|generation$|${RECIPIENTS}$)`);
 
 /**
  * The values that give entries the content of an earlier version again. Only reads.
- * @param names none: all entries
+ * @param id "none" is a version without entries, so that a record can be cleared on a computer without a history
+ * @param names if empty, all entries
+ * @returns in `cleared`, the records that the version does not have
  * @throws CastleError secrets/no-version, secrets/no-value, secrets/conflict
  */
 export async function planRollback(
@@ -221,7 +223,7 @@ export async function planRollback(
   from?: string,
 ) {
   const current = await readCurrentVersion(context);
-  const saved = selectVersion(await readSavedVersions(context, current, from), id);
+  const saved = id === "none" ? EMPTY : selectVersion(await readSavedVersions(context, current, from), id);
   assertSameCluster(current, saved);
   // A version from before an operation has no record of it.
   const absent = names.filter((name) => isRecordName(name) && Object.hasOwn(current.entries, name));
@@ -243,5 +245,6 @@ export async function planRollback(
     [formerName(bundle)]: bundle,
     "ca-rotation": getSecret(earlier, "ca-rotation") ?? new Secret(FINISHED),
   };
-  return { entries, values: { ...archived, ...selectValues(earlier, entries) } };
+  const cleared = entries.filter((name) => !Object.hasOwn(saved.entries, name));
+  return { entries, cleared, values: { ...archived, ...selectValues(earlier, entries) } };
 }
