@@ -29,6 +29,7 @@ import { askProviders } from "../infrastructure/providers.ts";
 import { assertVotesAllowed, planVotes } from "../node/votes.ts";
 import { assertFolderReplaceable } from "../platform/gitops/plan.ts";
 import type { ChangePlan } from "./change-plan.ts";
+import { assertRecordsIntact } from "./intact-records.ts";
 import { assertVotersKnown } from "../node/etcd-voters.ts";
 import {
   assertClusterMatches,
@@ -67,6 +68,7 @@ const ACCESS_GUARDS: Guards = {
 /** What castle has recorded. If one of these refuses, the others would only report its consequences. */
 const STATE_GUARDS: Guards = {
   ...ACCESS_GUARDS,
+  records: { on: ["reconcile", ...NEW_ETCD], check: assertRecordsIntact },
   caRotation: {
     on: ["reconcile", "upgrade", "edit-spec", "hand-over"],
     check: assertRotationAllows,

@@ -21,7 +21,7 @@ import {
 } from "../../volumes/foreign.ts";
 import { queryRunningCluster, withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { markClaimsUnknown, saveClaims } from "./saved-claims.ts";
-import { readIntactRecord } from "../../../clients/secrets/record.ts";
+import { type ReadingRun, readIntactRecord } from "../../../clients/secrets/record.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these volumes. Only there does a missing volume mean that it was deleted. */
@@ -38,7 +38,7 @@ type StoreRun = Pick<RestoringRun, "store" | "signal">;
  */
 export async function saveExternalVolumes(run: StoreRun, api: KubernetesApi): Promise<boolean> {
   const { signal } = run;
-  const [saved, present] = await Promise.all([readSaved(run), listForeignVolumes(api, signal)]);
+  const [saved, present] = await Promise.all([readSavedVolumes(run), listForeignVolumes(api, signal)]);
   const volumes = (await selectExternal(api, present, signal)).flatMap(
     ({ object }) => toPortable(object) ?? [],
   );
@@ -65,7 +65,7 @@ export async function saveVolumesBeforeWipe(
       saveClaims({ ...run, signal }, api, run.now()).then(() => true),
     ));
   if (hasSaved !== true) await markClaimsUnknown(run);
-  const { cluster, volumes } = await readSaved(run);
+  const { cluster, volumes } = await readSavedVolumes(run);
   if (cluster === undefined || volumes.length === 0) return;
   await runStep(run.report, { id: "save-external-volumes", title: "External volumes saved" }, async () => {
     await writeSaved(run, { volumes });
@@ -88,7 +88,7 @@ export async function restoreExternalVolumes(run: RestoreRun, api: KubernetesApi
 
 async function createSaved(run: RestoreRun, api: KubernetesApi): Promise<void> {
   const { report, signal } = run;
-  const { cluster, volumes } = await readSaved(run);
+  const { cluster, volumes } = await readSavedVolumes(run);
   if (run.snapshot !== undefined) await withApiRetry(run, () => deleteCsiAttachments(api, signal));
   if (volumes.length === 0 || cluster === (await withApiRetry(run, () => readClusterUid(api, signal))))
     return;
@@ -128,7 +128,8 @@ function describeVolumes(volumes: readonly VolumeObject[]): string {
   return volumes.map((volume) => formatClaimRef(volume) ?? volume.metadata.name).join(", ");
 }
 
-async function readSaved({ store }: StoreRun): Promise<Saved> {
+/** @throws CastleError secrets/unreadable */
+export async function readSavedVolumes({ store }: ReadingRun): Promise<Saved> {
   const more = ". If the cluster is running, castle up then records its current volumes";
   return (await readIntactRecord(store, "external-volumes", savedShape, more)) ?? { volumes: [] };
 }

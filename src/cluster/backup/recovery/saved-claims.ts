@@ -24,7 +24,7 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { findRestore } from "../../infrastructure/effects.ts";
 import type { RecoveryRun } from "./recovery-run.ts";
 import { toRecovery } from "./restore-effects.ts";
-import { readIntactRecord } from "../../../clients/secrets/record.ts";
+import { type ReadingRun, readIntactRecord } from "../../../clients/secrets/record.ts";
 
 const savedShape = z.object({
   /** The UID of the cluster that has these claims. */
@@ -179,7 +179,7 @@ async function listDueClaims(
 
 /** The claims that a new etcd would get if they have data somewhere. */
 export async function listAwaitedClaims(
-  run: Pick<CastleRun, "store">,
+  run: ReadingRun,
   backup: Copies | undefined,
 ): Promise<readonly SavedClaim[]> {
   return addBackupClaims(await readSaved(run), backup);
@@ -202,7 +202,7 @@ function addBackupClaims({ wiped = "", claims }: Saved, backup: Copies | undefin
   return backup === undefined || wiped > backup.taken ? claims : mergeClaims(backup.definitions, claims);
 }
 
-async function readSaved({ store }: Pick<CastleRun, "store">): Promise<Saved> {
+async function readSaved({ store }: ReadingRun): Promise<Saved> {
   const more = ". If the cluster is running, castle up then records its current claims";
   return (await readIntactRecord(store, "saved-claims", savedShape, more)) ?? { claims: [] };
 }

@@ -88,6 +88,15 @@ export async function ensureGitAccess(
   return combineAccess(found, reader, endpoints.repository.authority);
 }
 
+/** Checks the entries that `ensureGitAccess` would read. @throws CastleError secrets/unreadable */
+export async function assertGitRecordsIntact(
+  store: AccessRun["store"],
+  { token, readToken }: ProvidedCredentials,
+): Promise<void> {
+  if (token === undefined) await requireIntact(store, "gitops-credentials");
+  if (readToken === undefined) await requireIntact(store, "gitops-read-token");
+}
+
 /** The store's entries for the given tokens, or for a new deploy key. Nothing is saved. */
 export async function createGitEntries(
   run: Pick<CastleRun, "castle" | "store" | "signal">,
