@@ -23,6 +23,7 @@ export const publishDocuments = {
           uploaded: pushedBlobs,
           mounted: z.int(),
           present: z.int(),
+          detail: z.string().optional().describe("A summary in one line"),
         })
         .optional()
         .describe("Absent if nothing was built"),
