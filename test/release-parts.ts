@@ -90,7 +90,7 @@ export const releaseParts: readonly ReleasePart[] = [
     sets: STORAGE,
     parts: ["local-path-provisioner", "restic", "talosctl"],
   }),
-  defineJourney("adopted", ["adopt", "backup", "extension", "replace", "upgrade", "leave"], {
+  defineJourney("adopted", ["adopt", "backup", "extension", "replace", "leave"], {
     cluster: "t-adopt",
     folders: ["features/adopt"],
     sets: STORAGE,

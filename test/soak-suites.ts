@@ -93,6 +93,7 @@ export const soakSuites: readonly Suite[] = [
     parts: manifestParts.map(({ name }) => name),
     versions: FROM_OLDEST,
   },
+  { name: "adopted", tests: ["test/e2e/adopt-*"], cluster: "t-adopt", sets: STORAGE, parts: ["talosctl"] },
   {
     name: "undo",
     tests: ["test/long/undo"],

@@ -1,12 +1,12 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { canRunLab } from "../../fixtures/parts.ts";
-import { EVENTUALLY } from "../../e2e/castle-command.ts";
-import { systemsOf } from "../../e2e/cluster.ts";
-import { nextPatch, prepareNextPatch } from "../../e2e/next-patch.ts";
-import { useCluster } from "../scenario.ts";
-import { adopted, PhotosCluster } from "./cluster.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+import { EVENTUALLY } from "./castle-command.ts";
+import { systemsOf } from "./cluster.ts";
+import { nextPatch, prepareNextPatch } from "./next-patch.ts";
+import { useCluster } from "../journeys/scenario.ts";
+import { adopted, PhotosCluster } from "../journeys/adopted/cluster.ts";
 
 describe.skipIf(!canRunLab)("an adopted cluster", () => {
   const castle = useCluster(adopted);
