@@ -12,7 +12,7 @@ const LAYOUT = [...page.matchAll(/^\| `([a-z]+)` \|[^|]*\|([^|]*)\|$/gm)].map(([
   subfolders: [...inner.matchAll(/`([a-z]+)`/g)].map(([, subfolder]) => subfolder),
 }));
 /** For example `src/cli/`, …, `src/features/dashboard/`, `src/features/diff/`, …, `src/support/`. */
-const ORDER = LAYOUT.flatMap(({ name, subfolders }) =>
+export const ORDER = LAYOUT.flatMap(({ name, subfolders }) =>
   subfolders.length === 0 ? `src/${name}/` : subfolders.map((subfolder) => `src/${name}/${subfolder}/`),
 );
 /** They open a run on the cluster, while `cli` only parses flags and prints. */

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 
 const root = join(import.meta.dirname, "../..");
-const { checkImport } = await import(join(root, "scripts/lint-imports.js"));
+const { checkImport, ORDER } = await import(join(root, "scripts/lint-imports.js"));
 
 it.each([
   ["manifests/platform/component.ts", "parts/part.ts", "comes before it"],
@@ -35,12 +35,7 @@ it("docs/architecture.md names only files and folders that exist", () => {
   const page = readFileSync(join(root, "docs/architecture.md"), "utf8");
   const paths = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" });
   const named = [...page.matchAll(/`src\/([\w./-]*\w)\/?`/g)].map(([, path = ""]) => path);
-  const folders = [...page.matchAll(/^\| `([a-z]+)` \|[^|]*\|([^|]*)\|$/gm)].flatMap(
-    ([, name = "", inner = ""]) => [
-      name,
-      ...Array.from(inner.matchAll(/`([a-z]+)`/g), ([, subfolder]) => `${name}/${subfolder}`),
-    ],
-  );
+  const folders = ORDER.map((folder: string) => folder.slice("src/".length, -1));
   expect(folders).toContain("features/up");
   expect([...named, ...folders].filter((path) => !paths.includes(path))).toEqual([]);
 });
