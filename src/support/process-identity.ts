@@ -7,7 +7,8 @@ import { run } from "./run.ts";
 
 /** Pids are reused, so a process is identified by its pid, start time and boot. */
 export const processIdentityShape = z.object({
-  pid: z.int().min(2),
+  /** In a container, castle itself can be 1. */
+  pid: z.int().min(1),
   /** Clock ticks after the boot, field 22 of /proc/PID/stat; where there is no /proc, what `ps` calls lstart. */
   started: z.string(),
   /** Id of the host's boot; empty where there is no /proc. */

@@ -70,5 +70,7 @@ async function endRecorded(pidFile: string): Promise<void> {
 }
 
 function parseIdentity(text: string) {
-  return processIdentityShape.safeParse(parseJson(text)).data;
+  const identity = processIdentityShape.safeParse(parseJson(text)).data;
+  // No child has the pid 1, and a signal to that group would reach every process.
+  return identity?.pid === 1 ? undefined : identity;
 }
