@@ -71,6 +71,6 @@ async function endRecorded(pidFile: string): Promise<void> {
 
 function parseIdentity(text: string) {
   const identity = processIdentityShape.safeParse(parseJson(text)).data;
-  // No child has the pid 1, and a signal to that group would reach every process.
+  // No child has the pid 1, so a file that names it must not make castle signal init.
   return identity?.pid === 1 ? undefined : identity;
 }
