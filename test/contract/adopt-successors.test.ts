@@ -135,6 +135,11 @@ function readMemberships(): unknown {
 beforeAll(async () => {
   proxmox = await startProxmox(await part("terraform-provider-proxmox"), {
     grants,
+    // Only ZFS can be replicated.
+    storages: [
+      { name: "local", type: "dir", content: ["iso", "import", "images"] },
+      { name: "local-lvm", type: "zfspool", content: ["images"] },
+    ],
     bridges: ["vmbr0", "vmbr1"],
     bridgeOptions: { vmbr1: { bridge_vlan_aware: 1 } },
   });

@@ -3,6 +3,7 @@ import type { Memberships } from "./inventory/memberships.ts";
 import type { StateFile } from "./inventory/state-file.ts";
 import type { Statistics } from "./inventory/statistics.ts";
 import type { Power } from "./power.ts";
+import type { Replication } from "./replication.ts";
 import type { HypervisorSettings } from "./settings.ts";
 import type { TaskList } from "./tasks/task-list.ts";
 import type { HighAvailability } from "./high-availability.ts";
@@ -16,6 +17,7 @@ export interface Datacenter {
   readonly power: Power;
   readonly highAvailability: HighAvailability;
   readonly memberships: Memberships;
+  readonly replication: Replication;
   readonly statistics: Statistics;
   /** SHA-256 of the server's certificate. */
   readonly fingerprint: string;

@@ -1,11 +1,11 @@
-import type { Fleet } from "./inventory/fleet.ts";
+import type { Datacenter } from "./datacenter.ts";
 import type { VmRecord } from "./inventory/record.ts";
-import type { Power } from "./power.ts";
-import type { HypervisorSettings } from "./settings.ts";
 
 const MANAGER_INTERVAL_MS = 10_000;
 /** Rounds for which a host is offline before its machines are moved. */
 const FENCE_ROUNDS = 6;
+/** Proxmox looks for due replication jobs once a minute. */
+const REPLICATION_ROUNDS = 6;
 
 interface Service {
   state: "started" | "request_stop" | "stopped";
@@ -26,9 +26,7 @@ export class HighAvailability {
   readonly #timer: NodeJS.Timeout | undefined;
 
   constructor(
-    settings: HypervisorSettings,
-    fleet: Fleet,
-    power: Power,
+    { settings, fleet, power, replication }: Pick<Datacenter, "settings" | "fleet" | "power" | "replication">,
     start: (vm: VmRecord) => Promise<void>,
   ) {
     this.#machines = settings.jobs?.highAvailability ?? new Set();
@@ -37,7 +35,10 @@ export class HighAvailability {
       const online = settings.hosts.filter(isOnline);
       if (online[0] === undefined || online.length * 2 <= settings.hosts.length) return;
       await power.stop(vm);
-      await fleet.move(vm, online[0]);
+      const replica = replication.replicas.find(({ vmid, host }) => vmid === vm.vmid && isOnline(host));
+      const origin = vm.host;
+      await fleet.move(vm, replica?.host ?? online[0]);
+      replication.failOver(vm, origin);
     };
     const act = async (vm: VmRecord) => {
       const service = this.#getService(vm.vmid);
@@ -55,7 +56,9 @@ export class HighAvailability {
       if (service.queuedStop === undefined) return;
       [service.state, service.timeout, service.queuedStop] = ["request_stop", service.queuedStop, undefined];
     };
+    let round = 0;
     const manage = () => {
+      if (++round % REPLICATION_ROUNDS === 0) replication.run();
       // The manager tries again in its next round.
       for (const vm of fleet.all())
         if (this.manages(vm.vmid)) power.queue.run(vm.vmid, () => act(vm)).catch(() => undefined);

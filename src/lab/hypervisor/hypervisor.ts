@@ -10,6 +10,7 @@ import { Memberships } from "./inventory/memberships.ts";
 import { StateFile } from "./inventory/state-file.ts";
 import { Statistics } from "./inventory/statistics.ts";
 import { Power } from "./power.ts";
+import { Replication } from "./replication.ts";
 import { allRoutes } from "./routes/all-routes.ts";
 import type { HypervisorSettings } from "./settings.ts";
 import { TaskList } from "./tasks/task-list.ts";
@@ -74,9 +75,14 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
       : { interval: settings.timing.statisticsInterval }),
   });
   await statistics.measure();
-  const highAvailability = new HighAvailability(settings, fleet, power, (vm) => startMachine(datacenter, vm));
+  const memberships = new Memberships(settings);
+  const replication = new Replication({ settings, file, memberships });
+  const highAvailability = new HighAvailability({ settings, fleet, power, replication }, (vm) =>
+    startMachine(datacenter, vm),
+  );
   const datacenter: Datacenter = {
-    memberships: new Memberships(settings),
+    memberships,
+    replication,
     highAvailability,
     settings,
     file,

@@ -11,7 +11,7 @@ interface Firewall {
   readonly entries: Map<string, Row[]>;
 }
 
-/** What Proxmox keeps about machines outside of their options. The lab keeps it only in memory, and runs no job or rule. */
+/** What Proxmox keeps about machines outside of their options. The lab keeps it only in memory, and runs no backup or rule. */
 export class Memberships {
   readonly #firewalls = new Map<number, Firewall>();
   readonly managed: Set<number>;
