@@ -18,7 +18,7 @@ export interface HypervisorSettings {
   readonly talosVersions: readonly string[];
   /** The content of images for machines in QEMU, by file name without its extension; read at every start. */
   readonly diskImages?: readonly { readonly name: string; readonly file: string }[] | undefined;
-  /** What the token may do, by path as `pveum acl modify` grants it; by default everything. */
+  /** What the token may do, by path as `pveum acl modify` grants it; by default everything. Deleting a machine removes its path. */
   readonly grants?: Grants;
   /** Containers, which only occupy IDs. */
   readonly containers?: readonly Container[];
@@ -35,6 +35,8 @@ export interface HypervisorSettings {
   readonly extras?: Map<number, MachineExtras>;
   /** Tags that only a token with Sys.Modify on `/` may add or remove. */
   readonly registeredTags?: readonly string[];
+  /** The datacenter's `user-tag-access`, which limits the tags of such a token. By default, it may use any other tag. */
+  readonly userTags?: { readonly allow: "none" | "list" | "existing"; readonly list: readonly string[] };
   /** What the API reports about a host that another server stands in for; read at every call. */
   readonly hostApis?: ReadonlyMap<string, { readonly address: string; readonly fingerprint: string }>;
 }

@@ -2,7 +2,7 @@ import { ApiError } from "./api-error.ts";
 import { type Privilege, privileges } from "./privilege.ts";
 
 /** Privileges by the path on which they were granted, for example `/` or `/storage/local`. */
-export type Grants = Readonly<Record<string, readonly string[]>>;
+export type Grants = Record<string, readonly string[]>;
 
 /** The resource pool of each machine that is in one, by the machine's path. */
 export type PoolMembers = ReadonlyMap<string, string>;
@@ -64,7 +64,7 @@ export class Access {
   }
 
   /** Paths with what the token holds there, as `access/permissions` shows them. */
-  effective(onlyPath?: string): Readonly<Record<string, Readonly<Record<string, 1>>>> {
+  effective(onlyPath?: string): Readonly<Record<string, Readonly<Record<string, number>>>> {
     const paths =
       onlyPath === undefined
         ? new Set([...TOP_PATHS, ...Object.keys(this.#grants), ...this.#members.keys()])
@@ -73,8 +73,11 @@ export class Access {
     return Object.fromEntries(
       rows
         .filter(([, privilegesAt]) => privilegesAt.length > 0 || onlyPath !== undefined)
-        // 1 means that the privilege holds below the path as well.
-        .map(([path, privilegesAt]) => [path, Object.fromEntries(privilegesAt.map((name) => [name, 1]))]),
+        // 1 means that the privilege holds below the path as well. One that comes only from a pool has 0.
+        .map(([path, privilegesAt]) => [
+          path,
+          Object.fromEntries(privilegesAt.map((name) => [name, Number(this.#inherit(path).includes(name))])),
+        ]),
     );
   }
 }

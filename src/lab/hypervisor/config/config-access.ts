@@ -5,7 +5,6 @@ import type { Input } from "../api/input.ts";
 import type { Privilege } from "../api/privilege.ts";
 import { storageOf } from "../inventory/volumes.ts";
 import { isDiskSlot, parseDisk } from "./disk.ts";
-import { splitTags } from "./options.ts";
 import { parseProperties } from "./property-string.ts";
 
 const PRIVILEGES: Readonly<Partial<Record<Privilege, readonly string[]>>> = {
@@ -73,6 +72,9 @@ export function assertConfigAccess(
     const privilege = BY_OPTION.get(key);
     if (privilege !== undefined) access.assertAllows(machine, privilege);
     assertHostAccess(access, key, value);
+    const model = key === "cpu" ? findCustomModel(value) : undefined;
+    if (model !== undefined && model !== findCustomModel(before?.[key] ?? ""))
+      access.assertAllows(`/mapping/cpu/${model}`, "Mapping.Use");
     if (/^net\d+$/.test(key)) {
       access.assertAllows(machine, "VM.Config.Network");
       assertBridgeAccess(access, value);
@@ -86,24 +88,15 @@ export function assertConfigAccess(
   }
 }
 
+function findCustomModel(cpu: string): string | undefined {
+  return /(?:^|cputype=)custom-([^,]+)/.exec(cpu)?.[1];
+}
+
 /** Options that affect the host. */
 function assertHostAccess(access: Access, key: string, value: string): void {
   if (ROOT_ONLY.test(key)) throw new ApiError(500, `only root can set '${key}' config`);
   if (key === "startup") access.assertAllows("/", "Sys.Modify");
   if (key === "rng0" && value.includes("/dev/hwrng")) access.assertAllows("/mapping/hwrng", "Mapping.Use");
-}
-
-/** The refusal of a request that adds or removes a registered tag without the privilege for it. */
-export function findTagRefusal(
-  access: Access,
-  registered: readonly string[] | undefined,
-  input: Input,
-  before?: string,
-): ApiError | undefined {
-  const after = /\btags\b/.test(input.get("delete") ?? "") ? "" : (input.get("tags") ?? before);
-  const tag = registered?.find((one) => splitTags(before).includes(one) !== splitTags(after).includes(one));
-  if (tag === undefined || access.allows("/", "Sys.Modify")) return undefined;
-  return forbidden(`/, Sys.Modify for modifying tag '${tag}'`);
 }
 
 /** A token can add or remove a device of the host only through a mapping. */

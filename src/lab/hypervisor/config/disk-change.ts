@@ -1,5 +1,13 @@
 import type { VolumeRecord } from "../inventory/record.ts";
-import { cloudInitVolume, findVolume, freeDiskName, storageOf, volumePath } from "../inventory/volumes.ts";
+import {
+  cloudInitVolume,
+  findVolume,
+  freeDiskName,
+  isCloudInit,
+  selectOnHost,
+  storageOf,
+  volumePath,
+} from "../inventory/volumes.ts";
 import type { HypervisorSettings, StorageContent, StorageSettings } from "../settings.ts";
 import type { ChangeTarget, Configuration } from "./configuration.ts";
 import { type DiskRequest, formatDisk, isUnusedSlot, mapVolumes, parseDisk } from "./disk.ts";
@@ -42,7 +50,13 @@ export function changeDisk(
     }
     case "cloud-init": {
       const storage = findStorageFor(target, request.storage, "images");
-      return put(`${cloudInitVolume(storage, target.vmid)},media=cdrom`);
+      const volume = cloudInitVolume(storage, target);
+      const option = `${volume.volid},media=cdrom`;
+      if (findVolume(before.volumes, target.host, volume.volid) === undefined)
+        return put(option, [...before.volumes, volume]);
+      if (before.options[slot] === option) return before;
+      const path = volumePath(storage, "images", volume.volid.slice(storage.name.length + 1));
+      throw new Error(`disk image '${path}' already exists`);
     }
     default:
       return request satisfies never;
@@ -51,7 +65,8 @@ export function changeDisk(
 
 /**
  * Completes a change for the volumes that left or entered a slot. The machine's own volume becomes `unusedN` when it is
- * detached, and is destroyed when that entry is deleted. Another owner's volume leaves no entry.
+ * detached, and is destroyed when that entry is deleted. Another owner's volume leaves no entry, and a cloud-init
+ * drive is destroyed at once.
  */
 export function trackUnusedDisks(
   before: Configuration,
@@ -69,7 +84,7 @@ export function trackUnusedDisks(
     if (volume?.vmid !== vmid || slots.some(([, kept]) => kept === volid)) continue;
     let index = 0;
     while (`unused${index}` in options) index++;
-    if (isUnusedSlot(slot)) volumes = volumes.filter((other) => other !== volume);
+    if (isUnusedSlot(slot) || isCloudInit(volume)) volumes = volumes.filter((other) => other !== volume);
     else options[`unused${index}`] = volid;
   }
   return { options, volumes };
@@ -99,11 +114,8 @@ function newVolume(
   const format = storage.type === "dir" && image?.format === "qcow2" ? "qcow2" : "raw";
   return {
     host,
-    volid: freeDiskName(
-      volumes.filter((volume) => volume.host === host),
-      storage,
-      { vmid, format },
-    ),
+    isShared: storage.isShared,
+    volid: freeDiskName(selectOnHost(volumes, host), storage, { vmid, format }),
     content: "images",
     format,
     size: Math.max(size, image?.size ?? 0),

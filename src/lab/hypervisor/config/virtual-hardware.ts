@@ -4,7 +4,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { VirtualDisk, VirtualHardware } from "../../machine/machine.ts";
 import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
 import type { StateFile } from "../inventory/state-file.ts";
-import { findVolume } from "../inventory/volumes.ts";
+import { findVolume, isCloudInit } from "../inventory/volumes.ts";
 import type { HypervisorSettings } from "../settings.ts";
 import { isUnusedSlot, mapVolumes } from "./disk.ts";
 import { bootOrder } from "./machine-config.ts";
@@ -34,7 +34,7 @@ export function assignHardware(
   const disks: VirtualDisk[] = [];
   for (const [slot, volid] of mapVolumes(options)) {
     const volume = findVolume(file.state.volumes, host, volid);
-    if (volume?.content !== "images" || isUnusedSlot(slot)) continue;
+    if (volume?.content !== "images" || isUnusedSlot(slot) || isCloudInit(volume)) continue;
     files.set(slot, locate(volume));
     if (/^(efidisk|tpmstate)/.test(slot)) continue;
     if (!/^(scsi|virtio)/.test(slot))

@@ -1,6 +1,7 @@
 import { vmMemory, vmName } from "../config/machine-config.ts";
 import type { Power } from "../power.ts";
 import type { VmRecord, VolumeRecord } from "./record.ts";
+import { isCloudInit } from "./volumes.ts";
 
 const MEBIBYTE = 1024 ** 2;
 
@@ -40,7 +41,7 @@ export async function machineStatus(
 ): Promise<MachineStatus> {
   const on = await power.isOn(vm.vmid);
   const seen = { ...vm, options: visibleOptions(vm) };
-  const disk = volumes.find((volume) => volume.vmid === vm.vmid);
+  const disk = volumes.find((volume) => volume.vmid === vm.vmid && !isCloudInit(volume));
   const cpus = Number(seen.options["cores"] ?? 1) * Number(seen.options["sockets"] ?? 1);
   const { memory, processors } = on ? await power.usage(vm.vmid) : { memory: 0, processors: 0 };
   return {

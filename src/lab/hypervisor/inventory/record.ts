@@ -63,6 +63,8 @@ export interface OtherSystem {
 
 export interface VolumeRecord {
   readonly host: string;
+  /** Every host has it, not only `host`. */
+  readonly isShared?: boolean | undefined;
   /** storage:name */
   readonly volid: string;
   readonly content: StorageContent;

@@ -23,6 +23,7 @@ const vmSchema = z.object({
 
 const volumeSchema = z.object({
   host: z.string(),
+  isShared: z.boolean().optional(),
   volid: z.string(),
   content: z.enum(["images", "import", "iso"]),
   format: z.enum(["raw", "qcow2", "iso"]),

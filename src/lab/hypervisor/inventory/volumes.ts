@@ -19,7 +19,15 @@ export function findVolume(
   host: string,
   volid: string,
 ): VolumeRecord | undefined {
-  return volumes.find((volume) => volume.host === host && volume.volid === volid);
+  return selectOnHost(volumes, host).find((volume) => volume.volid === volid);
+}
+
+export function selectOnHost(volumes: readonly VolumeRecord[], host: string): readonly VolumeRecord[] {
+  return volumes.filter((volume) => volume.isShared === true || volume.host === host);
+}
+
+export function isCloudInit({ volid }: VolumeRecord): boolean {
+  return /vm-\d+-cloudinit/.test(volid);
 }
 
 /** The first free name: `storage:ID/vm-ID-disk-N.qcow2` where the storage keeps files, else `storage:vm-ID-disk-N`. */
@@ -36,9 +44,14 @@ export function freeDiskName(
   }
 }
 
-export function cloudInitVolume({ name, type }: StorageSettings, vmid: number): string {
+export function cloudInitVolume(
+  { name, type, isShared }: StorageSettings,
+  { host, vmid }: { readonly host: string; readonly vmid: number },
+): VolumeRecord {
   const volume = `vm-${vmid}-cloudinit`;
-  return `${name}:${type === "dir" ? `${vmid}/${volume}.qcow2` : volume}`;
+  const volid = `${name}:${type === "dir" ? `${vmid}/${volume}.qcow2` : volume}`;
+  const [format, created] = [type === "dir" ? "qcow2" : "raw", Math.floor(Date.now() / 1000)] as const;
+  return { host, isShared, volid, content: "images", format, size: 4 * 1024 ** 2, vmid, created };
 }
 
 /** The path that a file or device would have on a real host. Used only in messages. */

@@ -10,7 +10,7 @@ import type { Configuration } from "../config/configuration.ts";
 import { formatCard, parseCard } from "../config/network-card.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { type VmRecord, newRecord } from "../inventory/record.ts";
-import { findVolume, freeDiskName, storageOf } from "../inventory/volumes.ts";
+import { cloudInitVolume, findVolume, freeDiskName, selectOnHost, storageOf } from "../inventory/volumes.ts";
 import type { StorageSettings } from "../settings.ts";
 import { assertValidVmId, assertNoPool, parseVmId } from "./parameters.ts";
 
@@ -82,8 +82,6 @@ function copyConfiguration(
   storageFor: (volid: string) => StorageSettings,
 ): Configuration {
   const { template: _template, ...rest } = source.options;
-  const renamed = (_all: string, before: string, folder?: string) =>
-    `${before}${folder === undefined ? "" : `${vmid}/`}vm-${vmid}-cloudinit`;
   let volumes = start.volumes;
   const options: Record<string, string> = {};
   for (const [key, value] of Object.entries(rest)) {
@@ -92,11 +90,15 @@ function copyConfiguration(
     if (/^net\d+$/.test(key)) options[key] = cloneCard(value);
     if (!isDiskSlot(key)) continue;
     const disk = parseDisk(value);
-    if (disk.kind === "cdrom") options[key] = value.replace(/(:|\/)(\d+\/)?vm-\d+-cloudinit/, renamed);
+    if (disk.kind === "cdrom" && disk.volume.includes(`vm-${source.vmid}-cloudinit`)) {
+      const drive = cloudInitVolume(storageFor(disk.volume), { host: source.host, vmid });
+      volumes = [...volumes, drive];
+      options[key] = value.replace(disk.volume, drive.volid);
+    }
     if (disk.kind !== "volume") continue;
     const volume = findVolume(volumes, source.host, disk.volume);
     if (volume === undefined) continue;
-    const onHost = volumes.filter((candidate) => candidate.host === source.host);
+    const onHost = selectOnHost(volumes, source.host);
     const { format } = volume;
     const volid = freeDiskName(onHost, storageFor(volume.volid), { vmid, format });
     volumes = [

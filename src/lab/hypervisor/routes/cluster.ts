@@ -1,12 +1,12 @@
 import { parameterError } from "../api/api-error.ts";
 import { optionalInteger } from "../api/input.ts";
 import type { Call, Route } from "../api/route.ts";
-import { splitTags } from "../config/options.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { machineMarks } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
 import type { Container } from "../settings.ts";
 import { hostSummary } from "./hosts.ts";
+import { listTagRules } from "./tag-access.ts";
 
 /** The release whose answers this API is compared with. */
 const VERSION = { version: "9.2.11", release: "9.2", repoid: "castle-lab" };
@@ -70,24 +70,6 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
       ],
     },
   ];
-}
-
-function listTagRules(
-  { fleet, settings: { registeredTags = [] } }: Datacenter,
-  access: Call["access"],
-): object {
-  const used = fleet
-    .all()
-    .filter(({ vmid }) => access.allows(`/vms/${vmid}`, "VM.Audit"))
-    .flatMap(({ options }) => splitTags(options["tags"]));
-  const allowed = access.allows("/", "Sys.Modify")
-    ? [...used, ...registeredTags]
-    : used.filter((tag) => !registeredTags.includes(tag));
-  return {
-    "allowed-tags": [...new Set(allowed)].sort(),
-    ...(access.allows("/", "Sys.Audit") &&
-      registeredTags.length > 0 && { "registered-tags": registeredTags }),
-  };
 }
 
 function guestResources(

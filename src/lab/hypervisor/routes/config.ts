@@ -3,7 +3,7 @@ import { ApiError } from "../api/api-error.ts";
 import { requiredText } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { changeConfiguration } from "../config/change.ts";
-import { assertConfigAccess, findTagRefusal } from "../config/config-access.ts";
+import { assertConfigAccess } from "../config/config-access.ts";
 import type { Configuration } from "../config/configuration.ts";
 import { linkUp } from "../config/machine-config.ts";
 import { showOption } from "../config/options.ts";
@@ -12,6 +12,7 @@ import type { Datacenter } from "../datacenter.ts";
 import { visibleOptions } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
 import { parseVmId } from "./parameters.ts";
+import { findTagRefusal } from "./tag-access.ts";
 
 export function configRoutes(datacenter: Datacenter): readonly Route[] {
   const { fleet, tasks, power, file, settings } = datacenter;
@@ -34,7 +35,7 @@ export function configRoutes(datacenter: Datacenter): readonly Route[] {
     if (input.size === 0) throw new ApiError(500, "no options specified");
     assertConfigAccess(access, vmid, input, fleet.has(vmid) ? find(call).options : {});
     const vm = fleet.unlocked(path("host"), vmid);
-    const refusal = findTagRefusal(access, settings.registeredTags, input, vm.options["tags"]);
+    const refusal = findTagRefusal(datacenter, access, input, vm.options);
     if (refusal !== undefined) throw refusal;
     const unused = /\bunused\d+/.exec(input.get("delete") ?? "")?.[0];
     if (unused !== undefined && vm.options["protection"] === "1")

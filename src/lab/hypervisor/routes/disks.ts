@@ -6,7 +6,7 @@ import { formatDisk, parseDisk } from "../config/disk.ts";
 import { parseSize } from "../config/size.ts";
 import type { Datacenter } from "../datacenter.ts";
 import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
-import { findVolume, freeDiskName } from "../inventory/volumes.ts";
+import { findVolume, freeDiskName, selectOnHost } from "../inventory/volumes.ts";
 import { parseVmId } from "./parameters.ts";
 import { reassignDisk } from "./reassign-disk.ts";
 
@@ -71,9 +71,9 @@ export function diskRoutes(datacenter: Datacenter): readonly Route[] {
         return tasks.begin({ host: vm.host, type: "qmmove", id: String(vm.vmid), user: call.user }, () =>
           power.queue.run(vm.vmid, async () => {
             const disk = diskOf(vm, call.input);
-            const onHost = file.state.volumes.filter(({ host }) => host === vm.host);
+            const onHost = selectOnHost(file.state.volumes, vm.host);
             const volid = freeDiskName(onHost, target, { vmid: vm.vmid, format: disk.volume.format });
-            await replace(vm, disk, { ...disk.volume, volid });
+            await replace(vm, disk, { ...disk.volume, volid, host: vm.host, isShared: target.isShared });
           }),
         );
       },

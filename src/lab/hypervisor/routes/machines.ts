@@ -4,12 +4,13 @@ import { ApiError } from "../api/api-error.ts";
 import { isTrue, requiredInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { changeConfiguration, isStartRequested } from "../config/change.ts";
-import { assertAllocateAccess, assertConfigAccess, findTagRefusal } from "../config/config-access.ts";
+import { assertAllocateAccess, assertConfigAccess } from "../config/config-access.ts";
 import type { Configuration } from "../config/configuration.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
 import { type VmRecord, hasForeignLock, newRecord } from "../inventory/record.ts";
 import { assertValidVmId, parseVmId } from "./parameters.ts";
+import { findTagRefusal } from "./tag-access.ts";
 
 /** Machines as a whole: list, create, delete, migrate. */
 export function machineRoutes(datacenter: Datacenter): readonly Route[] {
@@ -54,6 +55,7 @@ export function machineRoutes(datacenter: Datacenter): readonly Route[] {
             if (hasForeignLock(vm)) fleet.unlocked(vm.host, vm.vmid);
             memberships.remove(vm.vmid, purges);
             settings.extras?.delete(vm.vmid);
+            delete settings.grants?.[`/vms/${vm.vmid}`];
             if (fleet.has(vm.vmid)) await fleet.remove(vm, isTrue(input.get("destroy-unreferenced-disks")));
           }),
         );
@@ -87,7 +89,7 @@ async function create(datacenter: Datacenter, { path, input, user, access }: Cal
   // The task checks the tags before the machine joins its pool.
   if (input.has("tags") && !access.allows(`/vms/${vmid}`, "VM.Config.Options"))
     return fail(forbidden(`/vms/${vmid}, VM.Config.Options`));
-  const refusal = findTagRefusal(access, datacenter.settings.registeredTags, input);
+  const refusal = findTagRefusal(datacenter, access, input);
   if (refusal !== undefined) return fail(refusal);
   const { options, volumes } = configuration;
   const vm: VmRecord = {

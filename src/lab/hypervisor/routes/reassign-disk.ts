@@ -9,7 +9,7 @@ import { findStorage } from "../config/disk-change.ts";
 import { isDiskSlot, mapVolumes } from "../config/disk.ts";
 import type { Datacenter } from "../datacenter.ts";
 import type { VolumeRecord } from "../inventory/record.ts";
-import { findVolume, freeDiskName, storageOf } from "../inventory/volumes.ts";
+import { findVolume, freeDiskName, selectOnHost, storageOf } from "../inventory/volumes.ts";
 import { parseVmId } from "./parameters.ts";
 
 /** `move_disk` with `target-vmid`: the volume gets the other machine's ID, and keeps its content and options. */
@@ -22,7 +22,7 @@ export async function reassignDisk(datacenter: Datacenter, call: Call): Promise<
     power.queue.run(source.vmid, async () => {
       const { volume } = await checkRequest(datacenter, call);
       const image = await keepContent(datacenter, volume);
-      const onHost = file.state.volumes.filter((other) => other.host === host);
+      const onHost = selectOnHost(file.state.volumes, host);
       const storage = findStorage(settings, storageOf(volume.volid));
       const volid = freeDiskName(onHost, storage, { vmid, format: volume.format });
       const { [slot]: option = "", ...others } = source.options;

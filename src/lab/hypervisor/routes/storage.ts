@@ -3,10 +3,9 @@ import { ApiError, parameterError } from "../api/api-error.ts";
 import { requiredInteger, requiredText } from "../api/input.ts";
 import { type Call, type Route, onStorage } from "../api/route.ts";
 import { findStorage } from "../config/disk-change.ts";
-import { mapVolumes } from "../config/disk.ts";
 import { parseSize } from "../config/size.ts";
 import type { Datacenter } from "../datacenter.ts";
-import type { VmRecord, VolumeRecord } from "../inventory/record.ts";
+import type { VolumeRecord } from "../inventory/record.ts";
 import { findVolume, storageOf, volumePath } from "../inventory/volumes.ts";
 import type { StorageSettings } from "../settings.ts";
 
@@ -70,7 +69,7 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
         const { path, input } = call;
         const { name, isShared = false } = named(call);
         const content = input.get("content");
-        return [...file.state.volumes, ...datacenter.fleet.all().flatMap(listCloudInitVolumes)]
+        return file.state.volumes
           .filter((volume) => (isShared || volume.host === path("host")) && storageOf(volume.volid) === name)
           .filter((volume) => content === undefined || volume.content === content)
           .map(describeVolume);
@@ -106,9 +105,8 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
         const request = { host, type: "imgdel", id: storageOf(volid), user: call.user };
         // A volume that does not exist counts as deleted.
         return tasks.begin(request, async () => {
-          file.state.volumes = file.state.volumes.filter(
-            (volume) => volume.host !== host || volume.volid !== volid,
-          );
+          const doomed = findVolume(file.state.volumes, host, volid);
+          file.state.volumes = file.state.volumes.filter((volume) => volume !== doomed);
           await file.save();
         });
       },
@@ -138,32 +136,14 @@ async function allocate(
   if (findVolume(file.state.volumes, host, volid) !== undefined) {
     throw new ApiError(500, `disk image '${volumePath(storage, "images", name)}' already exists`);
   }
+  const format = volid.endsWith(".qcow2") ? "qcow2" : "raw";
   const created = Math.floor(Date.now() / 1000);
   file.state.volumes = [
     ...file.state.volumes,
-    { host, volid, content: "images", format: readFormat(volid), size, vmid, created },
+    { host, isShared: storage.isShared, volid, content: "images", format, size, vmid, created },
   ];
   await file.save();
   return volid;
-}
-
-/** The lab keeps no record of a cloud-init drive's volume, but a storage lists it. */
-function listCloudInitVolumes({ host, vmid, options }: VmRecord): readonly VolumeRecord[] {
-  return [...mapVolumes(options).values()]
-    .filter((volid) => volid.includes(`vm-${vmid}-cloudinit`))
-    .map((volid) => ({
-      host,
-      volid,
-      content: "images",
-      format: readFormat(volid),
-      size: 4 * 1024 ** 2,
-      vmid,
-      created: 0,
-    }));
-}
-
-function readFormat(volid: string): VolumeRecord["format"] {
-  return volid.endsWith(".qcow2") ? "qcow2" : "raw";
 }
 
 function describeStorage({ name, type, content, isShared = false }: StorageSettings): object {
