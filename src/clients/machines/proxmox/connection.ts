@@ -14,6 +14,8 @@ export interface ProxmoxConnection {
   readonly bridge: string;
   /** The resource pool of the machines and the lock, to which the token may be limited. */
   readonly pool?: string | undefined;
+  /** New machines get their tags after their creation. Those in a pool always do. */
+  readonly defersTags?: boolean;
   /** Where the other hosts' APIs are recorded. Without it, only the endpoint is used. */
   readonly hostsFile?: string | undefined;
 }

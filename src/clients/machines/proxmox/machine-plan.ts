@@ -1,14 +1,16 @@
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import { isMachine, machineAddress, titleOf } from "../address.ts";
 import type { PlanSummary, ResourceChange } from "../plan.ts";
-import { findDataDisks } from "./disk-settings.ts";
+import { findDataDisks, hasAdoptedDisks } from "./disk-settings.ts";
 import { listForeignDevices } from "./foreign-devices.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
 import { findConflicts } from "./machine-settings.ts";
+import { readDiskSize, readStorage } from "./option-parts.ts";
 import { describeRefusal } from "./plan-summary.ts";
 import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
 import type { StateMachine, StateResource } from "./state-file.ts";
+import { DATA_SERIAL } from "./virtual-machine.ts";
 import type { Holder } from "./adopted-disks/inventory.ts";
 
 interface PlanContext {
@@ -106,15 +108,18 @@ function describeUnlisted(holders: readonly Holder[], specs: readonly MachineSpe
     );
 }
 
-function listNotes({ node }: MachineSpec, { host, vmid, next }: LiveMachine): readonly string[] {
+function listNotes({ node }: MachineSpec, { host, vmid, tags, next }: LiveMachine): readonly string[] {
   const { name } = node;
   const moved = `${name} stays on ${host}, although castle.yaml places it on ${node.host}; changes that need that host's hardware are postponed. To move it, migrate VM ${vmid} to ${node.host} in Proxmox; to leave it there, set nodes.overrides.${name}.host: ${host}`;
   const unlisted = [...findDataDisks(next, node)]
     .filter(([position]) => position > node.disks.length)
-    .map(
-      ([position, slot]) =>
-        `${name} keeps data disk ${position}, which is no longer in castle.yaml. To delete it with its data, run on ${host}: qm disk unlink ${vmid} --idlist ${slot} --force`,
-    );
+    .map(([position, slot]) => {
+      const option = next[slot] ?? "";
+      if (option.includes(`serial=${DATA_SERIAL}`) || !hasAdoptedDisks(tags))
+        return `${name} keeps data disk ${position}, which is no longer in castle.yaml. To delete it with its data, run on ${host}: qm disk unlink ${vmid} --idlist ${slot} --force`;
+      const entry = `{ size: ${Math.ceil(readDiskSize(option))}GiB, datastore: ${readStorage(option)} }`;
+      return `${name} has a data disk in ${slot} that is not in castle.yaml. castle keeps it, also for the node's next machine. To add it, append ${entry} to the node's disks`;
+    });
   return [...(host === node.host ? [] : [moved]), ...unlisted];
 }
 

@@ -28,7 +28,7 @@ const withoutPve3 = {
 describe("findOfflineHosts", () => {
   it("shows how to continue without an offline host, whether or not castle.yaml still names it", () => {
     for (const spec of [castle, withoutPve3]) {
-      const fault = findOfflineHosts(spec, [], { hosts, guests });
+      const fault = findOfflineHosts(spec, [], { hosts, guests }, new Map());
       expect(fault?.message).toBe("Proxmox host pve3 is offline; it has fortress-cp-3 (VM 8103)");
       expect(fault?.hint?.split("\n").slice(1)).toEqual([
         "pvecm delnode pve3",
@@ -40,7 +40,7 @@ describe("findOfflineHosts", () => {
 
   it("finds machines left on a host that is no longer in the Proxmox cluster", () => {
     const members = new Map([...hosts].filter(([host]) => host !== "pve3"));
-    const fault = findOfflineHosts(withoutPve3, [], { hosts: members, guests });
+    const fault = findOfflineHosts(withoutPve3, [], { hosts: members, guests }, new Map());
     expect(fault?.message).toContain("pve3 is no longer in the Proxmox cluster; it has fortress-cp-3");
     expect(fault?.hint).not.toContain("delnode");
     expect(fault?.hint).toContain("rm /etc/pve/nodes/pve3/qemu-server/8103.conf");
@@ -70,7 +70,7 @@ it("the commands to remove one of two hosts start with pvecm expected 1", () => 
     ["pve1", "online"],
     ["pve2", "offline"],
   ]);
-  expect(forgetLines(two, [{ host: "pve2", vmid: 100 }])).toEqual([
+  expect(forgetLines(two, [{ host: "pve2", vmid: 100 }], new Map())).toEqual([
     "pvecm expected 1",
     "pvecm delnode pve2",
     "rm /etc/pve/nodes/pve2/qemu-server/100.conf",

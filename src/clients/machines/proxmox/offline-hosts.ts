@@ -4,6 +4,7 @@ import type { Machine } from "../provider.ts";
 import { ownershipTag } from "./ownership.ts";
 import type { Guest, Hosts, ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
+import { listStorageContents } from "./storage-contents.ts";
 
 interface NodeChange {
   /** Nodes whose machines are to be deleted. */
@@ -31,8 +32,38 @@ export async function assertHostsOnline(
   { leaving = [], signal }: NodeChange = {},
 ): Promise<void> {
   const [hosts, guests] = await Promise.all([client.hosts(signal), client.guests(signal)]);
-  const fault = findOfflineHosts(castle, leaving, { hosts, guests });
-  if (fault !== undefined) throw fault;
+  const view = { hosts, guests };
+  const fault = findOfflineHosts(castle, leaving, view);
+  if (fault === undefined) return;
+  throw findOfflineHosts(castle, leaving, view, await chooseNewHosts(client, castle, view, signal)) ?? fault;
+}
+
+/** For each machine that may have disks on shared storage, by its ID, a host that can take it over. */
+type NewHosts = ReadonlyMap<number, string>;
+
+/** The options of a machine on an offline host cannot be read, but the names of its volumes have its ID. */
+async function chooseNewHosts(
+  client: ProxmoxClient,
+  { name, nodes, hypervisor }: Castle,
+  { hosts, guests }: ClusterView,
+  signal: AbortSignal | undefined,
+): Promise<NewHosts> {
+  const own = guests.filter((guest) => isOwn(guest, name));
+  const rank = (host: string) =>
+    hypervisor.hosts.some((one) => one === host)
+      ? own.filter((machine) => machine.host === host).length
+      : own.length + 1;
+  const online = [...hosts.keys()]
+    .filter((host) => hosts.get(host) === "online")
+    .sort((one, other) => rank(one) - rank(other) || one.localeCompare(other));
+  const shared = await listStorageContents(client, { hosts: online, withLocal: [] }, signal);
+  return new Map(
+    own.flatMap(({ vmid }) => {
+      const found = shared.find(({ volumes }) => volumes?.some((volume) => volume.vmid === vmid) ?? true);
+      const placed = nodes.find((node) => node.vmid === vmid && online.includes(node.host));
+      return found === undefined ? [] : [[vmid, (placed ?? found).host]];
+    }),
+  );
 }
 
 /** Like `assertHostsOnline`, for a command that needs only these existing machines. @throws CastleError infra/host-offline */
@@ -61,6 +92,7 @@ export function findOfflineHosts(
   castle: Pick<Castle, "name" | "nodes">,
   leaving: readonly CastleNode[],
   { hosts, guests }: ClusterView,
+  newHosts?: NewHosts,
 ): CastleError | undefined {
   const machines = new Map(
     guests.filter((guest) => isOwn(guest, castle.name)).map((machine) => [machine.vmid, machine]),
@@ -81,7 +113,7 @@ export function findOfflineHosts(
     message: [...new Set(stranded.map(({ host }) => host))]
       .map((host) => describe(host, { hosts, stranded }))
       .join("\n"),
-    hint: remedy(hosts, stranded),
+    hint: remedy(hosts, stranded, newHosts),
     details: {
       hosts: [...new Set(stranded.map(({ host }) => host))],
       nodes: stranded.map(({ node }) => node.name),
@@ -101,12 +133,14 @@ export function findOfflineResources(
 }
 
 /**
- * The commands that remove machines on permanently lost hosts from Proxmox, for root on a remaining host. Their disks
- * are lost with the hosts.
+ * The commands that remove permanently lost hosts from Proxmox, for root on a remaining host. A machine with disks on
+ * shared storage moves to another host, because those disks would otherwise belong to no machine.
+ * @param newHosts undefined: it is unknown where the disks are
  */
 export function forgetLines(
   hosts: Hosts,
   machines: readonly Pick<Machine, "host" | "vmid">[],
+  newHosts?: NewHosts,
 ): readonly string[] {
   const lost = [...new Set(machines.map(({ host }) => host))];
   const online = [...hosts.values()].filter((status) => status === "online").length;
@@ -114,7 +148,14 @@ export function forgetLines(
     // Without a majority /etc/pve cannot be written.
     ...(online * 2 > hosts.size ? [] : [`pvecm expected ${online}`]),
     ...lost.filter((host) => hosts.has(host)).map((host) => `pvecm delnode ${host}`),
-    ...machines.map(({ host, vmid }) => `rm /etc/pve/nodes/${host}/qemu-server/${vmid}.conf`),
+    ...machines.map(({ host, vmid }) => {
+      const file = `/etc/pve/nodes/${host}/qemu-server/${vmid}.conf`;
+      if (newHosts === undefined)
+        return `mv ${file} /etc/pve/qemu-server/ # or rm that file, if the VM has no disk on shared storage`;
+      return newHosts.has(vmid)
+        ? `mv ${file} /etc/pve/nodes/${newHosts.get(vmid)}/qemu-server/`
+        : `rm ${file}`;
+    }),
   ];
 }
 
@@ -138,7 +179,7 @@ function describe(
   ].join("; ");
 }
 
-function remedy(hosts: Hosts, stranded: readonly Stranded[]): string {
+function remedy(hosts: Hosts, stranded: readonly Stranded[], newHosts: NewHosts | undefined): string {
   const lost = [...new Set(stranded.map(({ host }) => host))].join(", ");
   const existing = stranded.filter(({ exists }) => exists);
   const machines = existing.map(({ host, node: { vmid } }) => ({ host, vmid }));
@@ -147,9 +188,12 @@ function remedy(hosts: Hosts, stranded: readonly Stranded[]): string {
   const next = existing.find(({ node }) => node.role === "controlplane") ?? existing[0];
   const command = next === undefined ? "the same command again" : `castle replace ${next.node.name}`;
   if (machines.length === 0) return `power on ${lost}; or ${spec}, then run ${command}`;
+  const moves = existing.flatMap(({ node: { name, vmid } }) =>
+    newHosts?.has(vmid) === true ? `, set nodes.overrides.${name}.host: ${newHosts.get(vmid)}` : [],
+  );
   return [
     `power on ${lost} and run the same command again; if it is permanently lost, run as root on another host:`,
-    ...forgetLines(hosts, machines),
-    `then ${spec}, and run ${command}`,
+    ...forgetLines(hosts, machines, newHosts),
+    `then ${spec}${moves.join("")}, and run ${command}`,
   ].join("\n");
 }

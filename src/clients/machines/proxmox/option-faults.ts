@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
+import { isOlder } from "../../../support/version.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
 import { findCustomUserData } from "./cloud-init.ts";
@@ -31,11 +32,14 @@ const SYS_MODIFY = { path: "/", privilege: "Sys.Modify" };
 const TagRules = z.object({
   "allowed-tags": z.array(z.string()),
   "registered-tags": z.array(z.string()).default([]),
-  "user-tag-access": z.object({ "user-allow": z.string().default("free") }).optional(),
+  "user-tag-access": z
+    .object({ "user-allow": z.string().default("free"), "user-allow-list": z.array(z.string()).default([]) })
+    .optional(),
 });
 
 /** What decides whether the token may write an option. */
 export interface OptionAccess extends Pick<ApiAccess, "token"> {
+  readonly version: string;
   readonly permissions: Permissions;
   readonly guests: readonly Guest[];
   readonly tagRules: z.infer<typeof TagRules> | undefined;
@@ -52,21 +56,26 @@ export async function readOptionAccess(
   { token }: Pick<ApiAccess, "token">,
   signal: AbortSignal | undefined,
 ): Promise<OptionAccess> {
-  const [permissions, guests, tagRules] = await Promise.all([
+  const [version, permissions, guests, tagRules] = await Promise.all([
+    client.version(signal),
     client.permissions(signal),
     client.guests(signal),
     // The daemon of a lab may be too old for this call.
     client.get("cluster/options", TagRules, signal).catch(ignoreFailure),
   ]);
-  return { token, permissions, guests, tagRules };
+  return { token, version, permissions, guests, tagRules };
 }
 
-/** The options in the key `proxmox` that castle would have to write, and cannot. */
+export function mayNeedPrivileges({ proxmox, cpuType }: CastleNode): boolean {
+  return proxmox !== undefined || cpuType?.startsWith("custom-") === true;
+}
+
+/** The CPU models and the options in the key `proxmox` that castle would have to write, and cannot. */
 export async function findOptionFaults(
   { client, connection, signal }: Omit<ProxmoxQuery, "castle">,
   targets: readonly OptionTarget[],
 ): Promise<readonly PreflightFault[]> {
-  if (targets.every(({ node }) => node.proxmox === undefined)) return [];
+  if (!targets.some(({ node }) => mayNeedPrivileges(node))) return [];
   return listOptionFaults(await readOptionAccess(client, connection, signal), targets);
 }
 
@@ -76,10 +85,12 @@ export function listOptionFaults(
   targets: readonly OptionTarget[],
 ): readonly PreflightFault[] {
   const faults = targets.flatMap((target) =>
-    [...checkOptions(access, target), ...checkTags(access, target)].map((fault) => ({
-      ...fault,
-      name: target.node.name,
-    })),
+    [...checkOptions(access, target), ...checkCpuModel(access, target), ...checkTags(access, target)].map(
+      (fault) => ({
+        ...fault,
+        name: target.node.name,
+      }),
+    ),
   );
   return [...new Map(faults.map(({ message, hint }) => [message, hint]))].map(([message, hint]) => {
     const names = faults.filter((fault) => fault.message === message).map(({ name }) => name);
@@ -119,17 +130,33 @@ export function findExtraPrivilege(key: string, value: string): typeof SYS_MODIF
   return directory === undefined ? undefined : { path: `/mapping/dir/${directory}`, privilege: MAPPING_USE };
 }
 
+/** Proxmox requires this since qemu-server 9.1.13, whose version the API token cannot read. */
+function checkCpuModel(
+  access: OptionAccess,
+  { node: { cpuType = "" }, options }: OptionTarget,
+): readonly PreflightFault[] {
+  const isWritten = parseParts(options?.["cpu"] ?? "", "cputype").get("cputype") !== cpuType;
+  if (!isWritten || !cpuType.startsWith("custom-") || isOlder(access.version, "9.2")) return [];
+  const path = `/mapping/cpu/${cpuType.slice("custom-".length)}`;
+  return checkPrivilege(access, `cpuType ${cpuType}`, { path, privilege: MAPPING_USE });
+}
+
 function checkTags(access: OptionAccess, { node, options }: OptionTarget): readonly PreflightFault[] {
-  const { tagRules: rules, guests } = access;
-  if (rules === undefined) return [];
-  const isFreeForm = (rules["user-tag-access"]?.["user-allow"] ?? "free") === "free";
-  // `allowed-tags` has every tag of a visible guest, unless it is restricted.
-  const isRestricted = (tag: string) =>
-    !rules["allowed-tags"].includes(tag) &&
-    (!isFreeForm || rules["registered-tags"].includes(tag) || guests.some(({ tags }) => tags.includes(tag)));
   return listStatedTags(node)
-    .filter((tag) => !parseTags(options?.["tags"]).includes(tag) && isRestricted(tag))
+    .filter((tag) => !parseTags(options?.["tags"]).includes(tag) && isTagRestricted(access, tag))
     .flatMap((tag) => checkPrivilege(access, `the restricted tag ${tag} in proxmox.tags`, SYS_MODIFY));
+}
+
+/** Whether the datacenter is known to allow only certain tags. */
+export function limitsTags({ tagRules }: OptionAccess): boolean {
+  return (tagRules?.["user-tag-access"]?.["user-allow"] ?? "free") !== "free";
+}
+
+/** `allowed-tags` has every tag of a visible guest, unless it is restricted. */
+export function isTagRestricted(access: OptionAccess, tag: string, isLimited = limitsTags(access)): boolean {
+  const { tagRules: rules, guests } = access;
+  if (rules === undefined || rules["allowed-tags"].includes(tag)) return false;
+  return isLimited || rules["registered-tags"].includes(tag) || guests.some(({ tags }) => tags.includes(tag));
 }
 
 function checkPrivilege(

@@ -8,9 +8,10 @@ import { diskFaults, type HostCheck, imageFaults } from "./datastore-faults.ts";
 import { findCardFaults, findMappingFaults } from "./device-faults.ts";
 import { type WaitListener, guestsAtRest } from "./guests-at-rest.ts";
 import { listOtherCards } from "./inheritance/layout.ts";
+import { findLeftoverFaults } from "./leftover-volumes.ts";
 import { findDeletionFaults, findOwnershipFaults } from "./machine-faults.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
-import { findOptionFaults, type OptionTarget } from "./option-faults.ts";
+import { findOptionFaults, mayNeedPrivileges, type OptionTarget } from "./option-faults.ts";
 import { ownershipTag } from "./ownership.ts";
 import {
   bridgePath,
@@ -28,6 +29,7 @@ import { findPoolFaults, listUntagged } from "./resource-pool.ts";
 import { specifyStorageDisk } from "./storage/disk.ts";
 import { findStorageFaults } from "./storage/faults.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
+import { findSuccessorFaults } from "./successor-faults.ts";
 import { findSizeFaults, listThickPools } from "./capacity.ts";
 import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
 import { findReturnFaults } from "./adopted-disks/faults.ts";
@@ -120,6 +122,13 @@ export async function preflight(
       signal,
     )),
     ...(await findOptionFaults(check, await listOptionTargets(check, staying))),
+    ...(await findSuccessorFaults(check, {
+      created: castle.nodes.filter(
+        (node) => !hasAdoptedMachine(node) && staying.every(({ vmid }) => vmid !== node.vmid),
+      ),
+      leaving: own.filter(({ vmid }) => isLeaving(vmid)),
+    })),
+    ...(await findLeftoverFaults(check, leaving)),
     ...(await findReturnFaults(check)),
     ...(await findStorageFaults(check, inventory, leaving)),
   ];
@@ -129,12 +138,10 @@ function listOptionTargets(
   { castle, client, signal }: ProxmoxQuery,
   staying: readonly Guest[],
 ): Promise<readonly OptionTarget[]> {
-  const targets = castle.nodes
-    .filter(({ proxmox }) => proxmox !== undefined)
-    .map(async (node) => {
-      const machine = staying.find(({ vmid }) => vmid === node.vmid);
-      return { node, options: machine && (await client.options(machine, "next", signal)) };
-    });
+  const targets = castle.nodes.filter(mayNeedPrivileges).map(async (node) => {
+    const machine = staying.find(({ vmid }) => vmid === node.vmid);
+    return { node, options: machine && (await client.options(machine, "next", signal)) };
+  });
   return Promise.all(targets);
 }
 
@@ -201,14 +208,17 @@ export async function assertPrivileges(
 }
 
 /** @throws CastleError infra/preflight with every fault in its details, if there is one */
-export function assertNoFaults(faults: readonly PreflightFault[]): void {
-  if (faults.length > 0) throw preflightError(faults);
+export function assertNoFaults(faults: readonly PreflightFault[], outcome?: string): void {
+  if (faults.length > 0) throw preflightError(faults, outcome);
 }
 
-export function preflightError(faults: readonly PreflightFault[]): CastleError {
+export function preflightError(
+  faults: readonly PreflightFault[],
+  outcome = "Nothing has been changed",
+): CastleError {
   const lines = faults.map((fault) => `- ${fault.message}\n  ${fault.hint.replaceAll("\n", "\n  ")}`);
   return new CastleError("infra/preflight", {
-    message: `the hypervisor is not ready (${faults.length} ${faults.length === 1 ? "problem" : "problems"}):\n${lines.join("\n")}\nNothing has been changed`,
+    message: `the hypervisor is not ready (${faults.length} ${faults.length === 1 ? "problem" : "problems"}):\n${lines.join("\n")}\n${outcome}`,
     hint: "correct these and run the same command again",
     details: { faults },
   });

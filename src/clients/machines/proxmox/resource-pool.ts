@@ -1,7 +1,9 @@
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
 import type { PreflightFault } from "../plan.ts";
 import { guestsAtRest } from "./guests-at-rest.ts";
+import { limitsTags, readOptionAccess } from "./option-faults.ts";
 import { formatUntaggedNotes, joinTags } from "./ownership.ts";
+import { holdsAny } from "./privileges.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
 import { specifyHolder } from "./storage/disk.ts";
 import { formatNotes } from "./storage/inventory.ts";
@@ -13,18 +15,36 @@ import { labelMachine } from "./virtual-machine.ts";
  * and switched off, with notes that mark it as unfinished; `tagNewMachines` completes it.
  */
 
-/** The machines that this run or an interrupted one has created in the pool, with the tags and notes that they lack. */
-export async function listUntagged({ castle, connection, client, signal }: ProxmoxQuery) {
-  if (connection.pool === undefined) return [];
-  const [guests, hosts] = await Promise.all([guestsAtRest(client, castle, { signal }), client.hosts(signal)]);
+/** Where tags are limited, Proxmox VE 9.2 refuses even the allowed ones at creation. Only Sys.Audit shows whether they are. */
+export async function needsDeferredTags({ connection, client, signal }: ProxmoxQuery): Promise<boolean> {
+  if (connection.pool !== undefined) return true;
+  const access = await readOptionAccess(client, connection, signal);
+  const holds = (privilege: string) => holdsAny(access.permissions, "/", [privilege]);
+  return !holds("Sys.Modify") && (!holds("Sys.Audit") || limitsTags(access));
+}
+
+/** The machines that this run or an interrupted one has created without tags, with the tags and notes that they lack. */
+export async function listUntagged(query: ProxmoxQuery) {
+  const { castle, client, signal } = query;
   const wanted = [
     ...castle.nodes.map((node) => ({ vmid: node.vmid, ...labelMachine(castle, node) })),
     { ...specifyHolder(castle), description: formatNotes(castle.name, []) },
   ];
+  const untagged = (await client.guests(signal)).filter(
+    ({ vmid, tags }) => tags.length === 0 && wanted.some((one) => one.vmid === vmid),
+  );
+  if (untagged.length === 0) return [];
+  const waits = untagged.some(({ isBeingMade }) => isBeingMade) && (await needsDeferredTags(query));
+  const [guests, hosts] = await Promise.all([
+    waits ? guestsAtRest(client, castle, { signal }) : untagged,
+    client.hosts(signal),
+  ]);
   const found = wanted.map(async ({ vmid, tags, description }) => {
     const machine = guests.find((guest) => guest.vmid === vmid && guest.kind === "machine");
     if (machine === undefined || machine.tags.length > 0 || hosts.get(machine.host) !== "online") return [];
-    const notes = (await client.options(machine, "next", signal))["description"]?.trim();
+    const notes = machine.isBeingMade
+      ? ""
+      : (await client.options(machine, "next", signal))["description"]?.trim();
     return notes === formatUntaggedNotes(castle.name) ? [{ ...machine, tags, description }] : [];
   });
   return (await Promise.all(found)).flat();

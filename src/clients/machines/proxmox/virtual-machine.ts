@@ -53,9 +53,10 @@ export function virtualMachine(
     name: node.name,
     vm_id: node.vmid,
     node_name: node.host,
-    ...(connection.pool === undefined
-      ? labelMachine(castle, node)
-      : { pool_id: connection.pool, description: formatUntaggedNotes(castle.name) }),
+    ...(connection.pool !== undefined && { pool_id: connection.pool }),
+    ...((connection.pool ?? connection.defersTags)
+      ? { description: formatUntaggedNotes(castle.name) }
+      : labelMachine(castle, node)),
     on_boot: node.adopted === undefined,
     started: !startsLater(node, connection),
     // No graceful shutdown is needed, because the node has already left etcd.
@@ -95,12 +96,12 @@ export function labelMachine({ name }: Castle, node: NewNode) {
   };
 }
 
-/** castle itself attaches data disks that exist, sets further options and the tags in a pool, and then starts the machine. */
+/** castle itself attaches data disks that exist, sets further options and deferred tags, and then starts the machine. */
 export function startsLater(
   { storage, proxmox, adopted, awaitsDisks, awaitsMemberships }: NewNode,
-  { pool }: ProxmoxConnection,
+  { pool, defersTags }: ProxmoxConnection,
 ): boolean {
-  return [awaitsDisks, awaitsMemberships, storage, proxmox, adopted, pool].some(Boolean);
+  return [awaitsDisks, awaitsMemberships, storage, proxmox, adopted, pool, defersTags].some(Boolean);
 }
 
 /** The system disk, then the data disks. */

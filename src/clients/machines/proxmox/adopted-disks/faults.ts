@@ -1,8 +1,9 @@
 import type { CastleNode } from "../../../../spec/castle.ts";
 import type { PreflightFault } from "../../plan.ts";
+import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import { findDataDisks } from "../disk-settings.ts";
 import { listSnapshots } from "../snapshots.ts";
-import { readDiskSize, readStorage } from "../option-parts.ts";
+import { parseParts, readDiskSize, readStorage } from "../option-parts.ts";
 import { formatGrant, missingPrivileges } from "../privileges.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
 import { type Holder, listDiskOwners, listHolders, specifyNodeHolder } from "./inventory.ts";
@@ -28,6 +29,7 @@ export async function findKeepFaults(
     [
       ...compareWithSpec(owner),
       ...(await checkSource(query, owner)),
+      ...(await findMissingVolumes(query, owner)),
       ...(await checkTarget(query, owner)),
     ].map(({ message, hint }) => ({
       message: `the data disks of ${owner.node.name} cannot be kept: ${message}`,
@@ -84,6 +86,24 @@ async function checkSource(
   ];
 }
 
+/** After its configuration was moved from a lost host, a machine still refers to the disks that were local there. */
+async function findMissingVolumes(
+  { client, signal }: ProxmoxQuery,
+  { machine: { vmid, host }, options, slots }: Owner,
+): Promise<readonly PreflightFault[]> {
+  const faults = slots.map(async (slot) => {
+    const volume = parseParts(options[slot] ?? "").get("file") ?? "";
+    const listed = await client.volumes(host, readStorage(volume) ?? "", signal).catch(ignoreFailure);
+    // The name of a linked clone may begin with that of its base.
+    if (listed?.some(({ volid }) => volid.endsWith(volume.replace(/^.*[:/]/, ""))) ?? true) return [];
+    return {
+      message: `${host} does not have ${volume}, the disk in ${slot}`,
+      hint: `check that its datastore is mounted. If the disk was lost with another host, detach it on ${host} to get an empty one: qm set ${vmid} --delete ${slot}`,
+    };
+  });
+  return (await Promise.all(faults)).flat();
+}
+
 async function checkTarget(
   query: ProxmoxQuery,
   { node, machine }: Owner,
@@ -102,7 +122,7 @@ async function checkTarget(
     return [{ message, hint: ["as root on a Proxmox host:", ...lines].join("\n") }];
   }
   if (await client.isIdFree(vmid, signal)) return [];
-  // In a resource pool, an interrupted run may have left the holder without its tags.
+  // An interrupted run may have left the holder without its tags.
   const found = (await client.machines(signal)).find((one) => one.vmid === vmid && one.host === machine.host);
   const notes = found && (await client.options(found, "next", signal))["description"];
   if (notes?.trim() === description) return [];
@@ -140,7 +160,7 @@ export function checkHolders(holders: readonly Holder[], host?: string): readonl
   return [
     {
       message: `VM ${vmid} on ${holder.host} holds the data disks of ${node}, whose machine belongs on ${host}`,
-      hint: `set nodes.overrides.${node}.host: ${holder.host}, or migrate VM ${vmid} to ${host} in Proxmox; if the disks are lost, delete that VM`,
+      hint: `set nodes.overrides.${node}.host: ${holder.host}, or migrate VM ${vmid} to ${host} in Proxmox. If ${holder.host} is lost and the disks are on shared storage, run as root on ${host}: mv /etc/pve/nodes/${holder.host}/qemu-server/${vmid}.conf /etc/pve/qemu-server/; if the disks are lost, delete that VM`,
     },
   ];
 }

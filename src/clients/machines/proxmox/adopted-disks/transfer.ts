@@ -18,6 +18,7 @@ import { formatParts, parseParts } from "../option-parts.ts";
 import { assertOwned, parseTags } from "../ownership.ts";
 import { assertNoFaults } from "../preflight.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
+import { needsDeferredTags } from "../resource-pool.ts";
 import { checkHolders, findKeepFaults } from "./faults.ts";
 import { type Holder, listDiskOwners, listHolders, specifyNodeHolder } from "./inventory.ts";
 
@@ -89,14 +90,22 @@ function orderSlots(options: MachineOptions, node: CastleNode): readonly string[
 }
 
 async function createHolder(
-  { castle, connection: { pool }, client, signal }: ProxmoxQuery,
+  query: ProxmoxQuery,
   node: CastleNode,
   { host }: Machine,
   options: MachineOptions,
 ): Promise<Holder> {
+  const {
+    castle,
+    connection: { pool },
+    client,
+    signal,
+  } = query;
   const { vmid, name, tag, description } = specifyNodeHolder(castle, node);
-  // Proxmox refuses the tags of a machine that has not joined its pool yet.
-  const place = pool === undefined ? { tags: tag } : { pool };
+  const place = {
+    ...(pool !== undefined && { pool }),
+    ...(!(await needsDeferredTags(query)) && { tags: tag }),
+  };
   const form = { vmid: String(vmid), name, description, ...place, ...copyUuid(options) };
   if (await client.isIdFree(vmid, signal))
     await client.changeHost(host, "qemu", { method: "POST", form, signal });

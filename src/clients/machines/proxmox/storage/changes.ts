@@ -8,7 +8,7 @@ import { FILE_STORAGES } from "../datastore-faults.ts";
 import { formatUntaggedNotes } from "../ownership.ts";
 import { assertNoFaults } from "../preflight.ts";
 import type { ProxmoxQuery } from "../proxmox-client.ts";
-import { tagNewMachines } from "../resource-pool.ts";
+import { needsDeferredTags, tagNewMachines } from "../resource-pool.ts";
 import { formatDiskName, specifyHolder, specifyStorageDisk } from "./disk.ts";
 import { checkHolder, explainUnreachable, findStorageFaults } from "./faults.ts";
 import {
@@ -40,9 +40,10 @@ export async function createDisks(query: ProxmoxQuery, report: Report): Promise<
     const form = {
       vmid: String(holder.vmid),
       name: holder.name,
-      ...(pool === undefined
-        ? { tags: holder.tags.join(";") }
-        : { pool, description: formatUntaggedNotes(castle.name) }),
+      ...(pool !== undefined && { pool }),
+      ...((await needsDeferredTags(query))
+        ? { description: formatUntaggedNotes(castle.name) }
+        : { tags: holder.tags.join(";") }),
       protection: "1",
     };
     await client.changeHost(holder.host, "qemu", { method: "POST", form, signal });
