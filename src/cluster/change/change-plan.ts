@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Machine } from "../../clients/machines/provider.ts";
-import type { Castle } from "../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { VolumeList } from "../volumes/locations.ts";
 import type { Effect } from "../infrastructure/effects.ts";
 import type { UnfinishedOperation } from "../infrastructure/ledger/ledger.ts";
@@ -24,6 +24,8 @@ export interface ChangePlan {
   readonly after?: Castle;
   /** The machines to delete, if they are not those of the spec. */
   readonly doomed?: readonly Machine[];
+  /** The deleted nodes that a later command is to create again. */
+  readonly returning?: readonly CastleNode[];
   /** Whether the command finishes or abandons this interrupted operation. */
   readonly finishes?: (unfinished: UnfinishedOperation | InterruptedRestore) => boolean;
   /** The volumes of a backup, for a cluster that does not respond; by default, those of the newest one. */

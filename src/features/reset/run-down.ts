@@ -103,6 +103,9 @@ async function planDown(castle: Castle, run: CastleRun, request: DownRequest) {
     notes: differences,
     effects: [...planned.effects, ...listKeptDisks(request.deleteVolumes ? [] : adopted)],
     doomed,
+    returning: request.deleteVolumes
+      ? []
+      : run.castle.nodes.filter((node) => doomed.some(({ vmid }) => vmid === node.vmid)),
   };
 }
 

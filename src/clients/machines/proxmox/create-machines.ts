@@ -11,14 +11,16 @@ import { findMissingImages, listImages, type TalosImage } from "./image.ts";
 import { joinNewMachines } from "./inheritance/join.ts";
 import { readJoinAccess, staysInBackups } from "./inheritance/refusals.ts";
 import { forgetMachines, recordMachines, resolveInheritance } from "./inheritance/records.ts";
+import { freeCloudInitDrives } from "./leftover-volumes.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
-import { tagNewMachines } from "./resource-pool.ts";
+import { needsDeferredTags, tagNewMachines } from "./resource-pool.ts";
 import { readState } from "./state-file.ts";
 import { ensureDataDisks, planDataDisks } from "./storage/data-disks.ts";
 import type { TerraformOptions } from "./terraform-session.ts";
 import { Terraform } from "./terraform.ts";
+import { removeTrialMachines, tryCreation } from "./trial-machine.ts";
 import { startsLater } from "./virtual-machine.ts";
 import { listHolders, omitHeldDisks } from "./adopted-disks/inventory.ts";
 
@@ -42,9 +44,12 @@ function createTerraform(
 }
 
 export async function planMachines(run: ProxmoxRun): Promise<MachinePlan> {
-  const { castle, connection, client, signal } = run;
+  const { connection, client, signal } = run;
   // If only this check fails, the plan itself is still useful.
-  const checked = preflight(castle, connection, { client, signal }).catch(() => []);
+  const checked = resolveInheritance(run)
+    .catch(() => run)
+    .then(({ castle }) => preflight(castle, connection, { client, signal }))
+    .catch(() => []);
   // A preflight error explains why Terraform cannot plan.
   const planned = createTerraform(run, "plan")
     .plan({ signal })
@@ -61,7 +66,8 @@ export async function applyMachines(
   asked: ProxmoxRun,
   { check, after, onRunning }: ApplyHooks,
 ): Promise<PlanSummary> {
-  const run = await resolveInheritance(asked);
+  const defersTags = await needsDeferredTags(asked);
+  const run = await resolveInheritance({ ...asked, connection: { ...asked.connection, defersTags } });
   const { castle, connection, client, report, signal } = run;
   const { nodes } = omitHeldDisks(castle, await listHolders(run));
   const terraform = createTerraform(run, "machines", {
@@ -74,7 +80,10 @@ export async function applyMachines(
   const onWait = (message: string) => report({ type: "progress", id: "machines", message });
   await tagNewMachines(run);
   // The preflight comes first, because it waits for machines that Proxmox is still creating for an earlier run.
-  const checks = preflight(castle, connection, { client, signal, onWait }).then(assertNoFaults).then(check);
+  const checks = preflight(castle, connection, { client, signal, onWait })
+    // The command may have deleted a machine by now.
+    .then((faults) => assertNoFaults(faults, "No machine has been created"))
+    .then(check);
   // Both are slow and independent. A preflight error explains why Terraform cannot plan.
   const planned = terraform.plan({ signal }).catch(async (error: unknown) => {
     await checks;
@@ -86,6 +95,8 @@ export async function applyMachines(
   onRunning(names.filter((name) => !missing.has(machineAddress(name))));
   await after;
   if (plan.refusal === undefined) {
+    await removeTrialMachines(run);
+    await freeCloudInitDrives(run);
     await ensureDataDisks(run, asSubsteps("machines", report));
     await prepareImage(run, plan);
   }
@@ -99,16 +110,28 @@ export async function applyMachines(
 export async function assertReady(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<void> {
   const { connection, client, signal } = run;
   await assertHostsOnline(client, run.castle, { leaving, signal });
-  const renewed = withNewMachines(
-    withReplaced(run.castle, await listReplaced(run)),
-    leaving.map(({ name }) => name),
-  );
-  const { castle } = await resolveInheritance({ ...run, castle: renewed }, leaving);
+  const { castle } = await resolveSuccessors(run, leaving);
   assertNoFaults(await preflight(castle, connection, { client, signal, leaving }));
   await waitForImages(
     { ...run, castle },
     await findMissingImages(client, listImages(castle), connection.imageDatastore, signal),
   );
+}
+
+/** The run with the cluster as it is once these nodes have new machines. */
+async function resolveSuccessors(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<ProxmoxRun> {
+  const names = leaving.map(({ name }) => name);
+  const castle = withNewMachines(withReplaced(run.castle, await listReplaced(run)), names);
+  return resolveInheritance({ ...run, castle }, leaving);
+}
+
+/** @see MachineManager.tryCreation */
+export async function trySuccessors(run: ProxmoxRun, leaving: readonly CastleNode[]): Promise<void> {
+  // `down` works without the key of the store.
+  const { store: _, ...keyless } = run;
+  const query = await resolveSuccessors(keyless, leaving);
+  const created = query.castle.nodes.filter(({ name }) => leaving.some((node) => node.name === name));
+  await tryCreation(query, { created, leaving }, run.report);
 }
 
 /** @see MachineManager.remove */
@@ -126,6 +149,7 @@ export async function removeMachines(
     .filter((old) => access && staysInBackups(access, old))
     .map(({ node }) => node.vmid);
   const terraform = createTerraform(run, step, { unpurged });
+  await removeTrialMachines(run);
   if (names === undefined) return terraform.destroy(signal);
   if (isFinal) await forgetMachines(run, names, report);
   return terraform.remove(names, signal);
