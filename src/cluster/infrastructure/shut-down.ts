@@ -1,20 +1,19 @@
 import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { isContainer } from "../../spec/driver.ts";
-import { tryPoll } from "../../support/poll.ts";
-import { shutdown } from "../../clients/talos/machine.ts";
-import { queryOwnership } from "../../clients/talos/node-ownership.ts";
 import { machineState } from "../../clients/talos/stage.ts";
 import type { CastleRun } from "./castle-run.ts";
 import { type ClusterAccess, withClusterAccess } from "./cluster-access.ts";
 import { listAdoptedDisks } from "./data-disks.ts";
+import { openGuest } from "./guest.ts";
+import { getShare } from "./providers.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /**
  * Stops the pods and flushes the data disks of machines that are about to be deleted, because deleting cuts the power.
- * A node that does not respond is only reported.
+ * As in `castle stop`, high availability is told first, or it would start them again. A node that does not respond is only
+ * reported.
  */
 export async function shutDownStorageNodes(run: CastleRun, nodes: readonly CastleNode[]): Promise<void> {
   const adopted = await listAdoptedDisks(run, nodes);
@@ -33,32 +32,19 @@ async function shutDownStorageNode(
   node: CastleNode,
 ): Promise<void> {
   const { report, signal, timeout } = run;
-  const isOff = async () => ((await power.state(node)) === "running" ? undefined : true);
-  if (await isOff()) return;
-  const call = { signal, deadline: REQUEST_TIMEOUT_MS };
-  const askGuest = async () => shutdown(await clients.trusted(node), call);
-  const stop = async () => {
-    // Talos in a container rejects the request, but responds to the power button.
-    if (isContainer(run.castle, node)) {
-      await machineState(await clients.trusted(node), call);
-      return power.off(node, { askGuest, timeout });
-    }
-    // Unlike the power button of a VM ID, this request reaches only a node of this cluster.
-    await askGuest();
-    return tryPoll(isOff, { interval: 500, timeout, signal });
-  };
+  if ((await power.state(node)) !== "running") return;
   await runStep(report, { id: `shutdown-${node.name}`, title: `${node.name}: shut down` }, async () => {
     try {
-      const query = {
-        endpoint: await clients.endpoint(node),
-        name: node.name,
-        credentials: clients.credentials,
-      };
+      const guest = await openGuest(run, clients, node);
       // After a reset, nothing has the data disk open.
-      if ((await queryOwnership({ ...query, signal })).kind === "new")
-        return { detail: "not needed: it has no configuration" };
-      if (await stop()) return undefined;
-      return { detail: `forced off after ${timeout / 1000} s`, incomplete: true };
+      if ((await guest.readOwnership()) === "new") return { detail: "not needed: it has no configuration" };
+      // A node that hangs would only use up the timeout.
+      await machineState(guest.client, { signal, deadline: REQUEST_TIMEOUT_MS });
+      const { provider, run: own } = await getShare(run, node);
+      const { outcome, reason } = await provider.shutDown(own, node, guest, timeout);
+      if (outcome === "forced off")
+        return { detail: `forced off after ${timeout / 1000} s`, incomplete: true };
+      return reason === undefined ? undefined : { detail: reason, incomplete: true };
     } catch (error) {
       if (!isFailure(error)) throw error;
       return { detail: `forced off: ${error.message}`, incomplete: true };
