@@ -13,7 +13,7 @@ export const openCommand = buildCommand({
   docs: {
     brief: "Print the URL of a site or an application",
     fullDescription:
-      "On Proxmox, prints the regular URL. In a lab, prints http://NAME.localhost:PORT/, which browsers on this machine resolve without /etc/hosts; castle proxies the requests and verifies the certificate.",
+      "On Proxmox, prints the regular URL. In a lab, prints http://NAME.localhost:PORT/, which browsers on this machine resolve without /etc/hosts; castle proxies the requests and verifies the certificate. For grafana, forwards a port on 127.0.0.1 until you press Ctrl-C.",
   },
   parameters: {
     flags: openFlags,
@@ -24,7 +24,7 @@ export const openCommand = buildCommand({
         {
           parse: String,
           brief:
-            "A site, or an application by its name, NAMESPACE/NAME or host; optional if there is only one site",
+            "A site, grafana, or an application by its name, NAMESPACE/NAME or host; optional if there is only one site",
           placeholder: "NAME",
           optional: true,
         },

@@ -1,5 +1,6 @@
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
+import { hasGrafana } from "../../manifests/platform/monitoring/monitoring.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import type { Site } from "../../spec/castle.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -8,6 +9,7 @@ import { readLinkedApps } from "./apps.ts";
 
 /**
  * Finds the URL of a site or an application for a browser on this machine. The name is optional if there is only one.
+ * @returns "grafana" for castle's own Grafana, which has no URL. A site or an application of that name comes first
  * @throws CastleError command/usage for an unknown name, lab/not-running
  */
 export function findUrl(context: CastleContext, name: string | undefined) {
@@ -35,8 +37,9 @@ async function locateApp(context: CastleContext, name: string | undefined) {
   const sites = context.castle.sites?.map((site) => site.name) ?? [];
   const unknown =
     name === undefined ? "Which site or application?" : `There is no site or application ${name}.`;
+  const isGrafana = name === "grafana" && hasGrafana(context.castle);
   const apps = await readLinkedApps(context).catch((cause: unknown) => {
-    if (!isFailure(cause)) throw cause;
+    if (!isFailure(cause) || isGrafana) throw cause;
     throw new CastleError("command/usage", {
       message: `${name === undefined ? "Which site? castle.yaml has" : `castle.yaml has no site ${name}, only`} ${sites.join(", ") || "none"}. The applications cannot be listed: ${cause.message}`,
       hint: cause.hint ?? "castle status",
@@ -53,6 +56,7 @@ async function locateApp(context: CastleContext, name: string | undefined) {
   );
   const [first] = matches;
   if (first !== undefined && (matches.length === 1 || first.host === name)) return first;
+  if (isGrafana && first === undefined) return "grafana";
   const app = apps.find(isNamed);
   if (app !== undefined && first === undefined) {
     throw new CastleError("command/usage", {
@@ -63,6 +67,7 @@ async function locateApp(context: CastleContext, name: string | undefined) {
   const names = [
     ...sites,
     ...apps.filter(({ links }) => Object.keys(links).length > 0).map((one) => one.name),
+    ...(hasGrafana(context.castle) ? ["grafana"] : []),
   ];
   throw new CastleError("command/usage", {
     message:

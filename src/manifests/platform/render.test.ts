@@ -172,6 +172,14 @@ registry: registry.lan/tazlab
     expect(text(castle)).not.toContain("grafana");
     expect(text(castleOf(SPEC.replace("internet: false", "internet: images")))).toContain("grafana");
     expect(render(proxmox).get("monitoring/grafana.yaml")).toContain("image: docker.io/grafana/grafana:");
+    for (const pattern of [
+      /PREINSTALL_DISABLED\s+value: "true"/,
+      /HOME_DASHBOARD_PATH\s+value: \/etc\/grafana\/dashboards\/castle.json/,
+      /castle.json: \|\s+{\s+"uid": "castle-castle"/,
+      /requests:\s+cpu: 20m\s+memory: 192Mi/,
+      /prometheus.io\/scrape: "false"/,
+    ])
+      expect(render(proxmox).get("monitoring/grafana.yaml")).toMatch(pattern);
     // Where its image cannot be had the castle stands without.
     expect(render(proxmox).get("flux-system/order.yaml")).toContain("name: prometheus");
     expect(render(proxmox).get("flux-system/order.yaml")).not.toContain("name: grafana");

@@ -57,12 +57,17 @@ export function grafana(castle: Castle, image: string): Manifest[] {
         GF_AUTH_ANONYMOUS_ENABLED: "true",
         GF_AUTH_BASIC_ENABLED: "false",
         GF_AUTH_DISABLE_LOGIN_FORM: "true",
+        GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: `${DASHBOARD_FOLDER}/castle.json`,
+        // Each new pod would download the newest version of several plugins that no dashboard uses.
+        GF_PLUGINS_PREINSTALL_DISABLED: "true",
         GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true",
         GF_SERVER_HTTP_PORT: String(port.grafana),
       },
       port: port.grafana,
       ready: "/api/health",
-      memory: { request: "96Mi", limit: "512Mi" },
+      memory: { request: "192Mi", limit: "512Mi" },
+      // No alert or dashboard reads its metrics, so TargetDown must not fire for it.
+      isScraped: false,
       user: USER,
       restartsOn: JSON.stringify(provisioning),
       volumes: {

@@ -16,6 +16,8 @@ interface Workload {
   /** The service account; none by default. */
   readonly account?: string;
   readonly user?: number;
+  /** True by default. */
+  readonly isScraped?: boolean;
   /** Path in the container → volume. */
   readonly volumes: Readonly<Record<string, VolumeSource>>;
   /** Changing this text restarts the pod, for programs that do not reload their configuration. */
@@ -24,7 +26,7 @@ interface Workload {
 
 type VolumeSource = Readonly<Record<string, unknown>>;
 
-/** One pod, restricted, which Prometheus scrapes, and a Service that leads to it. */
+/** One restricted pod, and a Service that leads to it. */
 export function workload(options: Workload): Manifest[] {
   const { name, port } = options;
   return [
@@ -60,7 +62,7 @@ function template(options: Workload) {
       annotations: {
         ...(restartsOn === undefined ? {} : { "castle.dev/config": digest(restartsOn) }),
         "prometheus.io/port": String(port),
-        "prometheus.io/scrape": "true",
+        "prometheus.io/scrape": String(options.isScraped ?? true),
       },
       labels: labels(COMPONENT, name),
     },
