@@ -46,14 +46,33 @@ it("reports a guest that outlasts the timeout as forced off", async () => {
 
 it("stops a machine that the manager recovers from a lost host, or fails", async () => {
   const { power, shutdown, offline, readState } = await startManaged();
-  offline.add("pve1").add("pve2");
+  offline.add("pve1");
   await expect(power.off(NODE, { ...shutdown, timeout: 0 })).rejects.toMatchObject({
     code: "infra/machine-running",
     hint: expect.stringContaining(`ha-manager set vm:${vmid} --state stopped`),
   });
-  offline.delete("pve2");
   await power.off(NODE, shutdown);
   expect(readState()).toEqual(["stopped", "stopped"]);
+});
+
+it("without a quorum, asks the guest, and does not wait for a recovery", async () => {
+  const { power, shutdown, offline, machine } = await startManaged();
+  offline.add("pve2").add("pve3");
+  expect([await power.off(NODE, shutdown), machine.power]).toEqual([true, "stopped"]);
+  await expect(power.on(NODE, new AbortController().signal)).rejects.toMatchObject({
+    code: "infra/no-quorum",
+  });
+  offline.delete("pve2");
+  offline.add("pve1");
+  await expect(power.off(NODE, shutdown)).rejects.toMatchObject({ code: "infra/host-offline" });
+});
+
+it("reports a tag that cannot be written without a quorum", async () => {
+  const { power, offline, specify } = await startManaged();
+  offline.add("pve2").add("pve3");
+  await expect(power.setMaintenance(specify(NODE), NODE, true)).rejects.toMatchObject({
+    code: "infra/no-quorum",
+  });
 });
 
 it("remembers the host in maintenance after the manager has moved the machine", async () => {

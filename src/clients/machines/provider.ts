@@ -136,6 +136,8 @@ export interface ClusterNote {
 export interface PowerSwitch {
   /** Checks the privileges for finding the machines and switching them. @throws CastleError infra/permission-denied */
   assertAccess(query: MachineQuery): Promise<void>;
+  /** Waits for the shutdowns that the hypervisor still has to carry out. @throws CastleError infra/no-quorum */
+  waitUntilSettled?(run: MachineQuery & Pick<MachineRun, "report">, timeout: number): Promise<void>;
   /** Does nothing if the machine is running. */
   on(node: CastleNode, signal: AbortSignal): Promise<void>;
   /** Shuts the machine down gracefully. @returns false if its power had to be cut */
@@ -168,10 +170,18 @@ export interface ChangeOptions {
   readonly guestAgent?: boolean | undefined;
 }
 
+/** What a change does to existing machines. */
+export interface PlannedActions
+  extends Readonly<Record<"switched" | "restarted" | "tagged" | "wiped", readonly CastleNode[]>> {
+  readonly writesNote: boolean;
+}
+
 /** Creates, changes and deletes machines. Every call can be killed at any moment and repeated. */
 export interface MachineManager {
   /** Reports all missing privileges at once. */
   assertAccess(query: MachineQuery): Promise<void>;
+  /** The same for only these actions. */
+  assertAllowed(query: MachineQuery, actions: PlannedActions): Promise<void>;
   /** Checks that the hosts of all machines are on, and that no lock keeps the stopped ones from starting. */
   assertStartable(query: MachineQuery, stopped: readonly CastleNode[]): Promise<void>;
   /** Checks that it can delete the leaving machines, and then create those of the spec. */

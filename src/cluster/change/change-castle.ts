@@ -84,7 +84,7 @@ export async function changeCastle<T>(
 export interface Urgency {
   /**
    * Milliseconds from now: for the locks, and for everything including their release. Undefined: the operation goes on
-   * without the locks only if the hypervisor does not respond, is not trusted, or rejects the token.
+   * without the locks only if the hypervisor does not respond, has no quorum, is not trusted, or rejects the token.
    */
   readonly limits: { readonly lock: number; readonly total: number } | undefined;
 }
@@ -163,10 +163,8 @@ export async function inspectCastle<T>(
 }
 
 function isHypervisorUnusable(error: unknown): boolean {
-  return (
-    isFailure(error) &&
-    ["infra/endpoint-unreachable", "infra/token-rejected", "infra/certificate-untrusted"].includes(error.code)
-  );
+  const causes = ["endpoint-unreachable", "no-quorum", "token-rejected", "certificate-untrusted"];
+  return isFailure(error) && causes.some((cause) => error.code === `infra/${cause}`);
 }
 
 async function loadPlatform(context: CastleContext, overwrite: boolean | undefined) {

@@ -29,6 +29,7 @@ import { askProviders } from "../infrastructure/providers.ts";
 import { assertVotesAllowed, planVotes } from "../node/votes.ts";
 import { assertFolderReplaceable } from "../platform/gitops/plan.ts";
 import type { ChangePlan } from "./change-plan.ts";
+import { assertEffectsAllowed } from "./hypervisor-guards.ts";
 import { assertRecordsIntact } from "./intact-records.ts";
 import { assertVotersKnown } from "../node/etcd-voters.ts";
 import {
@@ -82,10 +83,7 @@ const STATE_GUARDS: Guards = {
     on: ["reconcile", "upgrade", "repair-members"],
     check: (run, { finishes }) => assertNothingUnfinished(run, finishes),
   },
-  privileges: {
-    on: ["reconcile", "create-machine", "delete-machine", "delete-data-disk"],
-    check: (run) => askProviders(run, ({ manager }, own) => manager?.assertAccess(own)),
-  },
+  privileges: { on: "any", check: assertEffectsAllowed },
 };
 
 const CLUSTER_GUARDS: Guards = {

@@ -6,6 +6,7 @@ import { hasEffect } from "../infrastructure/effects.ts";
 import type { ChangePlan } from "./change-plan.ts";
 import type { Change, Reviewed } from "./change.ts";
 import { assertPlannable } from "./guards.ts";
+import { waitForHypervisor } from "./hypervisor-guards.ts";
 import { reviewPlan } from "./review.ts";
 import { checkStore } from "./secrets.ts";
 import { openVersionGuard } from "./version-guard.ts";
@@ -21,6 +22,7 @@ export async function planAndCheck<P extends ChangePlan, T>(
 ): Promise<Reviewed<P>> {
   const { effects = [], secrets, targets, urgency } = change;
   const options = { ...run, needsNoNodes: secrets === "stored", isAdopting: hasEffect(effects, "take-over") };
+  if (run !== undefined && urgency === undefined) await waitForHypervisor(run);
   const [checkVersions] = await Promise.all([
     // A change with a deadline does not wait for the nodes only to print a warning.
     openVersionGuard(context, urgency?.limits === undefined ? run : undefined, targets),

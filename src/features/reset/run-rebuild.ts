@@ -25,7 +25,9 @@ export async function runRebuild(context: CastleContext, request: RebuildRequest
     reports: isReported,
     plan: async (run) => {
       const plan = planRebuild(castle, await planWipeIfCreated(run), newClusterSecrets);
-      return { ...plan, effects: [...plan.effects, ...(await planMachineRestarts(run, run.castle.nodes))] };
+      const restarts = await planMachineRestarts(run, run.castle.nodes);
+      const rotation = newClusterSecrets ? [{ kind: "rotate" } as const] : [];
+      return { ...plan, effects: [...plan.effects, ...restarts, ...rotation] };
     },
     planWithoutLab: () => planRebuild(castle, planFullWipe(castle), newClusterSecrets),
     apply: (run) => rebuild(run, openStore(run)),

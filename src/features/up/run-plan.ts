@@ -19,6 +19,7 @@ import { type CastlePlan, hasChanges, planCastle, planNewCastle } from "./plan.t
 import { inspectCastle, type OpenedRun } from "../../cluster/change/change-castle.ts";
 import { type ChangeReview, reviewPlan } from "../../cluster/change/review.ts";
 import { reviewValues } from "../../cluster/change/values.ts";
+import { waitForHypervisor } from "../../cluster/change/hypervisor-guards.ts";
 import { assertVersionsAllowed, openVersionGuard } from "../../cluster/change/version-guard.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
@@ -71,6 +72,7 @@ export async function runPlan(
   if (lab === undefined) await assertConfigsValid(context);
   const unchecked = lab === undefined ? [] : await validateConfigsIfPossible(context);
   return inspectCastle(context, { overwrite: false }, async (opened) => {
+    if (opened !== undefined) await waitForHypervisor(opened);
     await (await openVersionGuard(context, opened))(effects);
     const values = { ...(await reviewValues(context, opened, [RECONCILE])), refusals: [] };
     const finish = (planned: Castle, plan: CastlePlan, volumes: readonly Effect[] = []) => ({

@@ -1,3 +1,4 @@
+import { hasQuorum } from "./api/quorum.ts";
 import type { Datacenter } from "./datacenter.ts";
 import type { VmRecord } from "./inventory/record.ts";
 
@@ -33,7 +34,7 @@ export class HighAvailability {
     const isOnline = (host: string) => settings.outages?.hosts?.has(host) !== true;
     const recover = async (vm: VmRecord) => {
       const online = settings.hosts.filter(isOnline);
-      if (online[0] === undefined || online.length * 2 <= settings.hosts.length) return;
+      if (online[0] === undefined) return;
       await power.stop(vm);
       const replica = replication.replicas.find(({ vmid, host }) => vmid === vm.vmid && isOnline(host));
       const origin = vm.host;
@@ -58,6 +59,7 @@ export class HighAvailability {
     };
     let round = 0;
     const manage = () => {
+      if (!hasQuorum(settings)) return;
       if (++round % REPLICATION_ROUNDS === 0) replication.run();
       // The manager tries again in its next round.
       for (const vm of fleet.all())

@@ -4,14 +4,15 @@ import { poll, tryPoll } from "../../../support/poll.ts";
 import type { Machine, MachinePlace, MachinePower, ShutdownOptions } from "../provider.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { type Guest, type ProxmoxClient } from "./proxmox-client.ts";
-import { isSuccess } from "./proxmox-failure.ts";
+import { isSuccess, showsNoQuorum } from "./proxmox-failure.ts";
+import { lacksQuorum } from "./quorum.ts";
 
 /** Milliseconds that Proxmox may take to cut a machine's power, or its HA manager to act on a request. */
 const SWITCH_TIMEOUT_MS = 120_000;
 /** Longer than Proxmox's own timeout, which is 4 s for each GiB of a machine with PCI devices. */
 const START_TIMEOUT_MS = 3_600_000;
 /** Until the HA manager begins a shutdown: the cluster's manager and the host's each act every 10 s, then a task starts. */
-const HA_DELAY_MS = 25_000;
+export const HA_DELAY_MS = 25_000;
 const POLL_INTERVAL_MS = 500;
 const RETRY_DELAY_MS = 1_000;
 
@@ -149,6 +150,7 @@ function staysOff({ haState = "ignored" }: Guest): boolean {
 
 /**
  * Finds the machine. The HA manager starts a machine of a lost host on another, and takes no request to stop it until then.
+ * Without a quorum, it starts none.
  * @throws CastleError infra/host-offline, infra/machine-running
  */
 async function waitForRecovery(
@@ -159,7 +161,7 @@ async function waitForRecovery(
   const check = async () => {
     const [machine, hosts] = await Promise.all([findMachine(client, vmid, signal), client.hosts(signal)]);
     if (machine === undefined || hosts.get(machine.host) === "online") return { machine };
-    if (staysOff(machine)) assertMachinesReachable(hosts, [machine]);
+    if (staysOff(machine) || (await lacksQuorum(client, signal))) assertMachinesReachable(hosts, [machine]);
     return undefined;
   };
   const onTimeout = () => stillManagedError(vmid, "its host is offline");
@@ -181,11 +183,16 @@ async function requestManagedShutdown(
   { askGuest, end, signal }: Omit<ShutdownOptions, "timeout"> & { readonly end: number },
 ): Promise<boolean> {
   const timeout = Math.max(1_000, end - performance.now() - HA_DELAY_MS);
-  const ended = await client.changePower(machine, "shutdown", { timeout, signal });
   let request: Promise<unknown> | undefined;
   const ask = () => (request ??= askGuest().catch(ignoreFailure));
+  // The request would take 10 s to fail, and the host's watchdog resets it a minute after it has lost the quorum.
+  if (await lacksQuorum(client, signal)) await ask();
+  const ended = await client.changePower(machine, "shutdown", { timeout, signal });
   if (!isSuccess(ended)) {
     await ask();
+    // Without a quorum, the manager takes no request, but it also starts no machine.
+    const remaining = { timeout: end - performance.now(), signal };
+    if (showsNoQuorum(ended) && (await waitForPower(client, machine, "stopped", remaining))) return true;
     throw stillManagedError(machine.vmid, ended);
   }
   const overdueAt = performance.now() + HA_DELAY_MS / 2;

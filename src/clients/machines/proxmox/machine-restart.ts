@@ -99,7 +99,7 @@ export async function restartMachine(
   }
 }
 
-/** Repeats idempotent work while the API does not respond or the machine is locked, because giving up leaves it off. */
+/** Repeats idempotent work while Proxmox is down or the machine is locked, because giving up leaves it off. */
 async function retryWhileBlocked<T>(
   work: () => Promise<T>,
   { warn, signal }: Pick<RestartOptions, "warn" | "signal">,
@@ -109,11 +109,9 @@ async function retryWhileBlocked<T>(
     try {
       return { result: await work() };
     } catch (error) {
-      if (
-        !isFailure(error) ||
-        (error.code !== "infra/endpoint-unreachable" && !/VM is locked/.test(error.message))
-      )
-        throw error;
+      if (!isFailure(error)) throw error;
+      const isDown = error.code === "infra/endpoint-unreachable" || error.code === "infra/no-quorum";
+      if (!isDown && !/VM is locked/.test(error.message)) throw error;
       if (lastError === undefined) warn(`${error.message}. Waiting, so that the machine is not left off`);
       lastError = error;
       return undefined;

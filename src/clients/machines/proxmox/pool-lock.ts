@@ -1,5 +1,6 @@
 import type { LockBackend } from "../../../support/lock-backend.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
+import { assertQuorum } from "./quorum.ts";
 
 /*
  * The lock is a resource pool of Proxmox without members, whose comment is the lock record. Creating a pool is the only
@@ -45,6 +46,8 @@ export function createPoolLock(
       return { text: highest.comment, version: [highest, ...lower].map(({ id }) => id).join(",") };
     },
     take: async (text, seen) => {
+      // Proxmox would take 10 s to refuse the pool, which a shutdown on battery cannot spare.
+      await assertQuorum(client, signal);
       const before = seen === undefined ? [] : seen.version.split(",");
       const last = Math.max(0, ...before.map(parseNumber));
       const own = `${prefix}${last + 1}`;

@@ -3,6 +3,7 @@ import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { hasGuestAgent } from "../../../spec/driver.ts";
 import { getLab } from "../../../spec/lab.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
+import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { MachineManager, ManagedMachines, MachineQuery } from "../provider.ts";
 import { readCloudInitAddress } from "./cloud-init.ts";
 import type { ProxmoxConnection } from "./connection.ts";
@@ -31,9 +32,12 @@ import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts
 import { assertRestartable, assertStartable, resetMachine, restartMachine } from "./machine-restart.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { sortTaggedMachines } from "./ownership.ts";
+import { waitForPendingStops } from "./pending-stops.ts";
+import { assertActionsAllowed } from "./planned-privileges.ts";
 import { createPoolLock } from "./pool-lock.ts";
 import { assertNoFaults, assertPrivileges } from "./preflight.ts";
 import { ProxmoxClient, type ProxmoxQuery } from "./proxmox-client.ts";
+import { assertQuorum } from "./quorum.ts";
 import { render } from "./render.ts";
 import type { MachineSpec } from "./setting.ts";
 import { readState } from "./state-file.ts";
@@ -75,6 +79,10 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
     createNote: (query) => createPoolNote(connect(query)),
     power: {
       assertAccess: (query) => assertPowerPrivileges(connect(query)),
+      waitUntilSettled: async (run, timeout) => {
+        await assertQuorum(client, run.signal);
+        await waitForPendingStops(connect(run), timeout);
+      },
       on: (node, signal) => powerOn(client, node, signal),
       off: (node, options) => shutDown(client, node, options),
       listMaintenance: (query) => listMaintenance(connect(query)),
@@ -119,6 +127,17 @@ function createManager(
     assertAccess: async ({ castle, signal }) => {
       // A lab creates its token itself.
       if (getLab(castle) === undefined) await assertPrivileges(castle, connection, { client, signal });
+    },
+    assertAllowed: async (query, actions) => {
+      const { castle, signal } = query;
+      if (getLab(castle) !== undefined) return;
+      await assertActionsAllowed(connect(query), actions);
+      // A restart also writes the pending settings.
+      for (const node of actions.restarted) {
+        const machine = await readMachine(client, node.vmid, signal).catch(ignoreFailure);
+        if (machine && compareMachine(specify(castle, node), machine, "disruptive"))
+          return assertPrivileges(castle, connection, { client, signal });
+      }
     },
     assertReady: (run, leaving) => assertReady(connect(run), leaving),
     assertDeletable: (query, machines) => assertDeletable(connect(query), machines),

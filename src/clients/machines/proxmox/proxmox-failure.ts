@@ -33,6 +33,21 @@ export function endpointUnreachable(endpoint: string, why: string, cause?: unkno
   });
 }
 
+/** The hint has no `pvecm expected`: if the other hosts are only cut off, both sides would then run the same machines. */
+export function noQuorumError(offline: readonly string[] = []): CastleError {
+  const hosts = offline.join(", ") || "the other hosts";
+  return new CastleError("infra/no-quorum", {
+    message: `Proxmox has no quorum, because it cannot reach ${hosts}. It starts and changes no machine`,
+    hint: `power on ${hosts}, or repair the network between the hosts, and run the same command again; pvecm status on a host shows the votes. For a host that is permanently lost, see "Recover from a host failure" in docs/proxmox.md`,
+    details: { hosts: offline },
+  });
+}
+
+/** Without a quorum, /etc/pve is read-only. Some calls check that first, and the others fail to write a file. */
+export function showsNoQuorum(text: string): boolean {
+  return /no quorum[!?]|unable to open file '\/etc\/pve\/\S+' - Permission denied/.test(text);
+}
+
 /** @param why Node's or Go's own message */
 export function certificateUntrusted(endpoint: string, why: string, cause?: unknown): CastleError {
   return new CastleError("infra/certificate-untrusted", {
@@ -103,6 +118,7 @@ export async function responseFailure(
 ): Promise<CastleError> {
   const text = (await response.text()).slice(0, 500);
   if (response.status === 401) return tokenRejected(endpoint);
+  if (showsNoQuorum(response.statusText)) return noQuorumError();
   const details = { path, status: response.status };
   if (response.status === 403) {
     const message = `the API token is not allowed to call ${path} on ${endpoint}: ${response.statusText}`;

@@ -21,7 +21,7 @@ export const NodesResponse = z.array(
 );
 
 export const ClusterStatusResponse = z.array(
-  z.object({ name: z.string().optional(), ip: z.string().optional() }),
+  z.object({ name: z.string().optional(), ip: z.string().optional(), quorate: z.number().nullish() }),
 );
 
 /** The options of a guest, or a host's DNS settings. */

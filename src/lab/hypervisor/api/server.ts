@@ -7,6 +7,7 @@ import { type ApiToken, type HypervisorSettings, REFUSAL_DELAY_MS } from "../set
 import { Access, type PoolMembers } from "./access.ts";
 import { ApiError } from "./api-error.ts";
 import { type Input, parseForm, parseJsonBody } from "./input.ts";
+import { assertWritable } from "./quorum.ts";
 import { type Route, matchRoute } from "./route.ts";
 import { createHash, timingSafeEqual } from "node:crypto";
 
@@ -99,6 +100,7 @@ async function handleRequest(options: ApiServerOptions, request: IncomingMessage
   const host = values.get("host");
   if (host !== undefined) await assertHostReachable(settings, host);
   const input = new Map([...parseForm(query), ...(await readBody(request))]);
+  await assertWritable(settings, route, values);
   return await route.handle({ path, input, user: settings.token.id, access });
 }
 

@@ -1,5 +1,6 @@
 import { parameterError } from "../api/api-error.ts";
 import { optionalInteger } from "../api/input.ts";
+import { hasQuorum } from "../api/quorum.ts";
 import type { Call, Route } from "../api/route.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { machineMarks } from "../inventory/machine-status.ts";
@@ -54,7 +55,7 @@ export function clusterRoutes(datacenter: Datacenter): readonly Route[] {
           id: "cluster",
           name: "castle-lab",
           nodes: settings.hosts.length,
-          quorate: 1,
+          quorate: Number(hasQuorum(settings)),
           version: 1,
         },
         ...settings.hosts.map((name, index) => ({

@@ -1,5 +1,6 @@
 import { ApiError } from "../api/api-error.ts";
 import { type Input, isTrue, optionalInteger } from "../api/input.ts";
+import { failToLock, hasQuorum } from "../api/quorum.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { assertHardwareExists } from "../config/hardware.ts";
 import { agentEnabled, cards } from "../config/machine-config.ts";
@@ -24,7 +25,7 @@ interface PowerAction {
 }
 
 export function powerRoutes(datacenter: Datacenter): readonly Route[] {
-  const { fleet, power, tasks, file, highAvailability } = datacenter;
+  const { fleet, power, tasks, file, highAvailability, settings } = datacenter;
   const action = ({ name, taskType, work, request, needsPower = false }: PowerAction): Route => ({
     method: "POST",
     path: `nodes/:host/qemu/:vmid/status/${name}`,
@@ -35,9 +36,14 @@ export function powerRoutes(datacenter: Datacenter): readonly Route[] {
       if (needsPower && !(await power.isOn(vmid))) throw new ApiError(500, `VM ${vmid} not running`);
       if (request !== undefined && highAvailability.manages(vmid)) {
         const task = { host, type: request, id: String(vmid), user: call.user };
-        return tasks.begin(task, async () =>
-          highAvailability.request(vmid, request, name === "stop" ? 0 : timeout),
-        );
+        return tasks.begin(task, async (log) => {
+          const wait = name === "stop" ? 0 : timeout;
+          if (hasQuorum(settings)) return highAvailability.request(vmid, request, wait);
+          log(await failToLock(settings, "domain-ha"));
+          throw new Error(
+            `command 'ha-manager crm-command stop vm:${vmid} ${wait / 1000}' failed: exit code 13`,
+          );
+        });
       }
       // The task finds out whether there is such a machine, and whether it can do this.
       return tasks.begin({ host, type: taskType, id: String(vmid), user: call.user }, (log) =>

@@ -36,6 +36,10 @@ export const clusterErrors = {
     meaning:
       "A Proxmox host with some of the cluster's machines is off, or disconnected from the other hosts.",
   },
+  "infra/no-quorum": {
+    exit: 1,
+    meaning: "Proxmox has no quorum, because too many of its hosts are off or disconnected.",
+  },
   "infra/machine-unfinished": {
     exit: 4,
     meaning: "Proxmox did not finish creating a machine.",

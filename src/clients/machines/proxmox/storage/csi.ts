@@ -1,9 +1,13 @@
 import { type Report, runStep } from "../../../../support/journal/step.ts";
 import { ownershipTag } from "../ownership.ts";
-import type { ProxmoxQuery } from "../proxmox-client.ts";
+import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 
 /** proxmox-csi-plugin attaches each disk with a WWN that starts with "PVC-ID" in hexadecimal. */
 const CSI_DISK = /,wwn=0x5056432d4944/i;
+
+export function listCsiSlots(options: MachineOptions): readonly string[] {
+  return Object.keys(options).filter((key) => /^scsi[1-9]/.test(key) && CSI_DISK.test(options[key] ?? ""));
+}
 
 /**
  * Detaches the plugin's disks from wiped nodes; their data stays. The next cluster would not know of these attachments,
@@ -17,10 +21,7 @@ export async function detachCsiDisks(
     const { name, tags, vmid } = machine;
     if (!tags.includes(ownershipTag(castle.name)) || !castle.nodes.some((node) => node.vmid === vmid))
       continue;
-    const options = Object.entries(await client.options(machine, "current", signal));
-    const keys = options.flatMap(([key, value]) =>
-      /^scsi[1-9]/.test(key) && CSI_DISK.test(value) ? key : [],
-    );
+    const keys = listCsiSlots(await client.options(machine, "current", signal));
     if (keys.length === 0) continue;
     await runStep(
       report,
