@@ -187,6 +187,11 @@ export interface MachineManager {
   /** Checks that it can delete the leaving machines, and then create those of the spec. */
   assertReady(run: MachineRun, leaving: readonly CastleNode[]): Promise<void>;
   /**
+   * Proves by a trial that it can create new machines for these nodes, whose old ones still exist. Not for a dry run.
+   * @throws CastleError infra/preflight
+   */
+  tryCreation(run: MachineRun, nodes: readonly CastleNode[]): Promise<void>;
+  /**
    * Checks that it can delete these machines, and that the spec's settings allow creating them again later.
    * @throws CastleError infra/host-offline, infra/preflight
    */
@@ -263,6 +268,8 @@ export interface DiskManager {
   assertOutliveMachines(query: MachineQuery): Promise<void>;
   /** Also those of nodes that have no machine. */
   listAdopted(query: MachineQuery): Promise<readonly AdoptedDisk[]>;
+  /** Names the data disks of nodes whose machines are gone. @param replaced nodes that are known to have had a machine */
+  describeLost(query: MachineQuery, replaced: readonly CastleNode[]): Promise<readonly string[]>;
   /** Refuses what `keepAdopted` would. @throws CastleError infra/preflight */
   assertKeepable(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
   /** Turns off the machines that have adopted disks, and takes those from them. `MachineManager.apply` returns them. */

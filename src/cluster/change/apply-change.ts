@@ -12,6 +12,7 @@ import type { Change, Reviewed } from "./change.ts";
 import { assertClaimsRestored, createRecovery } from "./claim-recovery.ts";
 import { reviewPlan } from "./review.ts";
 import { withSavedSecrets } from "./secrets.ts";
+import { trySuccessors } from "./successors.ts";
 import { saveLiteralsBeforeLoss } from "./values.ts";
 import { CONFIGURING, openVersionGuard } from "./version-guard.ts";
 import { recordVolumes } from "./volume-record.ts";
@@ -41,6 +42,7 @@ export async function applyChange<P extends ChangePlan, T>(
   // A missing talosctl must not stop a change halfway.
   if (hasEffect(effects, ...CONFIGURING, "rotate", "repair-members", "take-over"))
     await findTalosctl(context, context.castle);
+  await trySuccessors(run, agreed.plan);
   await saveOwnKeys(run, agreed.keys);
   await saveLiteralsBeforeLoss(run, effects);
   if (change.urgency?.limits === undefined && hasEffect(effects, "shut-down")) await recordVolumes(run);
@@ -88,6 +90,7 @@ function openChangeRun<P extends ChangePlan, T>(
     effects.push(...subtractEffects(found.effects, effects));
     context.showPlan?.({ ...review, effects, refusals: found.refusals });
     await ask(found);
+    await trySuccessors(locked, added);
     await claims.hold(found.effects);
   };
   return {

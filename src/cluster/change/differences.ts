@@ -54,11 +54,12 @@ export async function findDifferences(
   });
   const gone = listAdopted({ nodes: joining }).filter((node) => pairs.every((pair) => pair.node !== node));
   const created = joining.filter(({ name }) => names.includes(name));
-  const [ofNodes, ofMachines] = await Promise.all([
+  const [ofNodes, ofMachines, ofDisks] = await Promise.all([
     pairs.length === 0
       ? []
       : compareNodes(run, castle, pairs).catch((error: unknown) => explain(pairs, error)),
     created.length === 0 ? [] : findMachineDifferences(runForCastle(run, { castle }), created),
+    created.length === 0 ? [] : describeLostDisks(runForCastle(run, { castle }), leaving),
   ]);
   const unread = gone.map(
     ({ name }): Finding => [
@@ -66,7 +67,7 @@ export async function findDifferences(
       "the old node is gone, so the new one gets only what castle.yaml records of it",
     ],
   );
-  return [...groupByText([...ofNodes, ...unread]), ...ofMachines];
+  return [...groupByText([...ofNodes, ...unread]), ...ofMachines, ...ofDisks];
 }
 
 /** The part that the hypervisor knows. */
@@ -80,6 +81,13 @@ export function findMachineDifferences(
       return [`It is unknown what new machines would lack: ${error.message}`];
     },
   );
+}
+
+function describeLostDisks(run: CastleRun, replaced: readonly CastleNode[]): Promise<readonly string[]> {
+  return askProviders(run, ({ disks }, own) => disks?.describeLost(own, replaced)).catch((error: unknown) => {
+    if (!isFailure(error)) throw error;
+    return [`It is unknown whether data disks were lost: ${error.message}`];
+  });
 }
 
 type Finding = readonly [node: string, text: string];

@@ -9,6 +9,7 @@ import { assertPlannable } from "./guards.ts";
 import { waitForHypervisor } from "./hypervisor-guards.ts";
 import { reviewPlan } from "./review.ts";
 import { checkStore } from "./secrets.ts";
+import { describeTrial } from "./successors.ts";
 import { openVersionGuard } from "./version-guard.ts";
 
 /**
@@ -19,6 +20,7 @@ export async function planAndCheck<P extends ChangePlan, T>(
   context: CastleContext,
   run: CastleRun | undefined,
   change: Change<P, T>,
+  isDryRun = false,
 ): Promise<Reviewed<P>> {
   const { effects = [], secrets, targets, urgency } = change;
   const options = { ...run, needsNoNodes: secrets === "stored", isAdopting: hasEffect(effects, "take-over") };
@@ -36,7 +38,8 @@ export async function planAndCheck<P extends ChangePlan, T>(
 
   const all = [...plan.effects, ...effects];
   if (plan.isEmpty !== true) await checkVersions(all);
-  const review = await reviewPlan(context, run, { ...plan, effects: all });
+  const notes = [...(plan.notes ?? []), ...(isDryRun && run ? describeTrial(run, plan) : [])];
+  const review = await reviewPlan(context, run, { ...plan, effects: all, notes });
   context.showPlan?.(review);
   return { plan, review };
 }

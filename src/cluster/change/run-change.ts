@@ -79,7 +79,7 @@ function preview<P extends ChangePlan, T>(
   change: Change<P, T>,
 ): Promise<Reviewed<P>> {
   return inspectCastle(context, { overwrite: change.overwrite, needsTools: false }, (run) =>
-    planAndCheck(context, run && addFlags(run, flags, change.verb), change),
+    planAndCheck(context, run && addFlags(run, flags, change.verb), change, flags.dryRun),
   );
 }
 

@@ -4,6 +4,7 @@ import type { CastleNode } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
 import type { Machine } from "../provider.ts";
 import { findCustomUserData, isCloudInitDrive } from "./cloud-init.ts";
+import { resolveInheritance } from "./inheritance/records.ts";
 import { findDeletionFaults, findLockFaults } from "./machine-faults.ts";
 import { assertMachinesReachable } from "./offline-hosts.ts";
 import { findOptionFaults } from "./option-faults.ts";
@@ -12,6 +13,7 @@ import { ownershipTag } from "./ownership.ts";
 import { assertNoFaults } from "./preflight.ts";
 import { missingPrivileges, pveumLines, readTokenId } from "./privileges.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
+import { findSuccessorFaults } from "./successor-faults.ts";
 
 /* Read-only checks for what would stop a deletion, a wipe or a change of tags halfway. */
 
@@ -27,8 +29,14 @@ export async function assertDeletable(
     { ...castle, nodes },
     nodes.map(({ name }) => name),
   );
+  // Machines can be deleted without the key of the store, which has their records.
+  const { castle: inherited } = await resolveInheritance(
+    { castle: recreated, connection: query.connection, client, signal },
+    nodes,
+  );
   assertNoFaults([
     ...(await findDeletionFaults(client, guests, signal)),
+    ...(await findSuccessorFaults(query, { created: inherited.nodes, leaving: guests, isDeferred: true })),
     ...(await findOptionFaults(
       query,
       recreated.nodes.map((node) => ({ node })),

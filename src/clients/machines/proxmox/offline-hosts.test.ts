@@ -33,7 +33,7 @@ describe("findOfflineHosts", () => {
       expect(fault?.hint?.split("\n").slice(1)).toEqual([
         "pvecm delnode pve3",
         "rm /etc/pve/nodes/pve3/qemu-server/8103.conf",
-        "then remove pve3 from hypervisor.proxmox.nodes in castle.yaml, and run castle replace fortress-cp-3",
+        "then remove pve3 from hypervisor.proxmox.nodes and every host and hosts key in castle.yaml, and run castle replace fortress-cp-3",
       ]);
     }
   });

@@ -183,7 +183,7 @@ function remedy(hosts: Hosts, stranded: readonly Stranded[], newHosts: NewHosts 
   const lost = [...new Set(stranded.map(({ host }) => host))].join(", ");
   const existing = stranded.filter(({ exists }) => exists);
   const machines = existing.map(({ host, node: { vmid } }) => ({ host, vmid }));
-  const spec = `remove ${lost} from hypervisor.proxmox.nodes in castle.yaml`;
+  const spec = `remove ${lost} from hypervisor.proxmox.nodes and every host and hosts key in castle.yaml`;
   // A lost control plane is still an etcd member until `castle replace` removes it.
   const next = existing.find(({ node }) => node.role === "controlplane") ?? existing[0];
   const command = next === undefined ? "the same command again" : `castle replace ${next.node.name}`;

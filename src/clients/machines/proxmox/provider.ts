@@ -13,6 +13,7 @@ import {
   downloadImages,
   planMachines,
   removeMachines,
+  trySuccessors,
 } from "./create-machines.ts";
 import { discoverHosts } from "./discover-hosts.ts";
 import { findExtraDisks } from "./foreign-devices.ts";
@@ -26,6 +27,7 @@ import {
 } from "./handover.ts";
 import { describeDifferences } from "./inheritance/compare.ts";
 import { recordMachines } from "./inheritance/records.ts";
+import { describeLostDisks } from "./lost-disks.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
 import { assertDeletable, assertPowerPrivileges, assertTaggable, assertWipeable } from "./machine-guards.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
@@ -94,6 +96,7 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       remove: (query, nodes) => deleteDisks(connect(query), nodes),
       assertOutliveMachines: (query) => assertDisksOutliveMachines(connect(query)),
       listAdopted: (query) => listAdoptedDisks(connect(query)),
+      describeLost: (query, replaced) => describeLostDisks(connect(query), replaced),
       assertKeepable: async (query, nodes) => assertNoFaults(await findKeepFaults(connect(query), nodes)),
       keepAdopted: async (query, nodes, report) => {
         // While the machines still have their disks.
@@ -140,6 +143,7 @@ function createManager(
       }
     },
     assertReady: (run, leaving) => assertReady(connect(run), leaving),
+    tryCreation: (run, nodes) => trySuccessors(connect(run), nodes),
     assertDeletable: (query, machines) => assertDeletable(connect(query), machines),
     assertWipeable: (query, nodes) => assertWipeable(connect(query), nodes),
     findConflicts: async ({ castle, signal }) => {

@@ -131,10 +131,17 @@ export async function responseFailure(
 }
 
 /** @param reason for example "Permission check failed (/, Sys.Modify)" */
-function adviseGrant({ token, pool }: Pick<ProxmoxConnection, "token" | "pool">, reason: string): string {
+export function adviseGrant(
+  { token, pool }: Pick<ProxmoxConnection, "token" | "pool">,
+  reason: string,
+): string {
   const [, path, privilege] = /\((\/[-\w./]*), ([\w.]+)/.exec(reason) ?? [];
   const asRoot = "as root on a Proxmox host:";
-  if (path !== undefined && privilege !== undefined && !ROLE_PRIVILEGES.includes(privilege))
+  if (
+    path !== undefined &&
+    privilege !== undefined &&
+    (pool !== undefined || !ROLE_PRIVILEGES.includes(privilege))
+  )
     return [`to grant ${privilege} on ${path}, run ${asRoot}`, ...formatGrant(token, path, privilege)].join(
       "\n",
     );

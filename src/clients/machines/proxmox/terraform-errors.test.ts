@@ -1,7 +1,12 @@
 import { describe, expect, it } from "vitest";
+import { Secret } from "../../../support/secret.ts";
 import { translateTerraformError, needsInit } from "./terraform-errors.ts";
 
-const context = { endpoint: "https://pve.lan:8006", directory: "/state/terraform" };
+const context = {
+  endpoint: "https://pve.lan:8006",
+  directory: "/state/terraform",
+  access: { token: new Secret("castle@pve!castle=hidden") },
+};
 
 function error(summary: string, detail = "") {
   return { diagnostics: [{ severity: "error" as const, summary, detail }], text: "" };
@@ -33,6 +38,19 @@ describe("translateTerraformError", () => {
     expect(translated.code).toBe(code);
     expect(translated.hint).toBeTruthy();
     expect(translated.details["diagnostics"]).toEqual([`Something failed: ${text}`]);
+  });
+
+  it.each([
+    [undefined, "/mapping/cpu/rack", "Mapping.Use"],
+    ["castle", "/sdn/zones/localnetwork/vmbr1", "SDN.Use"],
+  ])("grants what a 403 names, with the pool %s", (pool, path, privilege) => {
+    const outcome = error(
+      `received an HTTP 403 response - Reason: Permission check failed (${path}, ${privilege})`,
+    );
+    const { hint } = translateTerraformError(outcome, { ...context, access: { ...context.access, pool } });
+    expect(hint).toContain(`--privs ${privilege}`);
+    expect(hint).toContain(`pveum acl modify ${path} --users castle@pve`);
+    expect(hint).not.toContain("hidden");
   });
 
   it("reads plain text where a command has no machine-readable form", () => {

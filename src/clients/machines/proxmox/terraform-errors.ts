@@ -1,12 +1,15 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { titleOf } from "../address.ts";
-import { certificateUntrusted, endpointUnreachable, tokenRejected } from "./proxmox-failure.ts";
+import type { ProxmoxConnection } from "./connection.ts";
+import { adviseGrant, certificateUntrusted, endpointUnreachable, tokenRejected } from "./proxmox-failure.ts";
 import type { Diagnostic } from "./terraform-message.ts";
 import type { TerraformOutcome } from "./terraform-process.ts";
 
 interface TerraformContext {
   readonly endpoint: string;
   readonly directory: string;
+  /** Absent for a command that does not call Proxmox. */
+  readonly access?: Pick<ProxmoxConnection, "token" | "pool">;
 }
 
 /** Patterns that identify the cause of a diagnostic, tried in order. */
@@ -30,10 +33,10 @@ const TRANSLATIONS: readonly {
   },
   {
     pattern: /received an HTTP 403|Permission check failed/i,
-    error: (text) =>
+    error: (text, { access }) =>
       new CastleError("infra/permission-denied", {
         message: `the API token lacks a privilege: ${text}`,
-        hint: "run castle plan, which prints the pveum commands that grant the missing privileges",
+        ...(access && { hint: adviseGrant(access, text) }),
       }),
   },
   {

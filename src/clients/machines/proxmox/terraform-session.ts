@@ -90,8 +90,9 @@ export class TerraformSession {
     return exitCode === 0 || accept.includes(exitCode);
   }
 
-  #context(): { endpoint: string; directory: string } {
-    return { endpoint: this.#options.connection.endpoint, directory: this.#options.directory };
+  #context(): Parameters<typeof translateTerraformError>[1] {
+    const { connection, directory } = this.#options;
+    return { endpoint: connection.endpoint, directory, access: connection };
   }
 
   async #install(signal: AbortSignal | undefined): Promise<void> {
