@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
 import { type Body, record, TestLab } from "./hypervisor/lab.ts";
-import { readRecording } from "./hypervisor/recording.ts";
+import { generalize, readRecording } from "./hypervisor/recording.ts";
 
 const recording = readRecording("answers-adopted.jsonl");
 const jobs = {
@@ -89,15 +89,3 @@ describe("the hypervisor treats options, locks and a lost host as Proxmox VE did
     expect(generalize(reply.body)).toEqual(generalize(answer));
   });
 });
-
-/** Random values, times, sizes and measurements, of which only the type is compared. */
-const VARIABLE = /^(digest|smbios1|vmgenid|meta|next-run|snaptime|uptime|cpu|mem|memhost|netin|max\w+)$/;
-
-function generalize(value: unknown): unknown {
-  if (typeof value === "string" && value.startsWith("UPID:")) return value.split(":")[5];
-  if (Array.isArray(value)) return new Set(value.map(generalize));
-  if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, field]) => [key, VARIABLE.test(key) ? typeof field : generalize(field)]),
-  );
-}

@@ -64,3 +64,19 @@ export function shapeOf(value: unknown): unknown {
       .sort(([a], [b]) => (a < b ? -1 : 1)),
   );
 }
+
+/** Random values, times, sizes and measurements, of which only the type is compared. */
+const VARIABLE = /^(digest|smbios1|vmgenid|meta|next-run|snaptime|uptime|cpu|mem|memhost|netin|max\w+)$/;
+
+/** An answer without what differs from run to run. @param more further such keys */
+export function generalize(value: unknown, more?: RegExp): unknown {
+  if (typeof value === "string" && value.startsWith("UPID:")) return value.split(":")[5];
+  if (Array.isArray(value)) return new Set(value.map((row) => generalize(row, more)));
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, field]) => [
+      key,
+      VARIABLE.test(key) || more?.test(key) ? typeof field : generalize(field, more),
+    ]),
+  );
+}

@@ -83,8 +83,10 @@ async function create(datacenter: Datacenter, { path, input, user, access }: Cal
   assertConfigAccess(access.assumeMember(vmid, pool), vmid, input);
   fleet.assertFree(vmid);
   const request = { host, type: "qmcreate", id: String(vmid), user };
-  const fail = ({ message }: Error) =>
-    tasks.begin(request, () => Promise.reject(new Error(`unable to create VM ${vmid} - ${message}`)));
+  const fail = (error: Error) => {
+    const reason = error instanceof ApiError ? `${error.status} ${error.message}` : error.message;
+    return tasks.begin(request, () => Promise.reject(new Error(`unable to create VM ${vmid} - ${reason}`)));
+  };
   if (configuration instanceof Error) return fail(configuration);
   // The task checks the tags before the machine joins its pool.
   if (input.has("tags") && !access.allows(`/vms/${vmid}`, "VM.Config.Options"))
