@@ -2,7 +2,7 @@ import { CastleError } from "../support/errors/castle-error.ts";
 import type { ExitCode } from "../support/errors/exit-code.ts";
 import { formatShownPlan, type ShownPlan } from "../cluster/infrastructure/effects.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
-import { askYesNo } from "./confirm.ts";
+import { askYesNo, canAsk } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
 import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
 import type { OutputFormat } from "./flags.ts";
@@ -65,7 +65,7 @@ export function createCommand<Flags extends object, Args extends readonly unknow
         report: progress.report,
         pauseProgress: progress.pause,
       };
-      const ask = (question: string) => askYesNo(context, question);
+      const ask = canAsk(context) ? (question: string) => askYesNo(context, question) : undefined;
       const result = await work({ ...context, ask }, flags, ...args);
       progress.stop();
       if (result.kind !== "Passed") printResult(this, output, addPlan(result, plan, isDryRun));

@@ -175,10 +175,9 @@ export function testMoveFrom(
   // The runner counts a skipped test as a failure.
   if (origin !== "de5d05f8") return;
 
-  it("replaces the value that the release stored only with --yes", async () => {
+  it("replaces the value that the release stored without a terminal, and keeps a copy", async () => {
     castle.env["GREETING"] = "welcome";
-    expect((await castle.try("up")).stderr).toContain("lifecycle/needs-yes");
-    expect(await castle.run("up", "--yes")).toContain("castle secrets get GREETING-former-");
+    expect(await castle.run("up")).toContain("castle secrets get GREETING-former-");
     await expect.poll(readAnnotations, EVENTUALLY).toMatchObject({ plain: "welcome" });
   });
 }

@@ -52,3 +52,18 @@ it("only the partitions and nodes of the plan may be wiped", () => {
   expect(() => assertPlanned(run, "EPHEMERAL", [{ name: "oak" }])).toThrow("EPHEMERAL of oak");
   expect(() => assertPlanned(run, "delete-machine", [{ name: "ash" }])).toThrow("the machine of ash");
 });
+
+it("asks before a variable replaces a value, but only warns without a terminal", async () => {
+  const replacement: Effect = { kind: "replace-value", name: "PASS" };
+  const needsYes = { code: "lifecycle/needs-yes" };
+  await expect(prepare(false, false).agree(review(replacement))).rejects.toMatchObject(needsYes);
+  const report = vi.fn();
+  const agree = createAgreement({ report }, false);
+  await expect(agree(review(replacement, LOSS))).rejects.toMatchObject(needsYes);
+  await expect(agree(review(replacement), "remove ash")).rejects.toMatchObject(needsYes);
+  await agree(review(replacement));
+  expect(report).toHaveBeenCalledWith({
+    type: "warning",
+    message: "This will replace the stored value of PASS",
+  });
+});

@@ -32,7 +32,12 @@ export function createAgreement(
       `${question?.replace(/\.$/, "") ?? "make these changes"}:`,
       ...formatShownPlan(review),
     ].join("\n");
-    if (yes === true) {
+    // A script passes a new value on purpose, and the old one is kept. --yes would also agree to every loss.
+    const isImplied =
+      ask === undefined &&
+      (isAsked || question === undefined) &&
+      open.every(({ kind }) => kind === "replace-value");
+    if (yes === true || isImplied) {
       const losses = describeEffects(open.filter(needsWarning)).map((loss) => `This will ${loss}`);
       warn(losses.length === 0 ? review.differences : [...losses, ...review.notes]);
     } else if ((await ask?.(`This will ${what}\nContinue?`)) !== true) {

@@ -31,7 +31,7 @@ export async function reviewValues(
     if (stored === undefined || stored.reveal() === text.reveal()) continue;
     effects.push({ kind: "replace-value", name });
     notes.push(
-      `${name} in the environment differs from the stored value, which castle would keep as ${name}-former-TIME. To use the stored value: unset ${name}`,
+      `${name} in the environment differs from the stored value, which castle keeps as ${name}-former-TIME. To use the stored value: unset ${name}`,
     );
   }
   return { ...described, effects, notes };

@@ -25,8 +25,8 @@ export interface HostContext {
   readonly insecureRegistries?: readonly string[];
   /** Minor releases such as talos-1.15, from --allow-untested. */
   readonly allowedUntested?: readonly string[];
-  /** Asks the user a yes-or-no question; without a terminal, the answer is no. */
-  readonly ask?: (question: string) => Promise<boolean>;
+  /** Asks the user a yes-or-no question. Undefined without a terminal. */
+  readonly ask?: ((question: string) => Promise<boolean>) | undefined;
   /** Receives each plan of a change; the last one belongs in the output. */
   readonly showPlan?: (plan: ShownPlan) => void;
   /** Receives the progress and the warnings of the command. */
