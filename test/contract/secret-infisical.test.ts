@@ -1,37 +1,17 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { openBackupStorage } from "../../src/cluster/context/backups.ts";
 import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
-import { CLIENT_ID, CLIENT_SECRET, openSecretStore } from "../../src/cluster/context/secret-store.ts";
-import { serveInfisical } from "../../src/lab/infisical/server.ts";
+import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { writeInfisicalSettings } from "../../src/lab/infisical/server.ts";
 import { recordRecipient, resolveRecipients } from "../../src/cluster/context/recipients.ts";
 import { deriveRecipient } from "../../src/clients/secrets/age.ts";
 import { readAllSecrets } from "../../src/clients/secrets/store.ts";
-import {
-  createComputer,
-  createRoot,
-  FIRST,
-  key,
-  locate,
-  NAS,
-  ROTATED,
-  toSecrets,
-} from "../fixtures/checkouts.ts";
+import { importReleasedCli } from "../fixtures/released-castle.ts";
+import { createRoot, locate, FIRST, key, ROTATED, startInfisical, toSecrets } from "../fixtures/checkouts.ts";
 
 beforeEach(createRoot);
-
-async function startInfisical(name = "server", port = 0) {
-  const server = await serveInfisical({ folder: locate(name), port });
-  onTestFinished(() => server.close().catch(() => {}));
-  const spec = `${NAS}\nsecrets: { infisical: { project: ${server.project}, environment: prod, url: "${server.url}" } }`;
-  const env = { [CLIENT_ID]: server.clientId, [CLIENT_SECRET]: server.clientSecret };
-  return {
-    close: () => server.close(),
-    restart: () => startInfisical(name, Number(new URL(server.url).port)),
-    add: (computer: string, variables = {}) => createComputer(computer, spec, { ...env, ...variables }),
-  };
-}
 
 describe("with Infisical", () => {
   it.each([{ CI: "true" }, {}])(
@@ -109,5 +89,100 @@ describe("with Infisical", () => {
     const refusal = await fetchSecrets({ ...(await other.load()), restored }).catch((error) => error);
     await other.run(refusal.hint.replace("castle secrets ", ""));
     expect(await other.read()).toMatchObject(ROTATED);
+  });
+});
+
+describe("a write that Infisical does not accept", () => {
+  const LARGE = "x".repeat(1_300_000);
+
+  it("is refused beforehand if it is too large", async () => {
+    const laptop = await (await startInfisical()).add("laptop");
+    await laptop.put(FIRST);
+    expect(await laptop.set("A", LARGE)).toMatchObject({ exit: 2, stderr: expect.stringContaining("1 MiB") });
+    expect(await laptop.read()).toEqual(FIRST);
+  });
+
+  it.each<Parameters<typeof writeInfisicalSettings>[1]>([
+    { permissions: [{ subject: "secrets", action: ["read"], secretPath: "/**" }] },
+    { writes: "approval" },
+    { writes: "fail" },
+  ])("is reported as queued with %j", async (settings) => {
+    const { add, server } = await startInfisical();
+    const [laptop, other] = [await add("laptop"), await add("other")];
+    await laptop.put(FIRST);
+    await writeInfisicalSettings(server, settings);
+    const { exit, stdout, stderr } = await laptop.set("A", "b");
+    expect([exit, stdout]).toEqual([3, expect.stringMatching(/^Queued A /)]);
+    expect(stderr).not.toContain("responds");
+    expect(await other.get("A")).toBe("a");
+    await writeInfisicalSettings(server, {});
+    expect(await laptop.set("A", "b")).toMatchObject({
+      exit: 0,
+      stdout: expect.stringMatching(/^Stored A /),
+    });
+    expect(await other.get("A")).toBe("b");
+  });
+
+  it("is reported by a command that does not work offline, such as render", async () => {
+    const { add, server } = await startInfisical();
+    const laptop = await add("laptop");
+    await laptop.put(FIRST);
+    await writeInfisicalSettings(server, { writes: "fail" });
+    const events: unknown[] = [];
+    await openSecretStore({ ...(await laptop.load()), report: (one) => events.push(one) }).put(
+      toSecrets({ "disk-key": "key" }),
+    );
+    expect(events).toMatchObject([
+      { type: "warning", message: expect.stringContaining("disk-key was not stored") },
+    ]);
+  });
+
+  it("no longer blocks the queue of 0.5.0, whose values read as before", async () => {
+    const [{ add }, released] = [await startInfisical(), await importReleasedCli("2604a265", locate())];
+    const [laptop, other] = [await add("laptop"), await add("other")];
+    await laptop.put(FIRST);
+    const lookalike = 'castle-json:" a "';
+    await laptop.set("STORED", lookalike, released);
+    await laptop.set("TRIMMED", "pass word ", released);
+    await laptop.set("MANIFESTS", LARGE, released);
+    const { former } = await laptop.set("MANIFESTS", "small", released);
+    await laptop.set("QUEUED", lookalike, released);
+    await laptop.set("SPACE", " a ", released);
+    expect(await other.get("QUEUED")).toBe("secrets/no-value");
+
+    const { hint } = await laptop.run("sync");
+    expect(await other.read()).toEqual({
+      ...FIRST,
+      "value-STORED": lookalike,
+      "value-TRIMMED": "pass word",
+      "value-MANIFESTS": "small",
+      "value-QUEUED": lookalike,
+      "value-SPACE": " a ",
+    });
+    expect((await laptop.get(former)) === LARGE).toBe(true);
+    await recordRecipient(
+      await laptop.load(),
+      openSecretStore(await laptop.load(), () => {}),
+      true,
+    );
+    expect(await other.read()).toHaveProperty("backup-recipients");
+
+    const drop = /sync --drop \S+/.exec(hint)?.[0] ?? "";
+    for (const line of [drop, drop, "sync"]) expect(await laptop.run(line)).toMatchObject({ written: [] });
+    expect(await laptop.run("recover")).toMatchObject({ entries: [] });
+    expect((await laptop.get(former)) === LARGE).toBe(true);
+  });
+
+  it("cannot be dropped if it is a key", async () => {
+    const { add, server } = await startInfisical();
+    const laptop = await add("laptop");
+    await laptop.put(FIRST);
+    await writeInfisicalSettings(server, { writes: "approval" });
+    await laptop.put({ "volumes-key": "key", "value-A": "b" });
+    expect(await laptop.run("sync --drop volumes-key")).toMatchObject({
+      details: { waiting: ["value-A", "volumes-key"] },
+    });
+    expect(await laptop.run("sync --drop A")).toMatchObject({ details: { waiting: ["volumes-key"] } });
+    expect(await laptop.read()).toEqual({ ...FIRST, "volumes-key": "key" });
   });
 });

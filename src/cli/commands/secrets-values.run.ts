@@ -7,7 +7,10 @@ export const runSet = createCommand(async (context, { file }: FileFlags & Output
   const data = await setValue(context, file, name, context.process.stdin);
   const copy =
     data.former === undefined ? "" : `. To read the former value: castle secrets get ${data.former} FILE`;
-  return createResult({ kind: "SecretValue", data, text: `Stored ${name} in ${data.store}${copy}` });
+  const done = data.pending
+    ? `Queued ${name} on this computer for ${data.store}. To write it: castle secrets sync`
+    : `Stored ${name} in ${data.store}`;
+  return createResult({ kind: "SecretValue", data, text: done + copy, exit: data.pending ? 3 : 0 });
 });
 
 export const runGet = createCommand(

@@ -46,9 +46,11 @@ function toRow({ name, kept, pending }: KeptSecret): string[] {
   return [name, pending ? `pending since ${kept}: castle secrets sync` : kept];
 }
 
-export const runSync = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
+type SyncFlags = FileFlags & OutputFlags & { readonly drop?: string };
+
+export const runSync = createCommand(async (context, { file, drop }: SyncFlags) => {
   const castleContext = await loadCastle(context, file);
-  const { store, written } = await syncSecrets(castleContext);
+  const { store, written } = await syncSecrets(castleContext, drop);
   return createResult({
     kind: "SecretsSynced",
     data: { castle: castleContext.castle.name, store, written },

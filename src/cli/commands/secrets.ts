@@ -26,7 +26,18 @@ const syncCommand = buildCommand({
     fullDescription:
       "Writes secrets that were saved on this machine while the store was unreachable, certificates that the cluster has renewed, and its external PersistentVolumes. If the store has lost all of the cluster's secrets, writes everything available on this machine. Never overwrites another cluster's secrets.",
   },
-  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+  parameters: {
+    flags: {
+      ...fileFlag,
+      ...outputFlag,
+      drop: {
+        ...optionalText,
+        brief: "Discard this queued value, which Infisical rejects",
+        placeholder: "NAME",
+      },
+    },
+    aliases,
+  },
   loader: async () => (await import("./secrets.run.ts")).runSync,
 });
 
@@ -35,7 +46,7 @@ const nameParameter = { brief: "The name in the placeholder", placeholder: "NAME
 const setCommand = buildCommand({
   docs: {
     brief: "Store the value of a placeholder in castle.yaml",
-    fullDescription: `Reads the value of \${NAME} and \${secret:NAME} from standard input, and replaces the stored one. A single line loses its line break. Run castle up to apply it.`,
+    fullDescription: `Reads the value of \${NAME} and \${secret:NAME} from standard input, and replaces the stored one. A single line loses its line break. Run castle up to apply it. Exit code 3 if Infisical has not accepted it, and it is queued.`,
   },
   parameters: {
     positional: { kind: "tuple", parameters: [nameParameter] },

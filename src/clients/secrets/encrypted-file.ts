@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -48,6 +48,8 @@ export interface FileStore extends SecretStore {
   archive(): Promise<void>;
   /** @param sources further versions that it was merged from */
   replace(version: Version, sources?: readonly Version[]): Promise<void>;
+  /** For a file without a history. The file is deleted with its last entry. */
+  remove(names: readonly string[]): Promise<void>;
 }
 
 /**
@@ -107,6 +109,14 @@ export function encryptedFileStore({ path, identity, now, history }: EncryptedFi
     await (outdated.length > 0 || stored.length > 1 ? replace(version) : archive());
     return outdated;
   };
+  const remove = async (names: readonly string[]): Promise<void> => {
+    const { version } = await inspect();
+    const left = Object.entries(version.entries).filter(([name]) => !names.includes(name));
+    if (left.length === Object.keys(version.entries).length) return;
+    await (left.length === 0
+      ? rm(path, { force: true })
+      : replace({ ...version, entries: Object.fromEntries(left) }));
+  };
   /** One after the other: each writes the whole file. */
   const enqueue = <T>(work: () => Promise<T>): Promise<T> => {
     const turn = writing.then(work);
@@ -118,6 +128,7 @@ export function encryptedFileStore({ path, identity, now, history }: EncryptedFi
     inspect,
     archive,
     replace,
+    remove: (names) => enqueue(() => remove(names)),
     get: async (name) => getSecret((await inspect()).version, name),
     put: (values) => enqueue(() => put(values)),
     list: async () => {

@@ -56,11 +56,43 @@ export function unreachableError({ url }: InfisicalPlace, why: string, cause?: u
   });
 }
 
+/** Unlike a rejection or a 500, this says nothing about the entry, and each further call would cost seconds. */
+export function isOutage({ code, details }: CastleError): boolean {
+  return details["locked"] === true || (code === "secrets/unreachable" && details["status"] !== 500);
+}
+
+/** @param name the first entry that failed @param unwritten all that were not stored */
+export function unwrittenError(name: string, cause: CastleError, unwritten: readonly string[]): CastleError {
+  const value = isOutage(cause) ? undefined : /^value-(.+)/.exec(name)?.[1];
+  return new CastleError(cause.code, {
+    message: `${name} was not stored: ${cause.message}`,
+    hint: `${cause.hint}${value === undefined ? "" : `. To discard the queued value: castle secrets sync --drop ${value}`}`,
+    cause,
+    details: { ...cause.details, unwritten },
+  });
+}
+
+/** castle checks the size itself, because Infisical answers a large request with 500. */
+export function tooLargeError(): CastleError {
+  return new CastleError("secrets/refused", {
+    message: "Infisical accepts at most 1 MiB for each entry",
+    hint: "let Flux apply large manifests",
+    details: { status: 413 },
+  });
+}
+
+export function unexpectedAnswerError({ url }: InfisicalPlace, problem: string): CastleError {
+  return new CastleError("secrets/refused", {
+    message: `Infisical at ${url} gave an unexpected answer: ${problem}`,
+    hint: "check secrets.infisical.url in castle.yaml, and that the server has version v0.154 or later",
+  });
+}
+
 /** A write that waits for an approval is not stored. */
 export function approvalPendingError({ environment, path }: InfisicalPlace, name: string): CastleError {
   return new CastleError("secrets/refused", {
     message: `Infisical did not write ${path}/${name}: environment ${environment} requires approval for every change`,
-    hint: `exempt ${path} from the approval policy of ${environment}, then: castle secrets sync`,
+    hint: `exempt machine identities or ${path} from the approval policy of ${environment}, then: castle secrets sync`,
   });
 }
 
@@ -180,7 +212,13 @@ function refusedError(
       hint: grant(place, "Describe Secret, Read Value, Create and Modify on Secrets"),
     };
   }
-  if (code === 404) {
+  if (code === 400 && /capitaliz|uppercase/i.test(words)) {
+    return {
+      message,
+      hint: `in the settings of project ${project}, turn off the capitalization of secret names`,
+    };
+  }
+  if (code === 404 || /project not found/i.test(words)) {
     return {
       message,
       hint: `correct secrets.infisical in castle.yaml: project ${project} must be an ID, and environment ${environment} a slug`,
@@ -190,5 +228,5 @@ function refusedError(
 }
 
 function grant({ project, environment, path }: InfisicalPlace, rights: string): string {
-  return `in Infisical, give the machine identity's role ${rights} for ${path} in environment ${environment} of project ${project}`;
+  return `in Infisical, give the machine identity the role Member in project ${project}, or a custom role with ${rights} for ${path} in environment ${environment}`;
 }

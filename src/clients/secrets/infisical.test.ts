@@ -3,7 +3,8 @@ import { type Server, createServer } from "node:http";
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { InfisicalSDK } from "@infisical/sdk";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { secretStoreSuite } from "../../../test/fixtures/secret-store-suite.ts";
 import { type InfisicalServer, serveInfisical, writeInfisicalSettings } from "../../lab/infisical/server.ts";
 import { Secret } from "../../support/secret.ts";
@@ -32,6 +33,110 @@ describe("Infisical, through its official SDK and a test server,", () => {
     });
 
   secretStoreSuite(() => () => store());
+
+  /** As a person does in Infisical's web interface. */
+  const openEditor = async () => {
+    const client = await new InfisicalSDK({ siteUrl: server.url }).auth().universalAuth.login(server);
+    const place = { projectId: server.project, environment: "prod", secretPath: "/castle/fortress" };
+    return {
+      read: () => client.secrets().getSecret({ ...place, secretName: "value-A" }),
+      edit: (change: { secretValue?: string; secretComment?: string }) =>
+        client.secrets().updateSecret("value-A", { ...place, ...change }),
+    };
+  };
+
+  it("reads what a person has edited, and keeps their comment", async () => {
+    await store().put({ "value-A": new Secret("plain") });
+    const { read, edit } = await openEditor();
+    expect(await read()).toMatchObject({ secretValue: "plain", secretComment: "" });
+    await edit({ secretValue: 'castle-json:" a "', secretComment: "Ask Kim" });
+    expect((await store().get("value-A"))?.reveal()).toBe('castle-json:" a "');
+    await store().put({ "value-A": new Secret(" a ") });
+    expect((await store().get("value-A"))?.reveal()).toBe(" a ");
+    expect((await read()).secretComment).toMatch(/^Ask Kim\n/);
+    await edit({ secretValue: 'castle-json:" b "' });
+    expect((await store().get("value-A"))?.reveal()).toBe(" b ");
+    for (const secretValue of ["typed", '" quoted "', "castle-json:1"]) {
+      await edit({ secretValue });
+      expect((await store().get("value-A"))?.reveal()).toBe(secretValue);
+    }
+  });
+
+  it("writes the other entries if one is too large, and names it", async () => {
+    const values = { "value-A": new Secret('"'.repeat(600_000)), "volumes-key": new Secret("key") };
+    await expect(
+      store().put({ ...values, "value-B": new Secret("x".repeat(1_000_000)) }),
+    ).rejects.toMatchObject({
+      message: expect.stringMatching(/value-A .* 1 MiB/),
+      details: { unwritten: ["value-A"] },
+    });
+    expect((await store().list()).map(({ name }) => name)).toEqual(["value-B", "volumes-key"]);
+  });
+
+  it.each([
+    ["value-A", "value-A-former-20260102T030405Z"],
+    ["value-A", "value-A-conflict-20260102T030405000Z"],
+    ["volumes-key", "former-volumes-keys"],
+  ] as const)("does not overwrite %s if %s is rejected", async (name, copy) => {
+    await store().put({ [name]: new Secret("old") });
+    await writeInfisicalSettings(server, {
+      permissions: [{ subject: "secrets", action: ["read", "edit"], secretPath: "/**" }],
+    });
+    await expect(store().put({ [name]: new Secret("new"), [copy]: new Secret("old") })).rejects.toThrow(
+      "create",
+    );
+    expect((await store().get(name))?.reveal()).toBe("old");
+  });
+
+  it("lets only one of two simultaneous first writes win, also if the loser gets 500", async () => {
+    await writeInfisicalSettings(server, { duplicateStatus: 500 });
+    const put = (bundle: string) =>
+      store()
+        .put({ "talos-secrets": new Secret(bundle) })
+        .then(
+          () => bundle,
+          (error) => error.code,
+        );
+    const results = await Promise.all([put("one"), put("two")]);
+    expect(results.toSorted()).toEqual(
+      [(await store().get("talos-secrets"))?.reveal(), "secrets/conflict"].toSorted(),
+    );
+  });
+
+  it("logs in once for all stores of a process", async () => {
+    const calls = vi.spyOn(globalThis, "fetch");
+    onTestFinished(() => calls.mockRestore());
+    await Promise.all([store().list(), store().list()]);
+    await store().put({ kubeconfig: new Secret("x") });
+    expect(
+      calls.mock.calls.filter(([url]) => typeof url === "string" && url.endsWith("/login")),
+    ).toHaveLength(1);
+  });
+
+  it("does not lock out other computers with an outdated client secret", async () => {
+    const login = () => ({ clientId: server.clientId, clientSecret: new Secret("outdated") });
+    for (const _ of [1, 2, 3, 4])
+      await expect(store({ login }).list()).rejects.toThrow("Invalid credentials");
+    expect(await store().list()).toEqual([]);
+  });
+
+  it("names the setting of a project that rejects castle's names", async () => {
+    await writeInfisicalSettings(server, { enforceCapitalization: true });
+    await expect(store().put({ kubeconfig: new Secret("x") })).rejects.toMatchObject({
+      hint: expect.stringContaining("capitalization"),
+    });
+  });
+
+  it("refuses the answers of a server that is too old", async () => {
+    const answer = { accessToken: "token", secrets: [{ secretKey: "kubeconfig", secretValue: "hunter2" }] };
+    await withServer(200, JSON.stringify(answer), async (url) => {
+      await expect(store({ url }).list()).rejects.toMatchObject({
+        code: "secrets/refused",
+        message: expect.stringContaining("updatedAt"),
+        hint: expect.stringContaining("v0.154"),
+      });
+    });
+  });
 
   it("separates the clusters of one project", async () => {
     await store().put({ "talos-secrets": new Secret("one") });
@@ -117,6 +222,8 @@ describe("Infisical, through its official SDK and a test server,", () => {
     vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 120_000 });
     try {
       await run.put({ kubeconfig: new Secret("late") });
+      vi.setSystemTime(Date.now() + 120_000);
+      expect(await store().list()).toHaveLength(1);
     } finally {
       vi.useRealTimers();
     }
@@ -124,8 +231,8 @@ describe("Infisical, through its official SDK and a test server,", () => {
   });
 
   it("distinguishes a locked identity from a wrong secret", async () => {
-    const wrong = { clientId: server.clientId, clientSecret: new Secret("0".repeat(64)) };
-    for (const _ of [1, 2, 3]) {
+    for (const secret of ["one", "two", "three"]) {
+      const wrong = { clientId: server.clientId, clientSecret: new Secret(secret) };
       await expect(store({ login: () => wrong }).list()).rejects.toMatchObject({ details: { status: 401 } });
     }
     await expect(store().list()).rejects.toMatchObject({
@@ -133,6 +240,9 @@ describe("Infisical, through its official SDK and a test server,", () => {
       message: expect.stringContaining("has temporarily locked this machine identity"),
       hint: expect.stringContaining("lockout"),
     });
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 301_000 });
+    onTestFinished(() => void vi.useRealTimers());
+    expect(await store().list()).toEqual([]);
   });
 
   it("asks for permission to create its folder only if the folder is missing", async () => {
@@ -177,15 +287,15 @@ describe("Infisical, through its official SDK and a test server,", () => {
   });
 
   it("treats a server error as an unreachable server", async () => {
-    await withServer(503, async (url) => {
+    await withServer(503, "upstream is down", async (url) => {
       await expect(store({ url }).get("kubeconfig")).rejects.toMatchObject({ code: "secrets/unreachable" });
     });
   });
 });
 
-async function withServer(status: number, work: (url: string) => Promise<void>): Promise<void> {
+async function withServer(status: number, body: string, work: (url: string) => Promise<void>): Promise<void> {
   const broken: Server = createServer((_request, response) => {
-    response.writeHead(status).end("upstream is down");
+    response.writeHead(status).end(body);
   });
   broken.listen(0, "127.0.0.1");
   await once(broken, "listening");

@@ -1,16 +1,19 @@
 import type { InfisicalSDK } from "@infisical/sdk";
-import { CastleError } from "../../support/errors/castle-error.ts";
+import type { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import { type CallInfisical, connectInfisical, type InfisicalCredentials } from "./infisical-client.ts";
 import {
   approvalPendingError,
   type InfisicalPlace,
-  type InfisicalTask,
-  isTokenRejected,
-  toInfisicalError,
+  isOutage,
+  tooLargeError,
+  unexpectedAnswerError,
   unknownEnvironmentError,
-  unreachableError,
   unreadableError,
+  unwrittenError,
 } from "./infisical-failure.ts";
+import { decodeValue, encodeValue, fitsInfisical } from "./infisical-value.ts";
 import { type SecretStore, assertSameCastle } from "./store.ts";
 import { z } from "zod";
 
@@ -20,28 +23,30 @@ export interface InfisicalSettings {
   readonly project: string;
   readonly environment: string;
   readonly castle: string;
-  /**
-   * Returns the Universal Auth credentials of a machine identity.
-   * @throws CastleError secrets/credentials
-   */
-  readonly login: () => { readonly clientId: string; readonly clientSecret: Secret };
+  /** @throws CastleError secrets/credentials */
+  readonly login: () => InfisicalCredentials;
 }
 
 const CLOUD = "https://app.infisical.com";
-const STATUS_TIMEOUT_MS = 4_000;
-/**
- * Longer than the 15 s for which the SDK retries after a 429, and shorter than the minute it waits for an unresponsive
- * server.
- */
-const CALL_TIMEOUT_MS = 20_000;
+
+const secretShape = z.object({
+  secretKey: z.string(),
+  secretValue: z.string(),
+  secretValueHidden: z.boolean().optional(),
+  secretComment: z.string().nullish(),
+  updatedAt: z.iso.datetime({ offset: true }),
+});
+const listShape = z.object({ secrets: z.array(secretShape) });
+const writeShape = z.object({ secret: secretShape.optional() });
+const foldersShape = z.array(z.object({ name: z.string() }));
 
 interface Entry {
   readonly value: string;
+  readonly comment: string | undefined;
   readonly kept: string;
 }
 interface Session {
-  /** With the token of a login. */
-  readonly client: InfisicalSDK;
+  readonly call: CallInfisical;
   readonly entries: Map<string, Entry>;
 }
 
@@ -60,66 +65,73 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
       throw error;
     });
   };
-  /** A token may expire during a run. Log in once more; a second rejection is final. */
-  const ask = async <T>(task: InfisicalTask, call: (client: InfisicalSDK) => Promise<T>): Promise<T> => {
-    const { client } = await session();
-    try {
-      return await withDeadline(place, task, () => call(client));
-    } catch (error) {
-      if (!isTokenRejected(error)) throw error;
-    }
-    opened = undefined;
-    const renewed = await session();
-    return withDeadline(place, task, () => call(renewed.client));
-  };
+  const ask: CallInfisical = async (task, call) => (await session()).call(task, call);
   /** @param isRetry a concurrent change was already handled once, so do not retry again */
   const write = async (name: string, secret: Secret, isRetry = false): Promise<void> => {
-    const known = (await session()).entries.get(name)?.value;
-    if (known === secret.reveal()) return;
-    if (name === "talos-secrets") {
-      const { entries } = await session();
-      assertSameCastle(describe(place), known, secret, (former) => entries.get(former)?.value);
-    }
-    const change = { projectId: project, environment, secretPath: place.path, secretValue: secret.reveal() };
+    const { entries } = await session();
+    const [known, value] = [entries.get(name), secret.reveal()];
+    if (known?.value === value) return;
+    if (name === "talos-secrets")
+      assertSameCastle(describe(place), known?.value, secret, (former) => entries.get(former)?.value);
+    if (!fitsInfisical(value)) throw tooLargeError();
+    const change = {
+      projectId: project,
+      environment,
+      secretPath: place.path,
+      ...encodeValue(value, known?.comment),
+    };
     const done = await ask("write", (client) =>
       known === undefined
         ? client.secrets().createSecret(name, change)
         : client.secrets().updateSecret(name, change),
     ).catch((error: unknown) => {
+      const isTaken = hasStatus(error, 400, /exist/i);
+      // Some versions answer the loser of two simultaneous creations with 500.
       const isOutdated =
-        known === undefined ? hasStatus(error, 400, /exist/i) : hasStatus(error, 404, /secret with/i);
-      if (!isOutdated) throw error;
-      if (isRetry) throw known === undefined ? unreadableError(place, name) : error;
-      // Another client was faster: read what it wrote.
+        known === undefined ? isTaken || hasStatus(error, 500) : hasStatus(error, 404, /secret with/i);
+      if (isRetry && isTaken) throw unreadableError(place, name);
+      if (isRetry || !isOutdated) throw error;
+      // Another client may have been faster: read what it wrote.
       opened = undefined;
-      return undefined;
+      return "outdated" as const;
     });
-    if (done === undefined) {
-      await write(name, secret, true);
-      return;
-    }
-    if (!("secret" in done)) throw approvalPendingError(place, name);
-    const { entries } = await session();
-    entries.set(name, { value: secret.reveal(), kept: done.secret.updatedAt });
+    if (done === "outdated") return write(name, secret, true);
+    const { secret: stored } = parseAnswer(place, writeShape, done);
+    if (stored === undefined) throw approvalPendingError(place, name);
+    if (stored.secretValueHidden !== true && stored.secretValue !== change.secretValue)
+      throw unexpectedAnswerError(place, "the stored value differs from the one that was sent");
+    entries.set(name, { value, comment: change.secretComment ?? known?.comment, kept: stored.updatedAt });
     // Machines are about to be created with this secret, so verify that it can be read back.
-    if (name === "talos-secrets" && known === undefined) {
-      const found = await ask("read", (client) => readEntries(place, client));
-      if (!found.has(name)) throw unreadableError(place, name);
-    }
+    if (name === "talos-secrets" && known === undefined && !(await readEntries(place, ask)).has(name))
+      throw unreadableError(place, name);
   };
   const ensureFolder = async (): Promise<void> => {
     const parent = { projectId: project, environment, path: "/castle" };
     const folders = await ask("read", (client) => client.folders().listFolders(parent));
     // If the folder exists already, castle needs no right to create one.
-    if (folders.some(({ name }) => name === castle)) return;
-    await ask("folder", (client) => client.folders().create({ ...parent, name: castle }));
+    if (parseAnswer(place, foldersShape, folders).some(({ name }) => name === castle)) return;
+    await ask("folder", (client) => client.folders().create({ ...parent, name: castle })).catch(
+      (error: unknown) => {
+        if (!hasStatus(error, 400, /already exist/i)) throw error;
+      },
+    );
   };
   const writeAll = async (values: readonly (readonly [string, Secret | undefined])[]): Promise<void> => {
     if ((await session()).entries.size === 0) await ensureFolder();
-    // The cluster's identity is written first: if it is rejected, no other secret of this cluster may be stored there.
+    const failures = new Map<string, CastleError>();
+    const unwritten: string[] = [];
     for (const [name, secret] of values.toSorted(([one], [other]) => rank(one) - rank(other))) {
-      if (secret !== undefined) await write(name, secret);
+      if (secret === undefined) continue;
+      if ([...failures].some(([failed, error]) => isBlocked(name, failed, error))) unwritten.push(name);
+      else
+        await write(name, secret).catch((error: unknown) => {
+          if (!isFailure(error) || error.code === "secrets/conflict") throw error;
+          failures.set(name, error);
+          unwritten.push(name);
+        });
     }
+    const [first] = failures;
+    if (first !== undefined) throw unwrittenError(...first, unwritten);
   };
   return {
     description: describe(place),
@@ -140,31 +152,36 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
   };
 }
 
-/** Write order: the former identity, the current identity, then the rest. */
+/** Write order: replaced keys, the cluster's identity, copies of values, and then the rest. */
 function rank(name: string): number {
   if (name.startsWith("former-")) return 0;
-  return name === "talos-secrets" ? 1 : 2;
+  if (name === "talos-secrets") return 1;
+  return /-(former|conflict)-\d{8}T/.test(name) ? 2 : 3;
+}
+
+/**
+ * Whether a failed write holds back a later one. If the identity is rejected, the folder may be another cluster's. And
+ * an entry is overwritten only after its copy, unless that is too large to have come from Infisical.
+ */
+function isBlocked(name: string, failed: string, error: CastleError): boolean {
+  if (rank(failed) < 2 || isOutage(error)) return true;
+  const original = /^value-(.+)-(former|conflict)-\d{8}T/.exec(failed)?.[1];
+  return original === name.replace(/^value-/, "") && !hasStatus(error, 413);
 }
 
 function describe({ url, project, environment, path }: InfisicalPlace): string {
   return `Infisical ${url}, project ${project}, ${environment}:${path}`;
 }
 
-/** Logs in and reads the cluster's folder, once for all calls of this process. */
+/** Reads the cluster's folder, once for all calls of a store. */
 async function openSession(place: InfisicalPlace, login: InfisicalSettings["login"]): Promise<Session> {
-  const { clientId, clientSecret } = login();
-  await assertAnswers(place);
-  const { InfisicalSDK } = await import("@infisical/sdk");
-  const sdk = new InfisicalSDK({ siteUrl: place.url });
-  const client = await withDeadline(place, "login", () =>
-    sdk.auth().universalAuth.login({ clientId, clientSecret: clientSecret.reveal() }),
-  );
-  return { client, entries: await readEntries(place, client) };
+  const call = await connectInfisical(place, login());
+  return { call, entries: await readEntries(place, call) };
 }
 
-async function readEntries(place: InfisicalPlace, client: InfisicalSDK): Promise<Map<string, Entry>> {
+async function readEntries(place: InfisicalPlace, call: CallInfisical): Promise<Map<string, Entry>> {
   const { project: projectId, environment, path: secretPath } = place;
-  const found = await withDeadline(place, "read", () =>
+  const found = await call("read", (client) =>
     client.secrets().listSecrets({
       projectId,
       environment,
@@ -177,68 +194,28 @@ async function readEntries(place: InfisicalPlace, client: InfisicalSDK): Promise
   ).catch(async (error: unknown) => {
     if (!hasStatus(error, 404, /folder/i)) throw error;
     // The response is ambiguous: either the cluster has no secrets yet, or the environment does not exist.
-    await withDeadline(place, "read", () => assertEnvironment(place, client));
+    await call("read", (client) => assertEnvironment(place, client));
     return { secrets: [] };
   });
-  const hidden = found.secrets.find(({ secretValueHidden }) => secretValueHidden);
+  const { secrets } = parseAnswer(place, listShape, found);
+  const hidden = secrets.find(({ secretValueHidden }) => secretValueHidden);
   if (hidden !== undefined) throw unreadableError(place, hidden.secretKey);
   return new Map(
-    found.secrets.map(({ secretKey, secretValue, updatedAt }) => [
-      secretKey,
-      { value: secretValue, kept: updatedAt },
+    secrets.map((one) => [
+      one.secretKey,
+      { value: decodeValue(one), comment: one.secretComment ?? undefined, kept: one.updatedAt },
     ]),
   );
 }
 
-/** A request of our own comes first: without a server, the SDK's timers would keep the process alive. */
-async function assertAnswers(place: InfisicalPlace): Promise<void> {
-  try {
-    const answer = await fetch(`${place.url}/api/status`, {
-      signal: AbortSignal.timeout(STATUS_TIMEOUT_MS),
-      redirect: "manual",
-    });
-    await answer.body?.cancel();
-  } catch (error) {
-    const reason = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-    const code = reason instanceof Error && "code" in reason ? String(reason.code) : "";
-    if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY/.test(code)) throw untrusted(place, code, error);
-    throw unreachableError(place, reason instanceof Error ? reason.message : String(reason), error);
-  }
+function parseAnswer<T>(place: InfisicalPlace, shape: z.ZodType<T>, answer: unknown): T {
+  const { data, error } = shape.safeParse(answer);
+  if (error === undefined) return data;
+  throw unexpectedAnswerError(place, `it has no valid ${error.issues[0]?.path.join(".") || "JSON"}`);
 }
 
-function untrusted({ url }: InfisicalPlace, code: string, cause: unknown): CastleError {
-  return new CastleError("secrets/refused", {
-    message: `The certificate of Infisical at ${url} is not trusted: ${code}`,
-    hint: "set NODE_EXTRA_CA_CERTS=/path/to/ca.pem to trust its certificate authority",
-    cause,
-  });
-}
-
-async function withDeadline<T>(
-  place: InfisicalPlace,
-  task: InfisicalTask,
-  call: () => Promise<T>,
-): Promise<T> {
-  const late = AbortSignal.timeout(CALL_TIMEOUT_MS);
-  const deadline = new Promise<never>((_resolve, reject) => {
-    late.addEventListener(
-      "abort",
-      () => reject(unreachableError(place, `timed out after ${CALL_TIMEOUT_MS / 1000} s`)),
-      {
-        once: true,
-      },
-    );
-  });
-  try {
-    return await Promise.race([call(), deadline]);
-  } catch (error) {
-    throw toInfisicalError(place, task, error);
-  }
-}
-
-function hasStatus(error: unknown, status: number, words: RegExp): boolean {
-  if (!(error instanceof CastleError) || error.code !== "secrets/refused") return false;
-  return error.details["status"] === status && words.test(error.message);
+function hasStatus(error: unknown, status: number, words?: RegExp): boolean {
+  return isFailure(error) && error.details["status"] === status && (words?.test(error.message) ?? true);
 }
 
 const LOOK_TIMEOUT_MS = 4_000;

@@ -49,7 +49,6 @@ describe("a store whose server may be unreachable", () => {
       earlier: encrypted("earlier"),
       copy: encrypted("copy"),
       waiting: encrypted("waiting"),
-      clearWaiting: () => rm(join(folder, machine, "waiting"), { force: true }),
       ...(strict ? {} : { onOffline: (away) => warnings.push(away) }),
     });
   };
@@ -199,20 +198,52 @@ describe("a store whose server may be unreachable", () => {
     expect(await run("here", true).sync()).toEqual(["kubeconfig"]);
   });
 
-  it("does not create a cluster whose secrets cannot be stored", async () => {
-    await writeInfisicalSettings(server, { writes: "approval" });
-    await expect(run().put({ "talos-secrets": new Secret("bundle") })).rejects.toMatchObject({
-      code: "secrets/refused",
+  it.each([
+    { writes: "approval", isStrict: false, hasQueue: false },
+    { writes: "fail", isStrict: false, hasQueue: false },
+    { writes: "fail", isStrict: true, hasQueue: false },
+    { writes: "fail", isStrict: false, hasQueue: true },
+  ] as const)(
+    "does not create a cluster whose secrets cannot be stored: %j",
+    async ({ writes, isStrict, hasQueue }) => {
+      await writeInfisicalSettings(server, { writes });
+      if (hasQueue) await run().put({ "value-A": new Secret("a") });
+      await expect(
+        run("here", isStrict).put({ "talos-secrets": new Secret("bundle") }),
+      ).rejects.toMatchObject({
+        code: writes === "fail" ? "secrets/unreachable" : "secrets/refused",
+      });
+      await writeInfisicalSettings(server, {});
+      expect(await run().get("talos-secrets")).toBeUndefined();
+    },
+  );
+
+  it("writes later secrets at once while an entry is always rejected", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle") });
+    await run().put({ "value-A": new Secret("x".repeat(2 ** 20)) });
+    await run().put({ "volumes-key": new Secret("key") });
+    expect((await remote().get("volumes-key"))?.reveal()).toBe("key");
+    expect((await run().list()).filter(({ pending }) => pending)).toMatchObject([{ name: "value-A" }]);
+    await expect(run().sync()).rejects.toMatchObject({
+      hint: expect.stringContaining("castle secrets sync --drop A"),
+      details: { waiting: ["value-A"] },
     });
-    await writeInfisicalSettings(server, {});
-    expect(await run().get("talos-secrets")).toBeUndefined();
+    const store = run();
+    await store.put({ "value-A": new Secret("small") });
+    expect(await store.sync()).toEqual(["value-A"]);
+    expect(await readdir(join(folder, "here"))).not.toContain("waiting");
   });
 
   it("serves a known cluster while the identity is locked, but refuses a new one", async () => {
     await run().put({ "talos-secrets": new Secret("bundle") });
+    // At another address, this process has no token yet.
+    await server.close();
+    await restoreServer();
     const { clientSecret } = server;
-    server = { ...server, clientSecret: "wrong" };
-    for (const _ of [1, 2, 3]) await expect(remote().list()).rejects.toThrow("Invalid credentials");
+    for (const wrong of ["one", "two", "three"]) {
+      server = { ...server, clientSecret: wrong };
+      await expect(remote().list()).rejects.toThrow("Invalid credentials");
+    }
     server = { ...server, clientSecret };
     expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
     expect(warnings).toMatchObject([{ message: expect.stringContaining("locked") }]);

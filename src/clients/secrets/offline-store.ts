@@ -7,6 +7,8 @@ import {
   formerName,
   readAllSecrets,
 } from "./store.ts";
+import type { FileStore } from "./encrypted-file.ts";
+import { isOutage } from "./infisical-failure.ts";
 import { resolvePending } from "./pending.ts";
 
 export interface OfflineStoreOptions {
@@ -15,18 +17,18 @@ export interface OfflineStoreOptions {
   /** An encrypted local copy of the remote store's last known contents. */
   readonly copy: SecretStore;
   /** Encrypted local secrets that have not been written to the remote store yet. */
-  readonly waiting: SecretStore;
+  readonly waiting: FileStore;
   /** Given if the remote store did not answer a moment ago: it is not called again. */
   readonly offlineError?: CastleError | undefined;
   /** The store that was used before castle.yaml specified the remote one; read-only. */
   readonly earlier?: SecretStore | undefined;
-  /** Empties `waiting` once everything has been written. */
-  readonly clearWaiting: () => Promise<void>;
   /**
    * Called once when castle falls back to the local copy because the remote store does not respond, rejects writes, or
    * has lost the cluster's secrets. Without it, a secret that is also missing locally is an error.
    */
   readonly onOffline?: ((why: CastleError, found: UnusableRemote["kind"]) => void) | undefined;
+  /** Without `onOffline`: called when a write is queued, or Talos secrets are read that the store has rejected. */
+  readonly onQueued?: ((why: CastleError) => void) | undefined;
 }
 
 /** The state of the remote store; checked once a run, because every timeout costs seconds. */
@@ -46,10 +48,11 @@ const KEYS = ["disk-key", "sops-age-key", "sops-own-keys", "volumes-key"] as con
  * cluster's secrets exist locally, they are never regenerated because the server lost them.
  */
 export function offlineStore(parts: OfflineStoreOptions): SecretStore {
-  const { remote, copy, waiting, earlier, clearWaiting, onOffline } = parts;
+  const { remote, copy, waiting, earlier, onOffline, onQueued } = parts;
   let looking: Promise<RemoteState> | undefined;
   let found: RemoteState | undefined;
   let isReported = false;
+  let writing: Promise<unknown> = Promise.resolve();
 
   /** Used only if this cluster has never used the remote store. */
   const former = async () => ((await copy.get(IDENTITY)) === undefined ? earlier : undefined);
@@ -115,52 +118,48 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
       if (held.has(name) && values[name] === undefined && (await copy.get(name)) === undefined)
         await copy.put({ [name]: await remote.get(name) });
     }
-    const caughtUp = Object.keys(values);
-    if (caughtUp.length === 0) return { kind: "open", caughtUp };
-    try {
-      await remote.put(values);
-    } catch (error) {
-      if (!isRefusal(error) && !isTemporary(error)) throw error;
-      // Readable secrets are of use even if the store refuses writes.
-      await waiting.put(values);
-      return { kind: "read-only", why: error };
-    }
-    await copy.put(values);
-    await clearWaiting();
-    return { kind: "open", caughtUp };
+    return upload(values);
+  };
+  /**
+   * Queues what the store does not accept, because its readable secrets are still of use.
+   * @param isNew the identity is not in use yet. If it is not stored, this fails, so that no cluster is created
+   */
+  const upload = async (values: SecretValues, isNew = false): Promise<RemoteState> => {
+    const names = Object.keys(values).toSorted();
+    if (names.length === 0) return { kind: "open", caughtUp: [] };
+    const why = await remote.put(values).catch((error: unknown) => {
+      if (isRefusal(error) || isTemporary(error)) return error;
+      throw error;
+    });
+    const unwritten = why === undefined ? [] : [why.details["unwritten"] ?? names].flat();
+    if (why !== undefined && isNew && unwritten.includes(IDENTITY)) throw why;
+    const select = (isQueued: boolean) =>
+      Object.fromEntries(Object.entries(values).filter(([name]) => unwritten.includes(name) === isQueued));
+    await waiting.put(select(true));
+    await copy.put(select(false));
+    await waiting.remove(Object.keys(select(false)));
+    return why === undefined ? { kind: "open", caughtUp: names } : { kind: "read-only", why };
   };
   const remoteState = async (): Promise<RemoteState> => {
     looking ??= checkRemote().then((first) => (found = first));
     return found ?? looking;
   };
 
-  /** Writes all of the cluster's secrets back to the store in castle.yaml. */
-  const restore = async (): Promise<readonly string[]> => {
-    const values = await readAllLocal();
-    await remote.put(values);
-    await copy.put(values);
-    await clearWaiting();
-    const caughtUp = Object.keys(values).toSorted();
-    found = { kind: "open", caughtUp };
-    return caughtUp;
-  };
-  const putOpen = async (values: SecretValues): Promise<void> => {
-    try {
-      await remote.put(values);
-    } catch (error) {
-      const isRefused = isRefusal(error);
-      if (!isRefused && !isTemporary(error)) throw error;
-      // A new identity is not in use yet, so if the store rejects it, the cluster is not created.
-      if (isRefused && values[IDENTITY] !== undefined && (await readLocal(IDENTITY)) === undefined)
-        throw error;
-      await waiting.put(values);
-      const readOnly = { kind: "read-only", why: error } as const;
-      found = readOnly;
-      if (isRefused && onOffline === undefined) throw await withWaiting(error);
-      reportOnce(readOnly);
-      return;
-    }
-    await copy.put(values);
+  const put = async (values: SecretValues): Promise<void> => {
+    let now = await remoteState();
+    const isNew = values[IDENTITY] !== undefined && (await readLocal(IDENTITY)) === undefined;
+    if (now.kind === "open" || (now.kind === "read-only" && (isNew || !isOutage(now.why)))) {
+      // With the queue, because a new key must not overtake the queued copy of the old one.
+      const queued = now.kind === "open" ? {} : await resolvePending(parts);
+      const next = await upload({ ...queued, ...values }, isNew);
+      if (now.kind !== "open" || next.kind !== "open") found = next;
+      if (next.kind === "open") return;
+      const isRefused = isRefusal(next.why) && (await waiting.list()).some(({ name }) => name in values);
+      if (isRefused && onOffline === undefined) throw await withWaiting(next.why);
+      now = next;
+    } else await waiting.put(values);
+    reportOnce(now);
+    onQueued?.(now.why);
   };
   return {
     get description() {
@@ -173,6 +172,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
         case "read-only": {
           if (now.kind === "read-only") reportOnce(now);
           const pending = await waiting.get(name);
+          if (pending !== undefined && name === IDENTITY && now.kind === "read-only") onQueued?.(now.why);
           if (pending !== undefined) return pending;
           const value = await remote.get(name);
           if (value !== undefined) await copy.put({ [name]: value });
@@ -199,14 +199,10 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
           return now satisfies never;
       }
     },
-    put: async (values) => {
-      const now = await remoteState();
-      if (now.kind === "open") {
-        await putOpen(values);
-        return;
-      }
-      await waiting.put(values);
-      reportOnce(now);
+    put: (values) => {
+      const turn = writing.then(() => put(values));
+      writing = turn.catch(() => {});
+      return turn;
     },
     list: async () => {
       const now = await remoteState();
@@ -228,10 +224,11 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
       }
     },
     sync: async () => {
+      // An emptied store gets all of the cluster's secrets back.
+      if ((await remoteState()).kind === "emptied") found = await upload(await readAllLocal());
       const now = await remoteState();
       if (now.kind === "open") return now.caughtUp;
-      if (now.kind !== "emptied") throw await withWaiting(now.why);
-      return restore();
+      throw await withWaiting(now.why);
     },
   };
 }

@@ -75,7 +75,8 @@ export interface SecretStore {
   get(name: SecretName): Promise<Secret | undefined>;
   /**
    * Stores the values, unless they are unchanged.
-   * @throws CastleError secrets/conflict if the store holds another cluster's Talos secrets
+   * @throws CastleError secrets/conflict if the store holds another cluster's Talos secrets. After a partial write,
+   *   `details.unwritten` has the names that were not stored
    */
   put(values: SecretValues): Promise<void>;
   /** Sorted by name; never a value. */
@@ -85,12 +86,17 @@ export interface SecretStore {
    * @returns their names
    */
   sync(): Promise<readonly string[]>;
+  /**
+   * Saves an entry's current value in a history that outlasts this checkout.
+   * @returns the name under which `castle secrets get` reads it; undefined if there is no such history
+   */
+  readonly archiveValue?: ((name: SecretName) => Promise<string | undefined>) | undefined;
 }
 
 /** The same store with other methods. Its description may change while it is in use. */
 export function extendStore(
   store: SecretStore,
-  methods: Partial<Pick<SecretStore, "get" | "put">>,
+  methods: Partial<Pick<SecretStore, "get" | "put" | "archiveValue">>,
 ): SecretStore {
   return {
     get description() {
@@ -100,6 +106,7 @@ export function extendStore(
     put: (values) => store.put(values),
     list: () => store.list(),
     sync: () => store.sync(),
+    archiveValue: store.archiveValue,
     ...methods,
   };
 }

@@ -5,6 +5,7 @@ import { getLiterals, listVariables } from "../../spec/values.ts";
 import { Secret } from "../../support/secret.ts";
 import type { SecretName, SecretStore } from "./store.ts";
 import { readReplaceableRecord } from "./record.ts";
+import type { Entry } from "./version.ts";
 
 export interface ValueRun {
   readonly castle: Castle;
@@ -47,6 +48,15 @@ export async function saveGivenSecret(run: ValueRun, name: SecretName, value: Se
   });
 }
 
+/** For example, `A-former-20270102T030405678Z` for the value that `value-A` got at that time. */
+export function nameFormerValue(name: string, { kept }: Pick<Entry, "kept">): string {
+  return `${name.replace(/^value-/, "")}-former-${kept.replaceAll(/[-:.]/g, "")}`;
+}
+
+export function isFormerValue(name: string): boolean {
+  return /-former-\d{8}T\d+Z(-\d+)?$/.test(name);
+}
+
 /** @returns the name under which `castle secrets get` reads the replaced value, if there was one */
 export async function putWithCopy(
   { store, now }: Pick<ValueRun, "store" | "now">,
@@ -58,6 +68,12 @@ export async function putWithCopy(
     await store.put({ [name]: value });
     return undefined;
   }
+  const archived = await store.archiveValue?.(name);
+  if (archived !== undefined) {
+    await store.put({ [name]: value });
+    return archived;
+  }
+  // Without a lasting history, as in some CI jobs, the store has to keep the copy.
   // A counter would clash between checkouts, and a hash would let a reader of the name test guesses.
   const time = now()
     .toISOString()

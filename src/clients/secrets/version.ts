@@ -22,6 +22,8 @@ export interface Version {
   readonly entries: Readonly<Record<string, Entry>>;
   /** The IDs of all versions that it includes. */
   readonly ancestors: readonly string[];
+  /** Its ID in a history, if that is not the hash of its content. */
+  readonly id?: string;
 }
 
 export const EMPTY: Version = { entries: {}, ancestors: [] };
@@ -50,7 +52,8 @@ export function identifyEntry({ value, kept }: Pick<Entry, "value" | "kept">): s
   return hashShort(`${kept}${value}`);
 }
 
-export function identifyVersion({ entries, ancestors }: Version): string {
+export function identifyVersion({ entries, ancestors, id }: Version): string {
+  if (id !== undefined) return id;
   const ids = Object.entries(entries).map(([name, entry]) => `${name}=${identifyEntry(entry)}`);
   return hashShort(sortUnique([...ids, ...ancestors]).join());
 }

@@ -1,3 +1,4 @@
+import { isFormerValue } from "../../clients/secrets/values.ts";
 import { sealConfiguration } from "./files/archive.ts";
 import { nameHypervisor } from "./files/origin.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -177,7 +178,7 @@ async function buildSecret(
     [FILES.settings]: JSON.stringify(settings),
     [FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),
     [FILES.authority]: access.authority ?? "",
-    [FILES.configuration]: await sealConfiguration(
+    [FILES.configuration]: await sealForSchedule(
       { spec, files: new Map(files), secrets: new Map(secrets) },
       recipient,
     ),
@@ -193,6 +194,18 @@ async function buildSecret(
   const data = Object.fromEntries(contents.map(([name, content]) => [name, content.toString("base64")]));
   const secret = { ...SECRET, metadata: { ...SECRET.metadata, labels: OWN_LABELS, annotations }, data };
   return [secret];
+}
+
+/** The copies of replaced values that 0.5.0 stored are left out if they fill the Secret. The history has them too. */
+export async function sealForSchedule(
+  configuration: Parameters<typeof sealConfiguration>[0],
+  recipient: string,
+): Promise<Uint8Array> {
+  const whole = await sealConfiguration(configuration, recipient);
+  // A tenth remains for the Secret's other files.
+  if (whole.length <= 0.9 * MAX_SECRET_BYTES) return whole;
+  const secrets = new Map([...configuration.secrets].filter(([name]) => !isFormerValue(name)));
+  return sealConfiguration({ ...configuration, secrets }, recipient);
 }
 
 async function deleteObjects(

@@ -5,7 +5,7 @@ import { readBackup } from "./backups.ts";
 import type { CastleContext } from "./context.ts";
 import { isIdentityNew, loadUserIdentity } from "./secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { assertCurrentIdentity, listFormerRecipients, listRecorded } from "../backup/protection.ts";
 import { deriveRecipient, findKeysFor } from "../../clients/secrets/age.ts";
 import { formatRecipients, RECIPIENTS } from "../../clients/secrets/recipients.ts";
@@ -84,8 +84,12 @@ export async function recordRecipient(
     (await findKeysFor(identity, recorded)).length === 0 &&
     !(await listFormerRecipients(store)).includes(own);
   const recipients = isAdded ? [...recorded, own] : recorded;
-  // A store that is offline may have recipients that its local copy lacks.
-  const isOnline = async () => (await store.sync().catch(ignoreFailure)) !== undefined;
+  // A store that is offline may have recipients that its local copy lacks. One that rejects an entry was read.
+  const isOnline = async () =>
+    store.sync().then(
+      () => true,
+      (error: unknown) => isFailure(error) && "unwritten" in error.details,
+    );
   const value = formatRecipients(recipients);
   if (
     recipients.length > 0 &&

@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
@@ -10,7 +9,9 @@ import { joinKeys, splitKeys } from "../../clients/secrets/former-keys.ts";
 import { ageIdentity } from "../../clients/secrets/identity.ts";
 import { type InfisicalSettings, infisicalStore } from "../../clients/secrets/infisical.ts";
 import { offlineStore, type OfflineStoreOptions } from "../../clients/secrets/offline-store.ts";
-import { extendStore, type SecretStore } from "../../clients/secrets/store.ts";
+import { extendStore, type SecretName, type SecretStore } from "../../clients/secrets/store.ts";
+import { nameFormerValue } from "../../clients/secrets/values.ts";
+import { hashShort, identifyVersion, type Version } from "../../clients/secrets/version.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { Secret } from "../../support/secret.ts";
 import { type CastleContext, type HostContext, resolvePaths } from "./context.ts";
@@ -35,30 +36,30 @@ const unreachableStores = new WeakMap<Castle, CastleError>();
 export function openSecretStore(context: CastleContext, report?: Report): SecretStore {
   const { castle, folder, now } = context;
   const { secretsWaiting } = homeOf(folder, castle.name);
+  const warn = (reason: CastleError) => warnOffline(report ?? context.report, reason, secretsWaiting);
   const store = createStore(context, {
     offlineError: unreachableStores.get(castle),
-    ...(report === undefined ? {} : { onOffline: (reason) => warnOffline(report, reason, secretsWaiting) }),
+    ...(report === undefined ? { onQueued: warn } : { onOffline: warn }),
   });
-  return withRenewedCredentials(store, now);
+  return extendStore(withRenewedCredentials(store, now), {
+    archiveValue: (name) => archiveValue(context, store, name),
+  });
 }
 
-type StoreOptions = Pick<OfflineStoreOptions, "offlineError" | "onOffline">;
+type StoreOptions = Pick<OfflineStoreOptions, "offlineError" | "onOffline" | "onQueued">;
 
-function createStore(context: CastleContext, { offlineError, onOffline }: StoreOptions): SecretStore {
-  const { castle, now } = context;
-  const encrypted = (path: string) =>
-    encryptedFileStore({ path, identity: (locked) => loadFileIdentity(context, locked), now });
+function createStore(context: CastleContext, options: StoreOptions): SecretStore {
+  const { castle } = context;
+  const encrypted = (path: string) => openPlainFile(context, path);
   const { secrets = { kind: "file" } } = castle;
   const [file, secretsCopy, secretsWaiting] = listStoreFiles(context);
   const withLocalCopy = (remote: SecretStore, earlier?: SecretStore) =>
     offlineStore({
+      ...options,
       remote,
       earlier,
-      offlineError,
       copy: encrypted(secretsCopy),
       waiting: encrypted(secretsWaiting),
-      clearWaiting: () => rm(secretsWaiting, { force: true }),
-      onOffline,
     });
   switch (secrets.kind) {
     case "file":
@@ -74,6 +75,15 @@ function createStore(context: CastleContext, { offlineError, onOffline }: StoreO
     default:
       return secrets satisfies never;
   }
+}
+
+/** One of `listStoreFiles`, without a history. */
+export function openPlainFile(context: CastleContext, path: string): FileStore {
+  return encryptedFileStore({
+    path,
+    identity: (locked) => loadFileIdentity(context, locked),
+    now: context.now,
+  });
 }
 
 /** Undefined: the secrets are in Infisical. */
@@ -93,14 +103,36 @@ function withHistory(context: CastleContext, store: SecretStore): SecretStore {
   return extendStore(store, {
     put: async (values) => {
       await store.put(values);
-      const version = await captureVersion(store).catch(ignoreFailure);
-      // Without Talos secrets, a version's ID would confirm a guessed password.
-      if (version?.entries["talos-secrets"] === undefined) return;
-      const isKept = !isCi(context.env) || context.env["CASTLE_AGE_IDENTITY"] !== undefined;
-      const own = await deriveRecipient(await preferCurrentKey(await loadFileIdentity(context), version));
-      await saveVersions(context, [version], isKept ? [own] : []);
+      await saveCaptured(context, store);
     },
   });
+}
+
+async function saveCaptured(context: CastleContext, store: SecretStore): Promise<Version | undefined> {
+  const captured = await captureVersion(store).catch(ignoreFailure);
+  if (captured === undefined || Object.keys(captured.entries).length === 0) return undefined;
+  const identity = await preferCurrentKey(await loadFileIdentity(context), captured);
+  // IDs are public. Without Talos secrets or a key in the hash, one would confirm a guessed password.
+  const id = hashShort(`${identity.reveal()}${identifyVersion(captured)}`);
+  const version = captured.entries["talos-secrets"] === undefined ? { ...captured, id } : captured;
+  const isKept = !isCi(context.env) || context.env["CASTLE_AGE_IDENTITY"] !== undefined;
+  await saveVersions(context, [version], isKept ? [await deriveRecipient(identity)] : []);
+  return version;
+}
+
+/** Saves the current version first, because the user may have deleted the history, or edited the value in Infisical. */
+async function archiveValue(context: CastleContext, store: SecretStore, name: SecretName) {
+  if (context.isTemporary === true) return undefined;
+  const file = openStoreFile(context);
+  await file?.archive();
+  const version = file === undefined ? await saveCaptured(context, store) : (await file.inspect()).version;
+  const entry = version?.entries[name];
+  if (version === undefined || entry === undefined || entry.value !== (await store.get(name))?.reveal())
+    return undefined;
+  const { hasDurableCopy } = await import("./durable-history.ts");
+  return (await hasDurableCopy(context, version).catch(ignoreFailure))
+    ? nameFormerValue(name, entry)
+    : undefined;
 }
 
 /**
@@ -173,7 +205,7 @@ export function listStoreFiles({
 function warnOffline(report: Report, { message, hint }: CastleError, waiting: string): void {
   report({
     type: "warning",
-    message: `${message}. Until it responds, new secrets are stored encrypted in ${waiting}`,
+    message: `${message}. Changes that cannot be written are queued, encrypted, in ${waiting}`,
     hint: hint ?? "castle secrets sync",
   });
 }

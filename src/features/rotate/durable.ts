@@ -1,21 +1,12 @@
-import { access, constants } from "node:fs/promises";
-import { dirname, relative, sep } from "node:path";
 import { type CastleContext, resolvePaths } from "../../cluster/context/context.ts";
-import { nameOrigin, openBackupHistory, openLocalHistory } from "../../cluster/context/secret-history.ts";
+import { hasDurableCopy, listDurable } from "../../cluster/context/durable-history.ts";
 import { openStoreFile } from "../../cluster/context/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { publishGeneration, readGeneration } from "../../cluster/infrastructure/generation.ts";
-import { type History, listVersionFiles, nameVersion } from "../../clients/secrets/history.ts";
 import { extendStore, type SecretStore } from "../../clients/secrets/store.ts";
-import type { Version } from "../../clients/secrets/version.ts";
 import { isCi } from "../../support/ci.ts";
-import { exists } from "../../support/exists.ts";
 import { Secret } from "../../support/secret.ts";
-import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
-import { locateUsualFolder } from "../../cluster/context/backup-folder.ts";
-import { openBackupStorage } from "../../cluster/context/backups.ts";
 
 export interface KeyLossFlags {
   readonly acceptKeyLoss: boolean;
@@ -64,35 +55,7 @@ export function createRotationStore(
 
 async function assertCopied(context: CastleContext): Promise<void> {
   const { version } = (await openStoreFile(context)?.inspect()) ?? {};
-  if (version === undefined) return;
-  const name = nameVersion(version, nameOrigin(context.castle));
-  for (const history of await listDurable(context, version))
-    if ((await history.read(name).catch(ignoreFailure)) !== undefined) return;
-  throw notDurableError(context);
-}
-
-async function listDurable(context: CastleContext, version: Version): Promise<readonly History[]> {
-  const { castle, env, folder } = context;
-  const local =
-    !isCi(env) && (await isWritable(resolvePaths(context).secrets)) ? [openLocalHistory(context)] : [];
-  const { to = "." } = castle.backup ?? {};
-  const history = await openBackupHistory(context, version);
-  const files = history && (await listVersionFiles(history).catch(ignoreFailure));
-  if (history === undefined || files === undefined) return local;
-  if (to.startsWith("s3://")) return [...local, history];
-  // A CI job may have created the folder on its own disk, so it counts only if it is outside the checkout and has
-  // backups.
-  const isOutside = relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";
-  const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
-  return isLasting ? [...local, history] : local;
-}
-
-async function isWritable(path: string): Promise<boolean> {
-  if (!(await exists(path))) return isWritable(dirname(path));
-  return access(path, constants.W_OK).then(
-    () => true,
-    () => false,
-  );
+  if (version !== undefined && !(await hasDurableCopy(context, version))) throw notDurableError(context);
 }
 
 function notDurableError(context: CastleContext): CastleError {

@@ -62,6 +62,7 @@ export const secretDocuments = {
       name: z.string(),
       file: z.string().optional(),
       former: z.string().optional().describe("The name of the copy of the value that was replaced"),
+      pending: z.boolean().optional().describe("Queued, and not in the store yet; exit code 3"),
     })
     .describe("castle secrets set and get: the value that was stored, or written to a file"),
 };

@@ -5,6 +5,7 @@ import { captureVersion, openLocalHistory } from "../../cluster/context/secret-h
 import { loadUserIdentity, openSecretStore, openStoreFile } from "../../cluster/context/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type FileStore, readVersions } from "../../clients/secrets/encrypted-file.ts";
+import { fitsInfisical } from "../../clients/secrets/infisical-value.ts";
 import { assertNoConflicts, type Conflict, mergeVersions, nameCopy } from "../../clients/secrets/merge.ts";
 import { RECIPIENTS } from "../../clients/secrets/recipients.ts";
 import { FINISHED, isRecordName } from "../../clients/secrets/record.ts";
@@ -73,7 +74,15 @@ export async function recoverSecrets(context: CastleContext, options: RecoverOpt
   // Nothing reverts Infisical, so what it has is current.
   const found = sources.toReversed().flatMap((version) => Object.entries(version.entries));
   const newest = { ...EMPTY, entries: Object.fromEntries(found) };
-  const entries = Object.keys(newest.entries).filter((name) => current.entries[name] === undefined);
+  const missing = Object.entries(newest.entries).filter(([name]) => current.entries[name] === undefined);
+  const entries = missing.flatMap(([name, { value }]) => {
+    if (fitsInfisical(value)) return name;
+    context.report({
+      type: "warning",
+      message: `${name} is too large for Infisical, and stays in the history`,
+    });
+    return [];
+  });
   if (!options.dryRun) {
     const store = openSecretStore(context);
     await store.put(selectValues(newest, entries));

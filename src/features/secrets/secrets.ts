@@ -1,13 +1,13 @@
 import { type ClusterSecret, listCastleSecrets } from "../../clients/kubernetes/castle-secrets.ts";
 import { listOwnRecipients, OWN_KEYS } from "../../clients/secrets/own-keys.ts";
 import { SOPS_KEY, sopsRecipient } from "../../clients/secrets/sops.ts";
-import type { SecretStore } from "../../clients/secrets/store.ts";
+import type { SecretName, SecretStore } from "../../clients/secrets/store.ts";
 import { saveExternalVolumes } from "../../cluster/backup/recovery/external-volumes.ts";
 import { withKubernetesApi } from "../../cluster/context/access.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { compareSecrets, fetchSecrets } from "../../cluster/context/current-secrets.ts";
 import { findInfrastructure, requireInfrastructure } from "../../cluster/context/infrastructure.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
+import { listStoreFiles, openPlainFile, openSecretStore } from "../../cluster/context/secret-store.ts";
 import { queryRunningCluster } from "../../cluster/infrastructure/cluster-access.ts";
 import { saveNewCertificates } from "../../cluster/platform/certificates/saved-certificates.ts";
 import { siteIssuer } from "../../manifests/platform/issuers.ts";
@@ -47,10 +47,14 @@ async function readClusterSecrets(
   }
 }
 
-/** Writes to the store what only this computer or the cluster has. `written` has the names of those entries. */
-export async function syncSecrets(context: CastleContext) {
+/**
+ * Writes to the store what only this computer or the cluster has. `written` has the names of those entries.
+ * @param drop the name of a value to take out of the queue first
+ */
+export async function syncSecrets(context: CastleContext, drop?: string) {
   await fetchSecrets(context);
   return withStoreLock(context, "secrets sync", async () => {
+    if (drop !== undefined) await dropQueued(context, drop);
     const store = openSecretStore(context);
     await compareSecrets(context, { store });
     const written = await store.sync();
@@ -58,6 +62,27 @@ export async function syncSecrets(context: CastleContext) {
     const names = [...written, ...certificates.map((host) => `certificate-${host}`)];
     if (await saveClusterVolumes(context, store)) names.push("external-volumes");
     return { store: store.description, written: names };
+  });
+}
+
+/** Only values can be dropped, because the cluster may already use a queued key. */
+async function dropQueued(context: CastleContext, given: string): Promise<void> {
+  const [, , path] = listStoreFiles(context);
+  const queue = openPlainFile(context, path);
+  const isQueued = async (name: SecretName) => (await queue.get(name)) !== undefined;
+  const name = `value-${given.replace(/^value-/, "")}` as const;
+  const copy = (await isQueued(name))
+    ? await openSecretStore(context, () => {}).archiveValue?.(name)
+    : undefined;
+  // Opening the store has written the entries that it accepts, so check again.
+  const message = (await isQueued(name))
+    ? `Dropped ${name} from the queue`
+    : "No queued value has that name, so nothing was dropped";
+  await queue.remove([name]);
+  context.report({
+    type: "warning",
+    message,
+    hint: copy === undefined ? "castle secrets list" : `to read it: castle secrets get ${copy} FILE`,
   });
 }
 

@@ -1,7 +1,9 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { putWithCopy } from "../../clients/secrets/values.ts";
-import type { HostContext } from "../../cluster/context/context.ts";
+import { fitsInfisical } from "../../clients/secrets/infisical-value.ts";
+import { isFormerValue, nameFormerValue, putWithCopy } from "../../clients/secrets/values.ts";
+import { EMPTY, isSameCluster } from "../../clients/secrets/version.ts";
+import type { CastleContext, HostContext } from "../../cluster/context/context.ts";
 import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { readBareSpec } from "../../cluster/context/spec-file.ts";
@@ -9,8 +11,11 @@ import { explainHiddenCharacters } from "../../spec/mistakes/values.ts";
 import { isValueName } from "../../spec/values.ts";
 import { detectEncoding } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import { Secret } from "../../support/secret.ts";
+import { readCurrentVersion } from "./recover.ts";
 import { withStoreLock } from "./store-lock.ts";
+import { readSavedVersions } from "./versions.ts";
 
 const MAX_VALUE_MIB = 8;
 
@@ -25,6 +30,12 @@ export async function setValue(host: HostContext, file: string, name: string, in
   const context = { ...host, ...(await readBareSpec(host, file)) };
   const { castle } = context;
   const value = await readInput(input, name);
+  const isInfisical = castle.secrets?.kind === "infisical";
+  if (isInfisical && !fitsInfisical(value.reveal()))
+    throw invalid(
+      "The value is too large: Infisical accepts at most 1 MiB for each entry",
+      "let Flux apply large manifests",
+    );
   await fetchSecrets(context);
   const store = openSecretStore(context, context.report);
   const former = await withStoreLock(context, "secrets set", () =>
@@ -33,10 +44,12 @@ export async function setValue(host: HostContext, file: string, name: string, in
   const hidden = explainHiddenCharacters(name, value);
   if (hidden !== undefined) context.report({ type: "warning", ...hidden });
   if (castle.files?.has(`\${${name}}`) === true && (context.env[name] ?? "") !== "") {
-    const message = `${name} is also set in the environment, so castle up would ask to replace the stored value`;
+    const message = `${name} is also set in the environment, so castle up would replace the stored value`;
     context.report({ type: "warning", message, hint: `unset ${name}` });
   }
-  return { castle: castle.name, store: store.description, name, former };
+  const pending =
+    isInfisical && (await store.list()).some((one) => one.name === `value-${name}` && one.pending);
+  return { castle: castle.name, store: store.description, name, former, pending };
 }
 
 /**
@@ -47,11 +60,17 @@ export async function getValue(host: HostContext, file: string, name: string, de
   assertValueName(name);
   const context = { ...host, ...(await readBareSpec(host, file)) };
   const store = openSecretStore(context);
-  const value = await store.get(`value-${name}`);
+  const read = () => store.get(`value-${name}`);
+  const former = isFormerValue(name)
+    ? ((await read().catch(ignoreFailure)) ?? (await findFormerValue(context, name)))
+    : undefined;
+  const value = former ?? (await read());
   if (value === undefined) {
     throw new CastleError("secrets/no-value", {
       message: `${store.description} has no value ${name}`,
-      hint: "castle secrets list shows each stored value as value-NAME",
+      hint: isFormerValue(name)
+        ? "replaced values are in the history: run this on the computer that replaced it, or with access to the backup location"
+        : "castle secrets list shows each stored value as value-NAME",
     });
   }
   const path = resolve(context.cwd, destination);
@@ -60,6 +79,17 @@ export async function getValue(host: HostContext, file: string, name: string, de
     throw invalid(`${destination} ${problem}`, "specify a new file in a folder that you can write to");
   });
   return { castle: context.castle.name, store: store.description, name, file: path };
+}
+
+/** A replaced value, or a copy that the store or its queue once had. */
+async function findFormerValue(context: CastleContext, name: string): Promise<Secret | undefined> {
+  const current = (await readCurrentVersion(context).catch(ignoreFailure)) ?? EMPTY;
+  const found = (await readSavedVersions(context, current))
+    .flatMap(({ version }) =>
+      version && isSameCluster(version, current) ? Object.entries(version.entries) : [],
+    )
+    .find(([one, entry]) => one === `value-${name}` || nameFormerValue(one, entry) === name);
+  return found && new Secret(found[1].value);
 }
 
 function invalid(message: string, hint: string): CastleError {

@@ -16,7 +16,7 @@ export class Authenticator {
   #failures = 0;
   /** When the failure count or the lockout expires, in milliseconds since the epoch. */
   #countedUntil = 0;
-  #window = { until: 0, requests: 0 };
+  #window = { until: 0, requests: 0, secrets: 0 };
 
   constructor(identity: InfisicalIdentity) {
     this.#identity = identity;
@@ -49,7 +49,8 @@ export class Authenticator {
   }
 
   /** Tokens outlive a restart of the server, as Infisical's own do. @throws ApiError */
-  authorize(header: string | undefined, { requestsPerMinute }: InfisicalSettings): void {
+  authorize(header: string | undefined, isForSecrets: boolean, settings: InfisicalSettings): void {
+    const { requestsPerMinute = Infinity, secretRequestsPerMinute = Infinity } = settings;
     const token = /^Bearer (\S+)$/.exec(header ?? "")?.[1];
     if (token === undefined) throw unauthorized("Token missing");
     const claims = token.slice(0, token.lastIndexOf("."));
@@ -58,9 +59,13 @@ export class Authenticator {
     if (now >= Number(claims.split(".")[1])) {
       throw invalidToken("Your token has expired. Please re-authenticate.");
     }
-    if (now >= this.#window.until) this.#window = { until: now + MINUTE_MS, requests: 0 };
+    if (now >= this.#window.until) this.#window = { until: now + MINUTE_MS, requests: 0, secrets: 0 };
     this.#window.requests += 1;
-    if (this.#window.requests > requestsPerMinute) {
+    if (isForSecrets) this.#window.secrets += 1;
+    if (
+      this.#window.requests > requestsPerMinute ||
+      (isForSecrets && this.#window.secrets > secretRequestsPerMinute)
+    ) {
       throw rateLimitExceeded(Math.ceil((this.#window.until - now) / 1000));
     }
   }

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { basename, dirname } from "node:path/posix";
 import { z } from "zod";
 import type { Authenticator } from "./authenticator.ts";
 import { badRequest, databaseError, notFound } from "./api-error.ts";
@@ -32,7 +33,10 @@ const placeShape = z.object({ workspaceId: z.string(), environment: z.string(), 
 /** Infisical trims whitespace at both ends, except for one newline. */
 const valueShape = z.string().transform((text) => `${text.trim()}${text.endsWith("\n") ? "\n" : ""}`);
 const createShape = placeShape.extend({ secretValue: valueShape, secretComment: z.string().default("") });
-const updateShape = placeShape.extend({ secretValue: valueShape.optional() });
+const updateShape = placeShape.extend({
+  secretValue: valueShape.optional(),
+  secretComment: z.string().optional(),
+});
 const nameShape = z
   .string()
   .trim()
@@ -47,9 +51,8 @@ const folderShape = z.object({
 const foldersShape = z.object({ workspaceId: z.string(), environment: z.string(), path: pathShape });
 
 /** One request by an authenticated identity. */
-interface Call extends InfisicalRequest {
+interface Call extends InfisicalRequest, InfisicalSettings {
   readonly role: Role;
-  readonly writes: InfisicalSettings["writes"];
 }
 
 /**
@@ -75,8 +78,8 @@ export class InfisicalRoutes {
     if (method === "POST" && path === "/api/v1/auth/universal-auth/login") {
       return this.#authenticator.login(loginShape.parse(request.body), settings);
     }
-    this.#authenticator.authorize(request.authorization, settings);
-    const call: Call = { ...request, role: new Role(settings.permissions), writes: settings.writes };
+    this.#authenticator.authorize(request.authorization, path.startsWith("/api/v3/secrets"), settings);
+    const call: Call = { ...request, ...settings, role: new Role(settings.permissions) };
     if (method === "GET" && path.startsWith("/api/v1/workspace/")) return this.#workspace(path);
     if (path === "/api/v1/folders") return this.#folders(call);
     if (method === "GET" && path === "/api/v3/secrets/raw") return this.#list(call);
@@ -109,8 +112,10 @@ export class InfisicalRoutes {
       throw notFound(`Environment with slug '${environment}' in project with ID '${workspaceId}' not found`);
     }
     if (writes === "fail") throw databaseError();
-    const made = await this.#vault.makeFolder(environment, `${path === "/" ? "" : path}/${name}`);
-    return { folder: folderDocument(made) };
+    const whole = `${path === "/" ? "" : path}/${name}`;
+    if (this.#hasFolder(environment, whole))
+      throw badRequest(`Folder '${name}' already exists in path '${path}'`);
+    return { folder: folderDocument(await this.#vault.makeFolder(environment, whole)) };
   }
 
   #list({ query, role }: Call) {
@@ -134,7 +139,10 @@ export class InfisicalRoutes {
     return { secrets: secrets.map((secret) => this.#document(secret, isHidden)), imports: [] };
   }
 
-  async #secret({ method, query, body, role, writes }: Call, key: string) {
+  async #secret(
+    { method, query, body, role, writes, enforceCapitalization, duplicateStatus }: Call,
+    key: string,
+  ) {
     const { workspaceId, environment, secretPath } = placeShape.parse(method === "GET" ? query : body);
     this.#assertProject(workspaceId);
     if (!this.#hasFolder(environment, secretPath)) {
@@ -144,6 +152,9 @@ export class InfisicalRoutes {
     const place = { environment, secretPath };
     const found = this.#vault.find(where);
     if (method === "POST") {
+      if (enforceCapitalization && key !== key.toUpperCase())
+        throw badRequest("Secret name must be in UPPERCASE, because the project enforces capitalization");
+      if (found !== undefined && duplicateStatus === 500) throw databaseError();
       if (found !== undefined) {
         throw badRequest(
           `Secret '${key}' already exists in path '${secretPath}' of environment '${environment}'`,
@@ -163,8 +174,8 @@ export class InfisicalRoutes {
       case "PATCH": {
         role.assertCan("edit", "secrets", place);
         if (writes !== "work") return rejectWrite(writes);
-        const { secretValue = found.value } = updateShape.parse(body);
-        return { secret: this.#document(await this.#vault.update(found, secretValue)) };
+        const { secretValue = found.value, secretComment = found.comment } = updateShape.parse(body);
+        return { secret: this.#document(await this.#vault.update(found, secretValue, secretComment)) };
       }
       case "DELETE":
         role.assertCan("delete", "secrets", place);
@@ -181,6 +192,7 @@ export class InfisicalRoutes {
   }
 
   #assertProject(id: string): void {
+    if (!z.guid().safeParse(id).success) throw badRequest("Project not found during bot lookup.");
     if (id !== this.#project) throw notFound(`Project with ID '${id}' not found`);
   }
 
@@ -207,8 +219,18 @@ export class InfisicalRoutes {
 }
 
 function folderDocument({ id, environment, path, createdAt }: VaultFolder) {
-  const name = path.slice(path.lastIndexOf("/") + 1);
-  return { id, name, path, envId: environment, createdAt, updatedAt: createdAt, version: 1 };
+  const [parentId, name] = [dirname(path), basename(path)];
+  return {
+    id,
+    name,
+    path,
+    envId: environment,
+    parentId,
+    isReserved: false,
+    createdAt,
+    updatedAt: createdAt,
+    version: 1,
+  };
 }
 
 /** Nothing was written: the database fails, or the change needs an approval first. */

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { Authenticator, type InfisicalIdentity } from "./authenticator.ts";
@@ -87,11 +87,14 @@ async function serve(
     response.end(JSON.stringify(document));
   };
   try {
+    const body = await buffer(request);
+    // The server of July 2024 answered 413. Later ones report it like any unexpected error.
+    if (body.length > 2 ** 20) throw new Error("Request body is too large");
     const call = {
       method,
       path: url.pathname,
       query: Object.fromEntries(url.searchParams),
-      body: method === "GET" ? undefined : await json(request),
+      body: method === "GET" ? undefined : JSON.parse(body.toString()),
       authorization: headers.authorization,
     };
     const result = await routes.handle(call, await readSettings(settings));

@@ -17,8 +17,12 @@ const settingsShape = z.strictObject({
   lockoutThreshold: z.int().positive().default(3),
   lockoutDurationSeconds: z.int().positive().default(300),
   lockoutCounterResetSeconds: z.int().positive().default(30),
-  /** The rate limit for authenticated requests. */
-  requestsPerMinute: z.int().nonnegative().default(600),
+  /** A self-hosted server has no rate limits. The free cloud plan allows 120 requests for secrets. */
+  requestsPerMinute: z.int().nonnegative().optional(),
+  secretRequestsPerMinute: z.int().nonnegative().optional(),
+  enforceCapitalization: z.boolean().default(false),
+  /** The answer to creating a secret that exists. v0.167.11 gives 500 to the loser of two simultaneous requests. */
+  duplicateStatus: z.literal([400, 500]).default(400),
   /** What the role of the identity allows. */
   permissions: z.array(ruleShape).default([
     {
@@ -28,7 +32,7 @@ const settingsShape = z.strictObject({
     },
     { subject: "secret-folders", action: ["create"], secretPath: "/**" },
   ]),
-  /** `fail` simulates a read-only database, and `approval` a policy that requires approval for every change. */
+  /** `fail` simulates a read-only database, and `approval` a policy that does not exempt machine identities. */
   writes: z.enum(["work", "fail", "approval"]).default("work"),
 });
 

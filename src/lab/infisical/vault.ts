@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { dirname } from "node:path/posix";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
@@ -62,7 +63,7 @@ export class Vault {
   /** The folders right below a path. */
   folders(environment: string, path: string): readonly VaultFolder[] {
     return this.#folders.filter(
-      (folder) => folder.environment === environment && parentOf(folder.path) === path,
+      (folder) => folder.environment === environment && dirname(folder.path) === path,
     );
   }
 
@@ -96,8 +97,14 @@ export class Vault {
     return secret;
   }
 
-  async update(secret: VaultSecret, value: string): Promise<VaultSecret> {
-    const changed = { ...secret, value, version: secret.version + 1, updatedAt: new Date().toISOString() };
+  async update(secret: VaultSecret, value: string, comment: string): Promise<VaultSecret> {
+    const changed = {
+      ...secret,
+      value,
+      comment,
+      version: secret.version + 1,
+      updatedAt: new Date().toISOString(),
+    };
     this.#secrets = this.#secrets.map((one) => (one.id === secret.id ? changed : one));
     await this.#write();
     return changed;
@@ -122,9 +129,4 @@ export class Vault {
     this.#writing = turn.catch(() => {});
     return turn;
   }
-}
-
-function parentOf(path: string): string {
-  const above = path.slice(0, path.lastIndexOf("/"));
-  return above === "" ? "/" : above;
 }

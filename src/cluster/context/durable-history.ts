@@ -1,0 +1,44 @@
+import { access, constants } from "node:fs/promises";
+import { dirname, relative, sep } from "node:path";
+import { type History, listVersionFiles, nameVersion } from "../../clients/secrets/history.ts";
+import type { Version } from "../../clients/secrets/version.ts";
+import { isCi } from "../../support/ci.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { exists } from "../../support/exists.ts";
+import { readBackups } from "../backup/files/stored-backups.ts";
+import { locateUsualFolder } from "./backup-folder.ts";
+import { openBackupStorage } from "./backups.ts";
+import { type CastleContext, resolvePaths } from "./context.ts";
+import { nameOrigin, openBackupHistory, openLocalHistory } from "./secret-history.ts";
+
+export async function hasDurableCopy(context: CastleContext, version: Version): Promise<boolean> {
+  const name = nameVersion(version, nameOrigin(context.castle));
+  for (const history of await listDurable(context, version))
+    if ((await history.read(name).catch(ignoreFailure))?.includes("-----END AGE") === true) return true;
+  return false;
+}
+
+/** The histories that outlast this checkout and this CI job. */
+export async function listDurable(context: CastleContext, version: Version): Promise<readonly History[]> {
+  const { castle, env, folder } = context;
+  const local =
+    !isCi(env) && (await isWritable(resolvePaths(context).secrets)) ? [openLocalHistory(context)] : [];
+  const { to = "." } = castle.backup ?? {};
+  const history = await openBackupHistory(context, version);
+  const files = history && (await listVersionFiles(history).catch(ignoreFailure));
+  if (history === undefined || files === undefined) return local;
+  if (to.startsWith("s3://")) return [...local, history];
+  // A CI job may have created the folder on its own disk, so it counts only if it is outside the checkout and has
+  // backups.
+  const isOutside = relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";
+  const isLasting = isOutside && (await readBackups(openBackupStorage(context), castle.name, 0)).length > 0;
+  return isLasting ? [...local, history] : local;
+}
+
+async function isWritable(path: string): Promise<boolean> {
+  if (!(await exists(path))) return isWritable(dirname(path));
+  return access(path, constants.W_OK).then(
+    () => true,
+    () => false,
+  );
+}
