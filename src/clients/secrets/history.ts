@@ -1,7 +1,7 @@
 import type { Secret } from "../../support/secret.ts";
+import { decryptSaved, listSkippable } from "./lineage.ts";
 import {
   addFormerIdentities,
-  decryptVersion,
   hashShort,
   identifyVersion,
   isSameStore,
@@ -78,11 +78,11 @@ export async function findUnknownVersions(history: History, { known, bundles, or
     const armored = (await history.read(file.name)) ?? "";
     const related = [...known, ...found.map(({ version }) => version)];
     const keys = addFormerIdentities(await identity(), related);
-    const version = await decryptVersion(armored, keys);
+    const version = await decryptSaved(armored, keys, file.id);
     if (version === undefined && hashes.includes(file.bundle))
       locked.push({ ...file, isDamaged: !armored.includes("-----END AGE") });
     if (version === undefined) continue;
-    for (const id of version.ancestors) seen.add(id);
+    for (const id of listSkippable(version)) seen.add(id);
     if (related.length > 0 && !related.some((one) => isSameStore(one, version))) continue;
     if (bundles.length === 0 || listBundles(version).some((one) => bundles.includes(one)))
       found.push({ ...file, armored, version });

@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { completeLineage } from "./lineage.ts";
 import { FORMER_PREFIX } from "./store.ts";
 import {
   createEntry,
@@ -7,7 +8,7 @@ import {
   identifyEntry,
   identifyVersion,
   isSameCluster,
-  sortUnique,
+  joinIds,
   type Version,
 } from "./version.ts";
 
@@ -54,8 +55,13 @@ interface MergeOptions {
  */
 export function mergeVersions(all: readonly Version[], { choices, isLinear }: MergeOptions = {}): Merge {
   const included = new Set(all.flatMap(({ ancestors }) => ancestors));
-  const byId = new Map(all.map((version) => [identifyVersion(version), version]));
-  const versions = [...byId].flatMap(([id, version]) => (included.has(id) ? [] : version));
+  // The store's own copy of a version has the whole lineage, so it replaces one from the history.
+  const byId = new Map(
+    [...all, ...all.filter(({ id }) => id === undefined)].map((one) => [identifyVersion(one), one]),
+  );
+  const versions = [...byId].flatMap(([id, version]) =>
+    included.has(id) ? [] : completeLineage(version, byId),
+  );
   if (versions.length <= 1) return { version: versions[0] ?? EMPTY, conflicts: [] };
   const entries: Record<string, Entry> = {};
   const conflicts: Conflict[] = [];
@@ -75,9 +81,9 @@ export function mergeVersions(all: readonly Version[], { choices, isLinear }: Me
     if (candidates.length > 1) conflicts.push({ name, candidates });
     const entry = candidates.find(({ value }) => value === found[0]?.value) ?? candidates[0];
     if (entry !== undefined)
-      entries[name] = { ...entry, lineage: sortUnique([entry, ...found].flatMap(({ lineage }) => lineage)) };
+      entries[name] = { ...entry, lineage: joinIds([...found, entry].flatMap(({ lineage }) => lineage)) };
   }
-  return { version: { entries, ancestors: sortUnique([...included, ...byId.keys()]) }, conflicts };
+  return { version: { entries, ancestors: joinIds([...included, ...byId.keys()]) }, conflicts };
 }
 
 /** Once the Talos secrets are chosen, another cluster's version contributes only the user's values. */

@@ -48,6 +48,11 @@ export function sortUnique(items: readonly string[]): readonly string[] {
   return [...new Set(items)].toSorted();
 }
 
+/** Each ID once, at its last position, so that the latest IDs stay at the end. */
+export function joinIds(ids: readonly string[]): readonly string[] {
+  return [...new Set(ids.toReversed())].toReversed();
+}
+
 export function identifyEntry({ value, kept }: Pick<Entry, "value" | "kept">): string {
   return hashShort(`${kept}${value}`);
 }
@@ -62,7 +67,7 @@ export function identifyVersion({ entries, ancestors, id }: Version): string {
 export function createEntry(value: string, replaced: readonly Entry[], time = 0): Entry {
   const kept = new Date(Math.max(time, ...replaced.map((one) => Date.parse(one.kept) + 1))).toISOString();
   const earlier = replaced.flatMap(({ lineage }) => lineage);
-  return { value, kept, lineage: sortUnique([...earlier, identifyEntry({ value, kept })]) };
+  return { value, kept, lineage: joinIds([...earlier, identifyEntry({ value, kept })]) };
 }
 
 export function changeVersion(version: Version, values: ReadonlyMap<string, string>, now: Date): Version {
@@ -149,7 +154,7 @@ export async function decryptVersion(armored: string, identity: Secret): Promise
   const { [LINEAGE]: saved, ...content } = data;
   const known = lineageShape.safeParse(parseJson(saved?.value ?? "")).data;
   const entries = Object.entries(content).map(([name, entry]) => {
-    const lineage = sortUnique([...(known?.entries[name] ?? []), identifyEntry(entry)]);
+    const lineage = joinIds([...(known?.entries[name] ?? []), identifyEntry(entry)]);
     return [
       name,
       { ...entry, lineage, isUntracked: lineage.length !== known?.entries[name]?.length },

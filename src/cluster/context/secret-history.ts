@@ -11,6 +11,7 @@ import {
   nameVersion,
   type Search,
 } from "../../clients/secrets/history.ts";
+import { shortenLineage } from "../../clients/secrets/lineage.ts";
 import { listReaders } from "../../clients/secrets/recipients.ts";
 import { readAllSecrets, type SecretStore } from "../../clients/secrets/store.ts";
 import {
@@ -150,7 +151,8 @@ export async function saveVersions(
     try {
       const present = await history.list();
       for (const [name, version] of files)
-        if (!present.includes(name)) await history.write(name, await encryptVersion(version, recipient));
+        if (!present.includes(name))
+          await history.write(name, await encryptVersion(shortenLineage(version), recipient));
     } catch (error) {
       warnOfHistory(context, history, error);
     }

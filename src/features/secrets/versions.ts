@@ -8,13 +8,9 @@ import {
 } from "../../cluster/context/secret-history.ts";
 import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { decryptSaved } from "../../clients/secrets/lineage.ts";
 import { listVersionFiles, type VersionFile } from "../../clients/secrets/history.ts";
-import {
-  addFormerIdentities,
-  decryptVersion,
-  hashShort,
-  type Version,
-} from "../../clients/secrets/version.ts";
+import { addFormerIdentities, hashShort, type Version } from "../../clients/secrets/version.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { decryptSides } from "../../clients/secrets/encrypted-file.ts";
 import { run } from "../../support/run.ts";
@@ -46,7 +42,7 @@ export async function readSavedVersions(
     for (const file of files) {
       const known = saved.get(file.name);
       const version =
-        known?.version ?? (await decryptVersion((await history.read(file.name)) ?? "", identity));
+        known?.version ?? (await decryptSaved((await history.read(file.name)) ?? "", identity, file.id));
       if (version !== undefined) identity = addFormerIdentities(identity, [version]);
       const places = [...(known?.places ?? []), history.description];
       saved.set(file.name, { ...file, version, places, isOwnOrigin: file.origin === origin });
