@@ -1,7 +1,7 @@
 import { parseJson } from "../../support/json.ts";
 
 /** An entry as Infisical has it. */
-export interface StoredValue {
+interface StoredValue {
   readonly secretValue: string;
   readonly secretComment?: string | null | undefined;
 }
