@@ -70,6 +70,17 @@ describe("a machine that stops by itself", () => {
   });
 });
 
+it("lists a running task only on request, as Proxmox does", async () => {
+  const shutdown = new EventEmitter();
+  lab.driver.slowness = once(shutdown, "over");
+  await lab.call("POST", "nodes/pve1/qemu/100/status/shutdown");
+  const newest = async (query: string) => list((await lab.call("GET", `nodes/pve1/tasks?${query}`)).data)[0];
+  const [finished, any] = [await newest("vmid=100"), await newest("vmid=100&source=all")];
+  shutdown.emit("over");
+  expect(finished).toMatchObject({ status: "stopped" });
+  expect(any).toMatchObject({ type: "qmshutdown", status: "running" });
+});
+
 describe("a restart", () => {
   it("of the daemon changes nothing", async () => {
     const config = async () => (await lab.call("GET", "nodes/pve1/qemu/100/config")).data;

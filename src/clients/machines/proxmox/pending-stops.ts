@@ -41,6 +41,8 @@ export async function waitForPendingStops(
 
 /** Until the manager reads a request, only the task that queued it shows it. The newest task is listed first. */
 async function hasRecentStop({ client, signal }: ProxmoxQuery, { host, vmid }: Guest): Promise<boolean> {
-  const [task] = await client.get(`nodes/${host}/tasks?vmid=${vmid}&limit=1`, TasksResponse, signal);
+  // Without `source`, Proxmox omits a task that is still running.
+  const path = `nodes/${host}/tasks?vmid=${vmid}&limit=1&source=all`;
+  const [task] = await client.get(path, TasksResponse, signal);
   return task?.type === "hastop" && Date.now() - task.starttime * 1000 < HA_DELAY_MS;
 }

@@ -27,7 +27,11 @@ export function taskRoutes({ tasks, file }: Datacenter): readonly Route[] {
       path: "nodes/:host/tasks",
       handle: ({ path, input }) => {
         const vmid = input.get("vmid");
+        const source = input.get("source") ?? "archive";
         return file.state.tasks
+          .filter(
+            ({ endTime }) => source === "all" || source === (endTime === undefined ? "active" : "archive"),
+          )
           .map((task) => ({
             ...describe(task),
             ...(task.endTime === undefined ? {} : { endtime: task.endTime }),
