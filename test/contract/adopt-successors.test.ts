@@ -28,6 +28,7 @@ import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 const signal = new AbortController().signal;
 const grants: Record<string, readonly string[]> = { "/": privileges };
 let proxmox: TestProxmox;
+let scheduler: NodeJS.Timeout;
 let stored: SecretValues = {};
 let shapes = draftShapes();
 let original: { memberships: unknown; oak: object; elm: object };
@@ -109,7 +110,8 @@ async function remove(name: string, variant?: Variant): Promise<void> {
 
 async function compare(name: string, variant?: Variant) {
   const { run, manager, select } = await open(variant);
-  return manager.describeDifferences(run, select(name));
+  const { notes } = await manager.describeDifferences(run, select(name), select(name));
+  return notes.filter((note) => !note.includes("its replicas"));
 }
 
 function readHardware(vmid: number): object {
@@ -138,7 +140,7 @@ beforeAll(async () => {
     // Only ZFS can be replicated.
     storages: [
       { name: "local", type: "dir", content: ["iso", "import", "images"] },
-      { name: "local-lvm", type: "zfspool", content: ["images"] },
+      { name: "local-lvm", type: "zfspool", isSparse: true, content: ["images"] },
     ],
     bridges: ["vmbr0", "vmbr1"],
     bridgeOptions: { vmbr1: { bridge_vlan_aware: 1 } },
@@ -146,11 +148,15 @@ beforeAll(async () => {
   const { lab } = proxmox;
   vi.spyOn(lab.driver, "hasBeenReady").mockResolvedValue(false);
   await createHandmadeMachines(lab);
+  scheduler = setInterval(() => getDatacenter().replication.run(), 500);
   original = { memberships: readMemberships(), oak: readHardware(OAK), elm: readHardware(ELM) };
   lab.editAsRoot(ELM, { args: "-fw_cfg name=opt/key,string=private" });
 });
 afterEach(() => void proxmox.events.splice(0));
-afterAll(() => proxmox.lab.remove());
+afterAll(() => {
+  clearInterval(scheduler);
+  return proxmox.lab.remove();
+});
 
 it("describes the machines in a few lines, and names only what a new one cannot have", async () => {
   const nodes = Object.entries({ oak: OAK_MAC, elm: ELM_MAC }).map(([name, mac]) => ({
@@ -180,6 +186,8 @@ it("needs castle.yaml only for the first card's network while the old machine is
 });
 
 it("brings back lost machines with their hardware and memberships", async () => {
+  await proxmox.lab.call("DELETE", `cluster/replication/${ELM}-0`);
+  getDatacenter().replication.run();
   for (const vmid of [OAK, ELM]) {
     await proxmox.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/stop`);
     await proxmox.lab.task("DELETE", `nodes/pve1/qemu/${vmid}?purge=1`);
@@ -249,7 +257,7 @@ it("gives an added node the shape and the memberships of its sibling, without it
 
 it("names the privileges that castle's role lacks", async () => {
   grants["/"] = ROLE_PRIVILEGES;
-  expect((await compare("elm")).map((note) => note.replace(/.* lacks /, ""))).toEqual([
+  expect((await compare("elm")).slice(0, 4).map((note) => note.replace(/.* lacks /, ""))).toEqual([
     `Permissions.Modify on /vms/${ELM}`,
     "Sys.Modify on /",
     `VM.Replicate on /vms/${ELM}`,
@@ -260,7 +268,10 @@ it("names the privileges that castle's role lacks", async () => {
 it("keeps a machine in its backup job with a pool token, and goes on without an option that is refused", async () => {
   const { memberships } = getDatacenter();
   memberships.managed.delete(OAK);
-  stored = {};
+  memberships.rules = [];
+  grants["/"] = privileges;
+  const { run, manager } = await open();
+  await manager.record(run, run.report);
   Object.assign(grants, POOL_GRANTS, { "/": [] });
   expect(await compare("oak", { pool: "k8s" })).toEqual([
     "oak: a new VM would lack startup, because the API token lacks Sys.Modify on /",

@@ -113,7 +113,7 @@ it("names what a new machine would lack, also for a node that was not adopted", 
   });
   managed.add(vmid);
   lab.editAsRoot(vmid, { scsi1: `local-lvm:vm-${vmid}-disk-1,backup=0,serial=osd0,size=1G` });
-  const text = (await manager.describeDifferences(specify(NODE), [NODE])).join("\n");
+  const text = (await manager.describeDifferences(specify(NODE), [NODE], [])).notes.join("\n");
   expect(text).toContain("would lack scsi1: backup=0,serial=osd0");
   expect(text).toContain("would lack high availability, because the API token lacks Sys.Console on /");
   expect(text).toContain("would lack the snapshot old");

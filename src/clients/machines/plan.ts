@@ -19,6 +19,17 @@ export interface PreflightFault {
   readonly hint: string;
 }
 
+/** Something that the hypervisor should do for a node's machine, and does not. */
+export interface MachineProblem extends PreflightFault {
+  readonly node: string;
+}
+
+export interface MachineDifferences {
+  readonly notes: readonly string[];
+  /** The jobs, rules, and other memberships among them that end with a node's old machine. */
+  readonly losses: readonly { readonly node: string; readonly name: string }[];
+}
+
 export type ValueChange = Infer<typeof values>[number];
 
 export interface ResourceChange extends Infer<typeof machineChange> {

@@ -4,7 +4,13 @@ import type { ReplacedNode } from "../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import type { LockBackend } from "../../support/lock-backend.ts";
 import type { AdoptedDisk, ExtraDisk, StoredDisk } from "./disks.ts";
-import type { PlanSummary, PreflightFault, ResourceChange } from "./plan.ts";
+import type {
+  MachineDifferences,
+  MachineProblem,
+  PlanSummary,
+  PreflightFault,
+  ResourceChange,
+} from "./plan.ts";
 import type { TerraformProgram } from "./terraform-program.ts";
 import type { TalosClient } from "../talos/client.ts";
 import type { NodeOwnership } from "../talos/node-ownership.ts";
@@ -225,9 +231,15 @@ export interface MachineManager {
   listReplaced(query: MachineQuery): Promise<readonly ReplacedNode[]>;
   /**
    * How the new machines of these nodes would differ from their old ones, or from those of their siblings.
-   * @param query with the cluster after the change
+   * @param query with the cluster after the change @param leaving the nodes whose machines are deleted
    */
-  describeDifferences(query: MachineQuery, nodes: readonly CastleNode[]): Promise<readonly string[]>;
+  describeDifferences(
+    query: MachineQuery,
+    nodes: readonly CastleNode[],
+    leaving: readonly CastleNode[],
+  ): Promise<MachineDifferences>;
+  /** What the machines have not inherited yet, and their jobs that fail. */
+  findProblems(query: MachineQuery): Promise<readonly MachineProblem[]>;
   /** Marks the existing machines of these nodes as adopted by the cluster. @throws CastleError infra/foreign-machine */
   adopt(query: MachineQuery, nodes: readonly CastleNode[]): Promise<void>;
   /** Checks that the marks of the nodes' machines can be changed. @throws CastleError infra/host-offline, infra/preflight */

@@ -11,7 +11,7 @@ test("a plan says so if the old machines cannot be compared", async () => {
   const provider = { manager: { describeDifferences: () => Promise.reject(failure) } };
   const infrastructure = { of: () => ({ provider: () => Promise.resolve(provider) }) };
   const run: CastleRun = Object.assign(Object.create(null), { castle, infrastructure });
-  expect(await findDifferences(run, { effects: listCreations(castle.nodes) })).toEqual([
+  expect((await findDifferences(run, { effects: listCreations(castle.nodes) })).notes).toEqual([
     "It is unknown what new machines would lack: the firewall cannot be read",
   ]);
 });

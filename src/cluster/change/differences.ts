@@ -2,7 +2,7 @@ import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
-import { hasEffect, selectAffected } from "../infrastructure/effects.ts";
+import { type Effect, hasEffect, isDestructive, selectAffected } from "../infrastructure/effects.ts";
 import { withClusterAccess } from "../infrastructure/cluster-access.ts";
 import { askProviders } from "../infrastructure/providers.ts";
 import { groupByText, listNodeDifferences } from "../node/node-differences.ts";
@@ -26,11 +26,14 @@ interface Pair {
   readonly keepsMachine: boolean;
 }
 
+interface Differences {
+  readonly notes: readonly string[];
+  readonly effects: readonly Effect[];
+}
+
 /** What the nodes that a plan creates would not have in common with those that they replace or join. */
-export async function findDifferences(
-  run: CastleRun,
-  { effects, after = run.castle }: ChangePlan,
-): Promise<readonly string[]> {
+export async function findDifferences(run: CastleRun, plan: ChangePlan): Promise<Differences> {
+  const { effects, after = run.castle } = plan;
   const names = selectAffected(after.nodes, effects, "create-machine").map(({ name }) => name);
   const castle = withNewMachines(after, names);
   const leaving = selectAffected(run.castle.nodes, effects, "delete-machine", "STATE");
@@ -58,7 +61,7 @@ export async function findDifferences(
     pairs.length === 0
       ? []
       : compareNodes(run, castle, pairs).catch((error: unknown) => explain(pairs, error)),
-    created.length === 0 ? [] : findMachineDifferences(runForCastle(run, { castle }), created),
+    compareMachines(run, castle, plan),
     created.length === 0 ? [] : describeLostDisks(runForCastle(run, { castle }), leaving),
   ]);
   const unread = gone.map(
@@ -67,20 +70,37 @@ export async function findDifferences(
       "the old node is gone, so the new one gets only what castle.yaml records of it",
     ],
   );
-  return [...groupByText([...ofNodes, ...unread]), ...ofMachines, ...ofDisks];
+  return { ...ofMachines, notes: [...groupByText([...ofNodes, ...unread]), ...ofMachines.notes, ...ofDisks] };
 }
 
-/** The part that the hypervisor knows. */
-export function findMachineDifferences(
+/** The part that the hypervisor knows. After `down`, the next `up` creates the machines. */
+async function compareMachines(
   run: CastleRun,
-  nodes: readonly CastleNode[],
-): Promise<readonly string[]> {
-  return askProviders(run, ({ manager }, own) => manager?.describeDifferences(own, nodes)).catch(
-    (error: unknown) => {
-      if (!isFailure(error)) throw error;
-      return [`It is unknown what new machines would lack: ${error.message}`];
-    },
-  );
+  castle: Castle,
+  { effects, doomed }: ChangePlan,
+): Promise<Differences> {
+  const leaving = doomed
+    ? run.castle.nodes.filter((node) => doomed.some(({ vmid }) => vmid === node.vmid))
+    : selectAffected(run.castle.nodes, effects, "delete-machine");
+  const created = selectAffected(castle.nodes, effects, "create-machine");
+  const isLeaving = (node: string) => leaving.some(({ name }) => name === node);
+  const nodes = castle.nodes.filter((node) => created.includes(node) || isLeaving(node.name));
+  if (nodes.length + leaving.length === 0) return { notes: [], effects: [] };
+  const answers = await askProviders(runForCastle(run, { castle }), async ({ manager }, own) =>
+    manager === undefined ? [] : [await manager.describeDifferences(own, nodes, leaving)],
+  ).catch((error: unknown) => {
+    if (!isFailure(error)) throw error;
+    return [{ notes: [`It is unknown what new machines would lack: ${error.message}`], losses: [] }];
+  });
+  // Only a deletion loses something: `up` needs no consent for a machine that is gone already.
+  const asked = selectAffected(leaving, effects.filter(isDestructive), "delete-machine");
+  const losses = answers
+    .flatMap((one) => one.losses)
+    .filter(({ node }) => (doomed ? isLeaving(node) : asked.some(({ name }) => name === node)));
+  return {
+    notes: answers.flatMap(({ notes }) => notes),
+    effects: losses.map((loss) => ({ kind: "lose-membership", ...loss })),
+  };
 }
 
 function describeLostDisks(run: CastleRun, replaced: readonly CastleNode[]): Promise<readonly string[]> {

@@ -32,17 +32,18 @@ export async function reviewPlan(
 ): Promise<ChangeReview> {
   const existing = run && plan.before ? runForCastle(run, { castle: plan.before }) : run;
   const losing = findLosses(context, existing, plan);
-  const [guarded, losses, restores, unlistable, values, lacks = []] = await Promise.all([
-    existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
-    losing,
-    losing.then(({ effects, volumes }) =>
-      planRestores(context, existing, [...plan.effects, ...effects], volumes),
-    ),
-    collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
-    reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
-    existing && findDifferences(existing, plan),
-  ]);
-  const differences = [...lacks, ...(restores.differences ?? [])];
+  const [guarded, losses, restores, unlistable, values, lacks = { notes: [], effects: [] }] =
+    await Promise.all([
+      existing === undefined ? (plan.refusals ?? []) : findRefusals(existing, plan),
+      losing,
+      losing.then(({ effects, volumes }) =>
+        planRestores(context, existing, [...plan.effects, ...effects], volumes),
+      ),
+      collectProblems(() => existing && assertBackupsListable(context, existing, plan.effects)),
+      reviewValues(context, existing, plan.isEmpty === true ? [] : plan.effects),
+      existing && findDifferences(existing, plan),
+    ]);
+  const differences = [...lacks.notes, ...(restores.differences ?? [])];
   const lost = describeEffects(losses.effects.filter(({ kind }) => kind !== "orphan-volume")).join(", and ");
   const refusals = [
     ...guarded,
@@ -53,11 +54,15 @@ export async function reviewPlan(
   ];
   return {
     ...values,
-    effects: [...plan.effects, ...losses.effects, ...restores.effects, ...values.effects].filter(
-      (effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index,
-    ),
+    effects: [
+      ...plan.effects,
+      ...losses.effects,
+      ...restores.effects,
+      ...values.effects,
+      ...lacks.effects,
+    ].filter((effect, index, all) => all.findIndex((other) => isDeepStrictEqual(effect, other)) === index),
     refusals: [...new Map(refusals.map((refusal) => [refusal.message, refusal])).values()],
-    notes: [...(plan.notes ?? []), ...losses.notes, ...restores.notes, ...values.notes, ...lacks],
+    notes: [...(plan.notes ?? []), ...losses.notes, ...restores.notes, ...values.notes, ...lacks.notes],
     alternatives: restores.alternatives ?? [],
     ...(differences.length > 0 && { differences }),
   };

@@ -84,6 +84,8 @@ export type Effect =
       readonly key?: string | undefined;
     }
   | { readonly kind: "replace-value"; readonly name: string }
+  /** `name` is a job, a rule, or the like, which the hypervisor deletes with the machine, and the next one does not get. */
+  | { readonly kind: "lose-membership"; readonly node: string; readonly name: string }
   | RestoreEffect
   | { readonly kind: "lose-user-volume"; readonly node: string; readonly volume: string }
   | {
@@ -239,6 +241,7 @@ function splitEffect(effect: Effect): readonly [action: string, ...objects: stri
   }
   if (effect.kind === "wipe") return [`wipe ${effect.partitions.join(" and ")} on`, node];
   if (effect.kind === "delete-machine") return ["delete the machine and the system disk of", node];
+  if (effect.kind === "lose-membership") return ["lose in Proxmox:", `${effect.name} (${node})`];
   if (effect.kind === "lose-user-volume")
     return ["lose the volumes that are encrypted with lockToState or a TPM:", `${effect.volume} on ${node}`];
   return [NODE_ACTIONS[effect.kind], node];

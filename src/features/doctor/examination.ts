@@ -1,3 +1,4 @@
+import type { MachineProblem } from "../../clients/machines/plan.ts";
 import type { BackupsExamination } from "../../cluster/backup/files/examination.ts";
 import type { Maintenance } from "../../spec/maintenance.ts";
 import type { ScheduleStatus } from "../../cluster/backup/volumes/schedule/status.ts";
@@ -23,6 +24,8 @@ export interface Examination {
   readonly powers?: PowerStates | undefined;
   /** The hosts that have the machines now, by node name. Absent: the hypervisor was not asked. */
   readonly hosts?: ReadonlyMap<string, string> | "unknown" | undefined;
+  /** Absent: the hypervisor was not asked. */
+  readonly machineProblems?: readonly MachineProblem[] | "unknown" | undefined;
   readonly maintenance?: Maintenance | undefined;
   readonly cluster: ClusterExamination | { readonly unreachable: string };
   /** The objects that the rules inspect, as the API returns them. */

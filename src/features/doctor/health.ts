@@ -19,6 +19,7 @@ import { kubeletHealthy } from "./checks/kubelet-healthy.ts";
 import { loadBalancers } from "./checks/load-balancers.ts";
 import { memory } from "./checks/memory.ts";
 import { nodesReady } from "./checks/nodes-ready.ts";
+import { proxmoxJobs } from "./checks/proxmox-jobs.ts";
 import { quorumHosts } from "./checks/quorum-hosts.ts";
 import { releases } from "./checks/releases.ts";
 import { staticPods } from "./checks/static-pods.ts";
@@ -63,6 +64,7 @@ const checks: readonly Check[] = [
   backupSchedule,
   backupAge,
   volumeBackups,
+  proxmoxJobs,
   applications,
 ];
 
@@ -77,6 +79,7 @@ export function judgeHealth(examination: Examination): Health {
   const { maintenance = new Map<string, string>() } = examination;
   const applicable = checks
     .filter((check) => check !== quorumHosts || examination.hosts !== undefined)
+    .filter((check) => check !== proxmoxJobs || examination.machineProblems !== undefined)
     .filter(
       (check) => (check !== volumeHolds && check !== volumeBackups) || examination.volumes !== undefined,
     )

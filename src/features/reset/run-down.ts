@@ -11,7 +11,6 @@ import {
 } from "../../cluster/infrastructure/effects.ts";
 import { listAdoptedDisks, listDataDisks } from "../../cluster/infrastructure/data-disks.ts";
 import { deleteVolumes, down, listOwnMachines } from "./down.ts";
-import { findMachineDifferences } from "../../cluster/change/differences.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
@@ -96,11 +95,8 @@ async function planDown(castle: Castle, run: CastleRun, request: DownRequest) {
     listAdoptedDisks(run),
   ]);
   const planned = planDeletions(castle, doomed, [...disks, ...adopted], request);
-  const nodes = run.castle.nodes.filter((node) => doomed.some(({ vmid }) => vmid === node.vmid));
-  const differences = await findMachineDifferences(run, nodes);
   return {
     ...planned,
-    notes: differences,
     effects: [...planned.effects, ...listKeptDisks(request.deleteVolumes ? [] : adopted)],
     doomed,
     returning: request.deleteVolumes

@@ -104,7 +104,10 @@ async function waitForChecks(
     async () => {
       const { checks } = judgeHealth(await examineCastle(context, { thorough: false }));
       // Flux may take minutes to fetch all charts again, while the restored applications already run.
-      failing = checks.filter(({ id, verdict }) => verdict !== "healthy" && id !== "applications");
+      // The jobs in Proxmox have nothing to do with a restore.
+      failing = checks.filter(
+        ({ id, verdict }) => verdict !== "healthy" && !["applications", "proxmox-jobs"].includes(id),
+      );
       report({ type: "progress", id: "health", message: failing.map(({ title }) => title).join("; ") });
       return failing.some(({ id }) => isAwaited(id)) ? undefined : true;
     },

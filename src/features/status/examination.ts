@@ -9,11 +9,12 @@ import { localKubeconfig } from "../../cluster/infrastructure/client-config.ts";
 import { readMaintenance } from "../../cluster/infrastructure/maintenance.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
-import type { MachineSources } from "../../cluster/infrastructure/providers.ts";
+import { askProviders, type MachineSources } from "../../cluster/infrastructure/providers.ts";
 import { locateNodes } from "../../cluster/infrastructure/zones.ts";
 import type { StatusSources } from "./status.ts";
 import { examineCastle as examine } from "../doctor/examine-castle.ts";
 import type { Maintenance } from "../../spec/maintenance.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
@@ -65,7 +66,7 @@ export async function examineCastle(
   const home = homeOf(context.folder, castle.name);
   const { env: environment, now } = context;
   try {
-    const [examination, data, hosts] = await Promise.all([
+    const [examination, data, hosts, machineProblems] = await Promise.all([
       examine(
         { castle, infrastructure, home, store, clients, kubeconfig, environment, now, signal },
         thorough,
@@ -73,7 +74,12 @@ export async function examineCastle(
       addStoredAccess(context, store).then((withAccess) =>
         examineData(withAccess, { castle, kubeconfig, thorough, signal }),
       ),
-      examineHosts({ castle, infrastructure, signal }),
+      askHypervisor({ castle, infrastructure, signal }, locateNodes),
+      askHypervisor({ castle, infrastructure, signal }, (limited) =>
+        askProviders({ ...limited, store }, ({ manager }, own) => manager?.findProblems(own)).catch(
+          ignoreFailure,
+        ),
+      ),
     ]);
     const running = runningVersions(examination);
     warnOfUntested(
@@ -85,7 +91,7 @@ export async function examineCastle(
       readPowerStates(examination, infrastructure, signal),
       examineMaintenance(examination, infrastructure, signal),
     ]);
-    return { ...examination, ...data, hosts, powers, maintenance };
+    return { ...examination, ...data, hosts, machineProblems, powers, maintenance };
   } finally {
     clients?.close();
   }
@@ -113,10 +119,13 @@ export async function examineData(
   return { backups: summarizeBackups(listing, claims), volumes: { claims, holds: found.holds } };
 }
 
-async function examineHosts(sources: MachineSources): Promise<Examination["hosts"]> {
+async function askHypervisor<T>(
+  sources: MachineSources,
+  ask: (limited: MachineSources) => Promise<T | undefined>,
+): Promise<T | "unknown"> {
   const signal = abortAfter(sources.signal, HOSTS_TIMEOUT_MS);
   try {
-    return (await locateNodes({ ...sources, signal })) ?? "unknown";
+    return (await ask({ ...sources, signal })) ?? "unknown";
   } catch (error) {
     if (sources.signal.aborted || !signal.aborted) throw error;
     return "unknown";

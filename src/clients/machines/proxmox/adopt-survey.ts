@@ -73,7 +73,8 @@ export function surveyMachines(
             return { node, snapshots, old: { ...old, options: tagged, node, address: node.address } };
           }),
       );
-      return compareMachines({ castle, connection: { ...castle.hypervisor, ...access } }, joinAccess, pairs);
+      return compareMachines({ castle, connection: { ...castle.hypervisor, ...access } }, joinAccess, pairs)
+        .notes;
     };
     return {
       machines,

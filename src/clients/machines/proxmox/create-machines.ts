@@ -1,16 +1,25 @@
+import { isFailure } from "../../../support/errors/failure.ts";
 import { asSubsteps, runStep } from "../../../support/journal/step.ts";
 import { withNewMachines, withReplaced } from "../../../spec/adoption.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { registerSchematics, waitForImage } from "../../talos/image-factory.ts";
 import { TALOS_FACTORY } from "../../talos/schematic.ts";
 import { IMAGE_TYPE, machineAddress } from "../address.ts";
-import type { PlanSummary } from "../plan.ts";
+import type { MachineProblem, PlanSummary, PreflightFault } from "../plan.ts";
 import type { ApplyHooks, MachinePlan, MachineRun } from "../provider.ts";
 import { listReplaced } from "./handover.ts";
 import { findMissingImages, listImages, type TalosImage } from "./image.ts";
-import { joinNewMachines } from "./inheritance/join.ts";
+import { differsInOptions } from "./inheritance/compare.ts";
+import { findFailingJobs } from "./inheritance/failing-jobs.ts";
+import { joinMachines, listPending, protectNewMachines } from "./inheritance/join.ts";
 import { readJoinAccess, staysInBackups } from "./inheritance/refusals.ts";
-import { forgetMachines, recordMachines, resolveInheritance } from "./inheritance/records.ts";
+import {
+  forgetMachines,
+  type InheritanceQuery,
+  recordMachines,
+  resolveInheritance,
+} from "./inheritance/records.ts";
+import { removeJobs } from "./inheritance/replication.ts";
 import { freeCloudInitDrives } from "./leftover-volumes.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";
@@ -59,7 +68,21 @@ export async function planMachines(run: ProxmoxRun): Promise<MachinePlan> {
       throw error;
     });
   const [machines, faults] = await Promise.all([planned, checked]);
-  return { machines, faults };
+  const problems = await findJobProblems(run).catch(explainUnread);
+  const notes = problems.map(({ message, hint }) => `${message}\n    → ${hint}`);
+  return { machines: { ...machines, notes: [...(machines.notes ?? []), ...notes] }, faults };
+}
+
+/** @see MachineManager.findProblems */
+export async function findJobProblems(query: InheritanceQuery): Promise<readonly MachineProblem[]> {
+  return (await Promise.all([listPending(query), findFailingJobs(query)])).flat();
+}
+
+/** The machines do not depend on the jobs, so a command goes on. */
+function explainUnread(error: unknown): readonly PreflightFault[] {
+  if (!isFailure(error)) throw error;
+  const message = `It is unknown whether the machines' jobs in Proxmox work: ${error.message}`;
+  return [{ message, hint: "castle health checks them again" }];
 }
 
 export async function applyMachines(
@@ -71,7 +94,7 @@ export async function applyMachines(
   const { castle, connection, client, report, signal } = run;
   const { nodes } = omitHeldDisks(castle, await listHolders(run));
   const terraform = createTerraform(run, "machines", {
-    beforeStart: () => joinNewMachines(run, "created"),
+    beforeStart: () => protectNewMachines(run, report),
     onApplied: (address) => {
       const node = nodes.find(({ name }) => machineAddress(name) === address);
       if (node !== undefined && !startsLater(node, connection)) onRunning([node.name]);
@@ -102,7 +125,9 @@ export async function applyMachines(
   }
   await terraform.apply(signal);
   onRunning(names);
-  await joinNewMachines(run, "started");
+  await joinMachines(run, report);
+  for (const { message, hint } of await findFailingJobs(run).catch(explainUnread))
+    report({ type: "warning", message, hint });
   return plan;
 }
 
@@ -142,8 +167,11 @@ export async function removeMachines(
   isFinal = false,
 ): Promise<readonly string[]> {
   const { castle, connection, report, signal } = run;
-  const returning = castle.nodes.filter(({ name }) => !isFinal && (names?.includes(name) ?? true));
-  const recorded = await recordMachines(run, returning, report);
+  const leaving = castle.nodes.filter(({ name }) => names?.includes(name) ?? true);
+  const recorded = await recordMachines(run, isFinal ? [] : leaving, report, (old) =>
+    differsInOptions(run, old),
+  );
+  await removeJobs(run, leaving, report);
   const access = recorded.length === 0 ? undefined : await readJoinAccess(run, connection.pool);
   const unpurged = recorded
     .filter((old) => access && staysInBackups(access, old))

@@ -11,6 +11,7 @@ import {
   applyMachines,
   assertReady,
   downloadImages,
+  findJobProblems,
   planMachines,
   removeMachines,
   trySuccessors,
@@ -28,6 +29,7 @@ import {
 import { describeDifferences } from "./inheritance/compare.ts";
 import { recordMachines } from "./inheritance/records.ts";
 import { describeLostDisks } from "./lost-disks.ts";
+import { removeJobs } from "./inheritance/replication.ts";
 import { compareMachine, readMachine } from "./machine-changes.ts";
 import { assertDeletable, assertPowerPrivileges, assertTaggable, assertWipeable } from "./machine-guards.ts";
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
@@ -101,6 +103,7 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       keepAdopted: async (query, nodes, report) => {
         // While the machines still have their disks.
         await recordMachines(connect(query), listWithEntries({ nodes }), report);
+        await removeJobs(connect(query), listWithEntries({ nodes }), report);
         await keepDisks(connect(query), nodes, report);
       },
       removeAdopted: (query) => deleteHeldDisks(connect(query)),
@@ -178,7 +181,8 @@ function createManager(
       return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
     },
     listReplaced: (query) => listReplaced(connect(query)),
-    describeDifferences: (query, nodes) => describeDifferences(connect(query), nodes),
+    describeDifferences: (query, nodes, leaving) => describeDifferences(connect(query), nodes, leaving),
+    findProblems: (query) => findJobProblems(connect(query)),
     record: async (query, report) => void (await recordMachines(connect(query), query.castle.nodes, report)),
     adopt: (query, nodes) => tagAdopted(connect(query), nodes),
     assertTaggable: (query) => assertTaggable(connect(query)),

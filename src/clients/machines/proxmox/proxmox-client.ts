@@ -306,7 +306,7 @@ export class ProxmoxClient {
   }
 
   /** Writes to a path of the API that starts no task. */
-  async write(method: "POST" | "PUT", path: string, form: Form, signal?: AbortSignal): Promise<void> {
+  async write(method: Change["method"], path: string, form?: Form, signal?: AbortSignal): Promise<void> {
     const response = await this.#send(path, signal, method, form);
     if (!response.ok) throw await responseFailure(this.#connection, path, response);
   }

@@ -69,7 +69,7 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
         const { path, input } = call;
         const { name, isShared = false } = named(call);
         const content = input.get("content");
-        return file.state.volumes
+        return [...file.state.volumes, ...datacenter.replication.replicas]
           .filter((volume) => (isShared || volume.host === path("host")) && storageOf(volume.volid) === name)
           .filter((volume) => content === undefined || volume.content === content)
           .map(describeVolume);
@@ -105,6 +105,7 @@ export function storageRoutes(datacenter: Datacenter): readonly Route[] {
         const request = { host, type: "imgdel", id: storageOf(volid), user: call.user };
         // A volume that does not exist counts as deleted.
         return tasks.begin(request, async () => {
+          datacenter.replication.free(host, volid);
           const doomed = findVolume(file.state.volumes, host, volid);
           file.state.volumes = file.state.volumes.filter((volume) => volume !== doomed);
           await file.save();

@@ -1,7 +1,8 @@
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import { CARD_SLOT, DISK_SLOT } from "../../../../spec/adopted-vm.ts";
-import type { CastleNode } from "../../../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../../../spec/castle.ts";
 import { toSuccessor } from "../../../../spec/successor.ts";
+import type { MachineDifferences } from "../../plan.ts";
 import { hasAdoptedDisks, listOwnDataDisks } from "../disk-settings.ts";
 import { defineFurtherOptions, listStatedTags } from "../machine-settings.ts";
 import { findExtraPrivilege, isTokenOption } from "../option-faults.ts";
@@ -15,9 +16,10 @@ import { findStorageSlot } from "../storage/disk.ts";
 import { EFI_DISK, labelMachine, TPM_DISK } from "../virtual-machine.ts";
 import { isIdentity } from "./describe.ts";
 import { listOtherCards } from "./layout.ts";
-import { formatMembership } from "./memberships.ts";
+import { describeLacks, findIdleFirewall, listLacks } from "./lacks.ts";
+import { describeRemoval, planRemovals, predictObstacle } from "./replication.ts";
 import { planOptions } from "./new-options.ts";
-import { explainRefusal, isOfBackup, type JoinAccess, readJoinAccess, staysInBackups } from "./refusals.ts";
+import { adviseGrants, type JoinAccess, type Obstacle, readJoinAccess } from "./refusals.ts";
 import { INERT, joinParts, readEffectiveParts } from "./options.ts";
 import { findPredecessors, type InheritanceQuery, inheritFrom, type Predecessor } from "./records.ts";
 
@@ -25,9 +27,14 @@ import { findPredecessors, type InheritanceQuery, inheritFrom, type Predecessor 
 export async function describeDifferences(
   query: InheritanceQuery,
   nodes: readonly CastleNode[],
-): Promise<readonly string[]> {
-  const predecessors = await findPredecessors(query, nodes);
-  if (predecessors.size === 0) return [];
+  leaving: readonly CastleNode[],
+): Promise<MachineDifferences> {
+  const [predecessors, removals] = await Promise.all([
+    findPredecessors(query, nodes),
+    planRemovals(query, leaving),
+  ]);
+  const replicas = removals.map(describeRemoval);
+  if (predecessors.size === 0) return { notes: replicas, losses: [] };
   const access = await readJoinAccess(query, query.connection.pool);
   const pairs = [];
   for (const node of nodes) {
@@ -35,62 +42,86 @@ export async function describeDifferences(
     if (old === undefined) continue;
     const snapshots =
       old.guest?.vmid === node.vmid ? await listSnapshots(query, old.guest).catch(ignoreFailure) : [];
-    pairs.push({ node, old, snapshots });
+    const disks = planOptions({ ...query, node: specifySuccessor(query.castle, node, old) });
+    pairs.push({
+      node,
+      old,
+      snapshots,
+      replication: await predictObstacle(query, { node, old, disks }, removals),
+    });
   }
-  return compareMachines(query, access, pairs);
+  const { notes, losses, obstacles } = compareMachines(query, access, pairs);
+  const grants = adviseGrants(query.connection.token, obstacles).map(
+    (advice) => `To grant what the token lacks, ${advice}`,
+  );
+  const isPending = losses.length > 0 && obstacles.some(({ isFinal }) => isFinal !== true);
+  return { notes: [...notes, ...replicas, ...(isPending ? [PENDING_NOTE] : []), ...grants], losses };
 }
+
+const PENDING_NOTE =
+  "The jobs and rules that a new VM lacks stay pending, and castle up restores them once it can";
 
 interface Pair {
   readonly node: CastleNode;
   readonly old: Predecessor;
   /** Undefined: unknown. */
   readonly snapshots: readonly string[] | undefined;
+  /** What would stop a replication job, apart from privileges. */
+  readonly replication?: Obstacle | undefined;
 }
 
-/** One sentence for each difference, with the nodes that have it. */
-export function compareMachines(
-  cluster: Omit<MachineSpec, "node">,
-  access: JoinAccess,
-  pairs: readonly Pair[],
-): readonly string[] {
-  const { castle } = cluster;
+type Cluster = Omit<MachineSpec, "node">;
+
+function specifySuccessor(castle: Castle, node: CastleNode, old: Predecessor): CastleNode {
+  return inheritFrom(castle, toSuccessor(castle, node.declared ?? node), old);
+}
+
+export function differsInOptions(cluster: Cluster, old: Predecessor): boolean {
+  return (
+    compareOptions({ ...cluster, node: specifySuccessor(cluster.castle, old.node, old) }, undefined, old)
+      .length > 0
+  );
+}
+
+/** The notes have one sentence for each difference, with the nodes that have it. */
+export function compareMachines(cluster: Cluster, access: JoinAccess, pairs: readonly Pair[]) {
   const names = new Map<string, readonly string[]>();
-  for (const { node: listed, old, snapshots } of pairs) {
-    const node = inheritFrom(castle, toSuccessor(castle, listed.declared ?? listed), old);
-    const subject = old.node.name === node.name ? "a new VM" : `unlike that of ${old.node.name}, a new VM`;
+  const all = pairs.flatMap(({ node: listed, old, snapshots, replication }) => {
+    const node = specifySuccessor(cluster.castle, listed, old);
+    const isAdded = old.node.name !== node.name;
+    const lacks = listLacks(
+      access,
+      { node, old, replication },
+      pairs.map((pair) => pair.node.vmid),
+    );
     const differences = [
       ...compareOptions({ ...cluster, node }, access, old),
-      ...compareMemberships(node, access, old),
+      ...describeLacks(lacks),
+      ...findIdleFirewall(node, old),
       ...(snapshots?.map((name) => `would lack the snapshot ${name}`) ?? [
         "would lack any snapshots, which could not be listed",
       ]),
     ];
+    const subject = isAdded ? `unlike that of ${old.node.name}, a new VM` : "a new VM";
     for (const text of differences.map((one) => `${subject} ${one}`))
       names.set(text, [...(names.get(text) ?? []), node.name]);
-  }
-  return [...names].map(([text, nodes]) => `${nodes.join(", ")}: ${text}`);
-}
-
-function compareMemberships(node: CastleNode, access: JoinAccess, old: Predecessor): readonly string[] {
-  const stays = old.node.name === node.name && staysInBackups(access, old);
-  const lost = new Map<string, readonly string[]>();
-  for (const membership of old.memberships.filter((one) => !(stays && isOfBackup(one)))) {
-    const reason = explainRefusal(access, node, old, membership);
-    const title = `${formatMembership(membership)}${membership.kind === "pool" ? " with any backup job that selects it" : ""}`;
-    if (reason !== undefined) lost.set(reason, [...(lost.get(reason) ?? []), title]);
-  }
-  return [
-    ...[...lost].map(([reason, titles]) => `would lack ${titles.join(", ")}, because ${reason}`),
-    ...old.unread
-      .filter(({ kinds }) => !(stays && kinds.includes("backup")))
-      .map(({ title, reason }) => `may lack its ${title}, which castle cannot read, because ${reason}`),
-  ];
+    return lacks.map((lack) => ({ ...lack, node: node.name, isAdded }));
+  });
+  return {
+    notes: [...names].map(([text, nodes]) => `${nodes.join(", ")}: ${text}`),
+    losses: all.filter(({ isAdded }) => !isAdded).map(({ node, name }) => ({ node, name })),
+    obstacles: all.map(({ obstacle }) => obstacle),
+  };
 }
 
 /** Their values may be private, or long. */
 const UNSHOWN = /^(args|description|smbios1)$/;
 
-function compareOptions(spec: MachineSpec, access: JoinAccess, old: Predecessor): readonly string[] {
+function compareOptions(
+  spec: MachineSpec,
+  access: JoinAccess | undefined,
+  old: Predecessor,
+): readonly string[] {
   const { options } = old;
   if (options === undefined) return [];
   const { node } = spec;
@@ -106,7 +137,8 @@ function compareOptions(spec: MachineSpec, access: JoinAccess, old: Predecessor)
   const isCompared = (key: string, [part, value]: readonly [string, string]) =>
     !(isAdded && (key === "name" || isIdentity(key, part, value))) &&
     !(key === first.replace("net", "ipconfig") && /^(ip|gw)$/.test(part)) &&
-    !(part === "uuid" && node.adopted === undefined);
+    // The firewall of such a node's card is a membership.
+    !(/^(uuid|firewall)$/.test(part) && node.adopted === undefined);
   const keys = Object.keys({ ...options, ...planned }).filter(
     (key) => !INERT.test(key) && key !== "nameserver" && !kept.includes(key) && !isReplaced(key),
   );
@@ -118,6 +150,7 @@ function compareOptions(spec: MachineSpec, access: JoinAccess, old: Predecessor)
     if (
       key in planned &&
       needed !== undefined &&
+      access !== undefined &&
       !holdsAny(access.permissions, needed.path, [needed.privilege])
     )
       return `would lack ${key}, because the API token lacks ${needed.privilege} on ${needed.path}`;

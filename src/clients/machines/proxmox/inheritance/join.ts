@@ -1,227 +1,242 @@
 import type { Report } from "../../../../support/journal/step.ts";
 import type { CastleNode } from "../../../../spec/castle.ts";
+import type { MachineProblem } from "../../plan.ts";
 import { readOwnMachine } from "../machine-changes.ts";
 import { joinTags, ownershipTag } from "../ownership.ts";
-import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
+import type { Guest } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
-import { JOINING_TAG } from "./layout.ts";
+import { adapt } from "./adapt.ts";
+import { JOINING_TAG, PENDING_TAG } from "./layout.ts";
 import {
-  type Fields,
   formatMembership,
+  type Kind,
   KINDS,
+  listFilteredCards,
+  listMissing,
   type Membership,
-  nameRule,
   readMemberships,
-  readRows,
-  splitList,
 } from "./memberships.ts";
-import { explainRefusal, readJoinAccess } from "./refusals.ts";
-import type { Inheritance, Predecessor } from "./records.ts";
-import { omitFields } from "../../../../spec/config-tree.ts";
+import {
+  findPredecessors,
+  type InheritanceQuery,
+  listPendingKinds,
+  mayInherit,
+  type Predecessor,
+} from "./records.ts";
+import {
+  adviseGrants,
+  explainRefusal,
+  isOfBackup,
+  isOfFailover,
+  type JoinAccess,
+  NEEDS_REPLICAS,
+  type Obstacle,
+  readJoinAccess,
+  staysInBackups,
+} from "./refusals.ts";
+import { checkTarget, listJobs, waitForRemovals } from "./replication.ts";
+import { tryJoin } from "./requests.ts";
 
-type JoinRun = ProxmoxQuery & Inheritance & { readonly report: Report };
+/** A machine that is new, or has pending memberships. */
+interface Heir {
+  readonly node: CastleNode;
+  readonly guest: Guest;
+  readonly old: Predecessor | undefined;
+}
+
+interface Failure {
+  readonly heir: Heir;
+  readonly membership: Membership;
+  readonly obstacle: Obstacle;
+}
+
+type Attempt = (guest: Guest, membership: Membership) => Promise<Obstacle | undefined>;
+
+const isNew = ({ tags }: Guest) => tags.includes(JOINING_TAG);
+const isPending = ({ tags }: Guest) => listPendingKinds(tags).length > 0;
+
+/** Gives new machines their pools, permissions, and firewalls, without which they must not start. */
+export async function protectNewMachines(query: InheritanceQuery, report: Report): Promise<void> {
+  const kinds = KINDS.slice(0, KINDS.indexOf("backup"));
+  const failures = await join(query, await listHeirs(query, isNew), kinds, (...given) =>
+    tryJoin(query, ...given),
+  );
+  // `joinMachines` repeats the others, and reports them.
+  for (const failure of failures.filter(({ membership }) => membership.kind === "rule"))
+    report({ type: "warning", message: describeFailure(query, failure).message });
+}
+
+const LATE_RULE = { reason: "added now, it would precede the other rules", remedy: "add it in Proxmox" };
 
 /**
- * Gives new machines the memberships of their predecessors. What Proxmox refuses becomes a warning.
- * @param stage `created`: before their first start, which must not be without a firewall; `started`: the rest, because the
- *   HA manager starts a machine, and a job locks it
+ * Gives machines the other memberships of their predecessors, and what is pending. That follows their start, because the
+ * HA manager starts a machine, and a job locks it. What fails becomes a warning, and stays pending.
  */
-export async function joinNewMachines(run: JoinRun, stage: "created" | "started"): Promise<void> {
-  const { castle, connection, client, signal, predecessors, report } = run;
-  if (!run.hasNewMachines) return;
-  const guests = (await client.machines(signal)).filter(
-    ({ tags }) => tags.includes(JOINING_TAG) && tags.includes(ownershipTag(castle.name)),
+export async function joinMachines(query: InheritanceQuery, report: Report): Promise<void> {
+  const { client, signal } = query;
+  const awaited = await listHeirs(query, (guest) => guest.tags.includes(`${PENDING_TAG}replication`));
+  if (awaited.length > 0)
+    await waitForRemovals(
+      query,
+      awaited.map(({ guest }) => guest.vmid),
+    );
+  const heirs = await listHeirs(query, (guest) => isNew(guest) || isPending(guest));
+  const failures = await join(query, heirs, KINDS, async (guest, membership) =>
+    membership.kind === "rule" ? LATE_RULE : tryJoin(query, guest, membership),
   );
-  const heirs = [];
-  for (const node of castle.nodes) {
-    const [old, guest] = [predecessors.get(node.name), guests.find(({ vmid }) => vmid === node.vmid)];
-    if (guest === undefined) continue;
-    if (old !== undefined)
-      heirs.push({ node, old, guest, missing: await listMissing(run, node, guest, old) });
-    else if (stage === "started") {
-      report({
-        type: "warning",
-        message: `${node.name} may lack its pool, firewall, and jobs in Proxmox: this copy of the secret store has no record of them`,
-        hint: `pull the secret store of the interrupted run, and run castle up; or set them yourself, and remove the tag ${JOINING_TAG} from VM ${node.vmid}`,
-      });
-    }
-  }
-  if (heirs.length === 0) return;
-  const access = await readJoinAccess(run, connection.pool);
-  const first = KINDS.indexOf("backup");
-  // Kind by kind, because an HA rule about several machines needs all of them under high availability.
-  for (const kind of stage === "created" ? KINDS.slice(0, first) : KINDS.slice(first)) {
-    for (const { node, old, guest, missing } of heirs) {
-      for (const membership of missing.filter((one) => one.kind === kind)) {
-        const reason =
-          explainRefusal(access, node, old, membership) ?? (await tryJoin(run, guest, membership));
-        if (reason === undefined) continue;
-        const message = `${node.name} (VM ${guest.vmid}) did not inherit ${formatMembership(membership)}: ${reason}`;
-        report({ type: "warning", message, hint: "if the machine needs it, add it in Proxmox" });
-      }
-    }
-  }
-  for (const { node } of stage === "started" ? heirs : []) {
-    const machine = await readOwnMachine(client, { ...run, node }, signal);
-    const form = { tags: joinTags(machine.tags.filter((tag) => tag !== JOINING_TAG)) };
+  for (const { message, hint } of describeAll(query, heirs, failures))
+    report({ type: "warning", message, hint });
+  for (const heir of heirs.filter(hasRecord)) {
+    const machine = await readOwnMachine(client, { ...query, node: heir.node }, signal);
+    const pending = failures
+      .filter((one) => one.heir === heir && staysPending(one))
+      .map((one) => PENDING_TAG + one.membership.kind);
+    const others = machine.tags.filter((tag) => tag !== JOINING_TAG && !tag.startsWith(PENDING_TAG));
+    const form = { tags: joinTags([...others, ...pending]) };
+    if (form.tags === joinTags(machine.tags)) continue;
     await client.changeMachine(machine, { action: "config", form }, signal).catch((error: unknown) => {
       // A job or the HA manager may have locked it already.
       if (!isRefusal(error)) throw error;
-      report({
-        type: "warning",
-        message: `${node.name} keeps the tag ${JOINING_TAG}: ${error.message}`,
-        hint: "run castle up again later",
-      });
+      const message = `The tags of ${heir.node.name} still mark it as incomplete: ${error.message}`;
+      report({ type: "warning", message, hint: "run castle up again later" });
     });
   }
 }
 
-async function listMissing(
-  run: JoinRun,
-  node: CastleNode,
-  guest: Guest,
-  old: Predecessor,
-): Promise<readonly Membership[]> {
-  const present = (await readMemberships(run, guest)).memberships.map(formatMembership);
-  return old.memberships
-    .map((membership) => adapt(membership, old, node))
-    .filter((membership) => {
-      // A rule may occur twice.
-      const index = present.indexOf(formatMembership(membership));
-      if (index !== -1) present.splice(index, 1);
-      return index === -1;
-    });
-}
-
-/** Replaces the old machine's address and host where they stand for the machine itself. */
-function adapt(membership: Membership, old: Predecessor, node: CastleNode): Membership {
-  const { kind, name, fields } = membership;
-  if (kind === "replication" && name === node.host)
-    return { kind, name: old.host, fields: { ...fields, target: old.host } };
-  if (old.address === node.address) return membership;
-  const isOld = (text = "") => text.replace(/\/32$/, "") === old.address;
-  const aliases = new Set(
-    old.memberships.filter((one) => one.kind === "alias" && isOld(one.fields["cidr"])).map((one) => one.name),
+/** What `joinMachines` would report about pending memberships, or restore. Changes nothing. */
+export async function listPending(query: InheritanceQuery): Promise<readonly MachineProblem[]> {
+  const heirs = await listHeirs(query, isPending);
+  const failures = await join(query, heirs, KINDS, async (_, { kind }) =>
+    kind === "rule" ? LATE_RULE : { reason: "it is pending" },
   );
-  const move = (list: string) =>
-    list.replaceAll(/[^,]+/g, (one) =>
-      isOld(one) || aliases.has(one.replace(/^guest\//, "")) ? node.address : one,
-    );
-  const key = fields["type"] === "out" ? "source" : "dest";
-  if (kind === "rule" && fields[key] !== undefined) return nameRule({ ...fields, [key]: move(fields[key]) });
-  if (kind !== "ipset-entry" || !name.startsWith("ipfilter-")) return membership;
-  const cidr = move(fields["cidr"] ?? "");
-  return { kind, name: `${fields["name"]} ${cidr}`, fields: { ...fields, cidr } };
+  return describeAll(query, heirs, failures);
 }
 
-type Request = readonly [method: "POST" | "PUT", path: string, form: Fields];
-
-/** @returns why it failed */
-async function tryJoin(run: JoinRun, guest: Guest, membership: Membership): Promise<string | undefined> {
-  try {
-    const request = await planRequest(run, guest, membership);
-    if (request === undefined) return "it no longer exists";
-    const [method, path, fields] = request;
-    const form = Object.entries(fields).flatMap(([key, value]) =>
-      (key === "exclude-path" ? value.split("\n") : [value]).map((one): [string, string] => [key, one]),
-    );
-    await run.client.write(method, path, form, run.signal);
-    return undefined;
-  } catch (error) {
-    if (!isRefusal(error)) throw error;
-    return error.message;
-  }
+async function listHeirs(
+  query: InheritanceQuery,
+  isWanted: (guest: Guest) => boolean,
+): Promise<readonly Heir[]> {
+  const { castle, client, signal } = query;
+  const nodes = castle.nodes.filter((node) => mayInherit(castle, node));
+  const guests = (nodes.length === 0 ? [] : await client.machines(signal)).filter(
+    (guest) => guest.tags.includes(ownershipTag(castle.name)) && isWanted(guest),
+  );
+  if (guests.length === 0) return [];
+  const hosts = await client.hosts(signal);
+  const found = nodes.flatMap((node) =>
+    guests
+      .filter(({ vmid, host }) => vmid === node.vmid && hosts.get(host) === "online")
+      .map((guest) => ({ node, guest })),
+  );
+  const predecessors = await findPredecessors(
+    query,
+    found.map(({ node }) => node),
+  );
+  return found.map((heir) => ({ ...heir, old: predecessors.get(heir.node.name) }));
 }
 
-async function planRequest(
-  run: JoinRun,
-  { host, vmid }: Guest,
-  membership: Membership,
-): Promise<Request | undefined> {
-  const { kind, name, fields } = membership;
-  const firewall = `nodes/${host}/qemu/${vmid}/firewall`;
-  switch (kind) {
-    case "pool":
-      return ["PUT", "pools", { poolid: name, vms: String(vmid) }];
-    case "permission": {
-      const { type, ugid = "", roleid = "", propagate = "1" } = fields;
-      return ["PUT", "access/acl", { path: `/vms/${vmid}`, roles: roleid, [`${type}s`]: ugid, propagate }];
+function hasRecord({ guest, old }: Heir): boolean {
+  return (
+    old !== undefined &&
+    listPendingKinds(guest.tags).every((kind) => old.memberships.some((one) => one.kind === kind))
+  );
+}
+
+/** An added node loses nothing. */
+function staysPending({ heir, obstacle }: Failure): boolean {
+  return heir.old?.node.name === heir.node.name && obstacle.isFinal !== true;
+}
+
+async function join(
+  query: InheritanceQuery,
+  heirs: readonly Heir[],
+  kinds: readonly Kind[],
+  attempt: Attempt,
+): Promise<readonly Failure[]> {
+  if (heirs.length === 0) return [];
+  const access = await readJoinAccess(query, query.connection.pool);
+  const surveys = [];
+  for (const heir of heirs)
+    if (heir.old !== undefined)
+      surveys.push({ heir, old: heir.old, ...(await survey(query, access, heir, heir.old)) });
+  const failures: Failure[] = [];
+  // Kind by kind, because an HA rule about several machines needs all of them under high availability.
+  for (const kind of kinds) {
+    for (const { heir, old, missing, targets } of surveys) {
+      const isUnreplicated =
+        missing.some((one) => one.kind === "ha") &&
+        (targets.size > 0 ||
+          failures.some(
+            (one) => one.heir === heir && one.membership.kind === "replication" && !one.obstacle.isFinal,
+          ));
+      for (const membership of missing.filter((one) => one.kind === kind)) {
+        const ofTarget = kind === "replication" ? targets.get(membership.name) : undefined;
+        const ofFailover = isUnreplicated && isOfFailover(membership) ? NEEDS_REPLICAS : undefined;
+        const refusal = explainRefusal(access, heir.node, old, membership);
+        const obstacle = refusal
+          ? { ...ofTarget, ...refusal }
+          : (ofTarget ?? ofFailover ?? (await attempt(heir.guest, membership)));
+        if (obstacle !== undefined) failures.push({ heir, membership, obstacle });
+      }
     }
-    case "alias":
-      return ["POST", `${firewall}/aliases`, fields];
-    case "ipset":
-      return ["POST", `${firewall}/ipset`, fields];
-    case "ipset-entry":
-      return ["POST", `${firewall}/ipset/${fields["name"]}`, omitFields(fields, "name")];
-    case "rule":
-      return ["POST", `${firewall}/rules`, fields];
-    case "firewall":
-      return ["PUT", `${firewall}/options`, fields];
-    case "backup":
-    case "exclusion":
-      return planBackup(run, vmid, membership);
-    case "replication":
-      return [
-        "POST",
-        "cluster/replication",
-        {
-          ...omitFields(fields, "guest", "jobnum", "source"),
-          id: (fields["id"] ?? "").replace(/^\d+/, String(vmid)),
-        },
-      ];
-    case "ha":
-      return ["POST", "cluster/ha/resources", { ...fields, sid: `vm:${vmid}` }];
-    case "ha-rule":
-      return planRule(run, `vm:${vmid}`, membership);
-    default:
-      return kind satisfies never;
   }
+  return failures;
 }
 
-async function planBackup(
-  run: JoinRun,
-  vmid: number,
-  { kind, name, fields }: Membership,
-): Promise<Request | undefined> {
-  const job = (await readRows(run, "cluster/backup")).find(({ id }) => id === name);
-  const path = `cluster/backup/${name}`;
-  // Either request would also change how a job selects its guests, if its owner has chosen another way since.
-  if (kind === "exclusion")
-    return job?.["all"] === "1"
-      ? ["PUT", path, { all: "1", exclude: extendList(job["exclude"], vmid) }]
-      : undefined;
-  if (job !== undefined)
-    return "vmid" in job ? ["PUT", path, { vmid: extendList(job["vmid"], vmid) }] : undefined;
-  return hasOnlyNodes(run, fields["vmid"])
-    ? ["POST", "cluster/backup", { ...omitFields(fields, "type"), vmid: String(vmid) }]
-    : undefined;
+/** What a machine lacks, and the obstacles on the replication targets that it has never reached. */
+async function survey(query: InheritanceQuery, access: JoinAccess, { node, guest }: Heir, old: Predecessor) {
+  const [{ memberships, unread }, options, jobs] = await Promise.all([
+    readMemberships(query, guest),
+    query.client.options(guest, "next", query.signal),
+    listJobs(query, [node]),
+  ]);
+  // A token that cannot list backup jobs has left the machine's ID in them.
+  const isLeft =
+    isNew(guest) &&
+    old.node.name === node.name &&
+    unread.some(({ kinds }) => kinds.includes("backup")) &&
+    staysInBackups(access, old);
+  const wanted = old.memberships
+    .filter((one) => !(isLeft && isOfBackup(one)))
+    .map((one) => adapt(one, old, { ...node, host: guest.host }));
+  const targets = new Map<string, Obstacle>();
+  for (const { name } of wanted.filter(({ kind }) => kind === "replication")) {
+    const isReached = jobs.some(({ target, fields }) => target === name && Number(fields["last_sync"]) > 0);
+    const obstacle = isReached ? undefined : await checkTarget(query, guest.vmid, name);
+    if (obstacle !== undefined) targets.set(name, obstacle);
+  }
+  return { missing: listMissing(wanted, [...memberships, ...listFilteredCards(node, options)]), targets };
 }
 
-async function planRule(
-  run: JoinRun,
-  sid: string,
-  { name, fields }: Membership,
-): Promise<Request | undefined> {
-  const rule = (await readRows(run, "cluster/ha/rules")).find((one) => one["rule"] === name);
-  if (rule !== undefined)
-    return [
-      "PUT",
-      `cluster/ha/rules/${name}`,
-      { type: rule["type"] ?? "", resources: extendList(rule["resources"], sid) },
-    ];
-  if (!hasOnlyNodes(run, fields["resources"])) return undefined;
-  const managed = new Set((await readRows(run, "cluster/ha/resources")).map((resource) => resource["sid"]));
-  const others = splitList(fields["resources"]).filter((one) => managed.has(one));
-  return ["POST", "cluster/ha/rules", { ...fields, resources: extendList(others.join(), sid) }];
+function describeAll(
+  query: InheritanceQuery,
+  heirs: readonly Heir[],
+  failures: readonly Failure[],
+): readonly MachineProblem[] {
+  const unrecorded = heirs
+    .filter((heir) => !hasRecord(heir))
+    .map(({ node, guest }) => ({
+      node: node.name,
+      message: `${node.name} may lack its pool, firewall, and jobs in Proxmox: this copy of the secret store has no record of them`,
+      hint: `pull the secret store of the run that deleted its last machine, and run castle up; or set them yourself, and remove the tag ${isNew(guest) ? JOINING_TAG : `${PENDING_TAG}*`} from VM ${node.vmid}`,
+    }));
+  return [...unrecorded, ...failures.map((failure) => describeFailure(query, failure))];
 }
 
-/** Proxmox deletes a job or a rule with its last guest. If one with other guests is gone, its owner has deleted it. */
-function hasOnlyNodes({ castle }: JoinRun, list: string | undefined): boolean {
-  return splitList(list).every((one) =>
-    castle.nodes.some(({ vmid }) => String(vmid) === one.replace("vm:", "")),
-  );
-}
-
-function extendList(list: string | undefined, member: string | number): string {
-  return [...new Set([...splitList(list), String(member)])].join();
+function describeFailure({ connection }: InheritanceQuery, failure: Failure): MachineProblem {
+  const {
+    heir: { node },
+    membership,
+    obstacle,
+  } = failure;
+  const steps = [
+    ...adviseGrants(connection.token, [obstacle]),
+    ...(obstacle.remedy === undefined ? [] : [obstacle.remedy]),
+  ];
+  const retry = `${steps.length > 0 ? "then " : ""}castle up tries again; to do without it, remove the tags ${PENDING_TAG}* from VM ${node.vmid}`;
+  return {
+    node: node.name,
+    message: `${node.name} (VM ${node.vmid}) did not inherit ${formatMembership(membership)}: ${obstacle.reason}`,
+    hint: staysPending(failure) ? [...steps, retry].join("; ") : "if the machine needs it, add it in Proxmox",
+  };
 }

@@ -7,6 +7,8 @@ import { parseParts } from "../option-parts.ts";
 export const UNSHAPED_TAG = "castle.unshaped";
 /** On a new machine until it has the memberships of the old one. */
 export const JOINING_TAG = "castle.joining";
+/** Followed by a kind, as in castle.pending.backup: the machine lacks memberships of that kind that its record has. */
+export const PENDING_TAG = "castle.pending.";
 
 /** A node whose machine is about to be created. */
 export type NewNode = CastleNode & {

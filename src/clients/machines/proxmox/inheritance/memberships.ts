@@ -1,7 +1,9 @@
 import { z } from "zod";
 import { isFailure } from "../../../../support/errors/failure.ts";
 import { isMapping, omitFields } from "../../../../spec/config-tree.ts";
-import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
+import type { CastleNode } from "../../../../spec/castle.ts";
+import { findCard, parseParts } from "../option-parts.ts";
+import type { Guest, MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 
 /** In the order in which a machine gets them: a rule may refer to an alias or an IP set, and an HA rule to a resource. */
@@ -48,8 +50,43 @@ const TITLES: Readonly<Record<Kind, string>> = {
   "ha-rule": "the HA rule NAME",
 };
 
-export function formatMembership({ kind, name }: Membership): string {
-  return TITLES[kind].replace("NAME", () => name);
+export function formatMembership(membership: Membership): string {
+  const title = isOfCard(membership) ? "the firewall of the card NAME" : TITLES[membership.kind];
+  return title.replace("NAME", () => membership.name);
+}
+
+/**
+ * The cards to which the firewall applies: `net0`, and those of `nics` by their addresses. An adopted node has the flag
+ * in its options instead.
+ */
+export function listFilteredCards(node: CastleNode, options: MachineOptions): readonly Membership[] {
+  return (node.adopted ? [] : ["net0", ...node.nics.map(({ mac }) => mac)])
+    .filter((name) => parseParts(options[findCard(options, name) ?? name] ?? "").get("firewall") === "1")
+    .map((name) => ({ kind: "firewall", name, fields: { firewall: "1" } }));
+}
+
+export function isOfCard({ kind, fields }: Membership): boolean {
+  return kind === "firewall" && "firewall" in fields;
+}
+
+/** Proxmox generates IDs that it refuses for a new backup job: 5ba43da8-… returns as backup-5ba43da8-…. */
+export function toJobId(id: string): string {
+  return /^[a-z][-\w]+$/i.test(id) ? id : `backup-${id.replaceAll(/[^-\w]/g, "-")}`;
+}
+
+export function listMissing(
+  wanted: readonly Membership[],
+  present: readonly Membership[],
+): readonly Membership[] {
+  const identify = (one: Membership) =>
+    formatMembership(one.kind === "backup" ? { ...one, name: toJobId(one.name) } : one);
+  const unmatched = present.map(identify);
+  return wanted.filter((membership) => {
+    // A rule may occur twice.
+    const index = unmatched.indexOf(identify(membership));
+    if (index !== -1) unmatched.splice(index, 1);
+    return index === -1;
+  });
 }
 
 const Row = z.record(z.string(), z.unknown());
@@ -81,14 +118,16 @@ export function splitList(list = ""): readonly string[] {
   return list.match(/[^,;\s]+/g) ?? [];
 }
 
+/** What Proxmox refused to list. */
+export const Unread = z.object({
+  title: z.string(),
+  kinds: z.array(z.enum(KINDS)).readonly(),
+  reason: z.string(),
+});
+
 export interface Memberships {
   readonly memberships: readonly Membership[];
-  /** What Proxmox refused to list. */
-  readonly unread: readonly {
-    readonly title: string;
-    readonly kinds: readonly Kind[];
-    readonly reason: string;
-  }[];
+  readonly unread: readonly z.infer<typeof Unread>[];
 }
 
 export async function readMemberships(api: Api, guest: Guest): Promise<Memberships> {
@@ -171,7 +210,7 @@ async function readBackups(api: Api, { vmid }: Guest): Found {
 
 async function readReplications(api: Api, { vmid }: Guest): Found {
   return (await readRows(api, "cluster/replication"))
-    .filter(({ guest }) => guest === String(vmid))
+    .filter((job) => job["guest"] === String(vmid) && !("remove_job" in job))
     .map(nameBy("replication", "target"));
 }
 

@@ -9,11 +9,21 @@ import { Secret } from "../../../../support/secret.ts";
 import type { MachineQuery } from "../../provider.ts";
 import { listHolders } from "../adopted-disks/inventory.ts";
 import { ONBOOT_TAG } from "../maintenance-tags.ts";
-import { ownershipTag } from "../ownership.ts";
-import type { Guest, ProxmoxQuery } from "../proxmox-client.ts";
+import { ownershipTag, parseTags } from "../ownership.ts";
+import type { Guest, MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
+import { adapt } from "./adapt.ts";
 import { inheritShape } from "./describe.ts";
-import { JOINING_TAG, type NewNode, UNSHAPED_TAG } from "./layout.ts";
-import { type Api, Membership, type Memberships, readMemberships } from "./memberships.ts";
+import { JOINING_TAG, type NewNode, PENDING_TAG, UNSHAPED_TAG } from "./layout.ts";
+import {
+  type Api,
+  KINDS,
+  listFilteredCards,
+  listMissing,
+  Membership,
+  type Memberships,
+  readMemberships,
+  Unread,
+} from "./memberships.ts";
 import { readIntactRecord } from "../../../secrets/record.ts";
 import { omitFields } from "../../../../spec/config-tree.ts";
 
@@ -25,9 +35,10 @@ import { omitFields } from "../../../../spec/config-tree.ts";
 const MachineRecord = z.object({
   host: z.string(),
   address: z.string(),
-  /** Only for a node with an entry in `adopted`. */
+  /** For a node with an entry in `adopted`. Another node has them only so that a plan can name what it will lack. */
   options: z.record(z.string(), z.string()).optional(),
   memberships: z.array(Membership).readonly(),
+  unread: z.array(Unread).readonly().optional(),
 });
 type MachineRecord = z.infer<typeof MachineRecord>;
 /** By node name. */
@@ -36,7 +47,7 @@ type Records = ReadonlyMap<string, MachineRecord>;
 export type InheritanceQuery = ProxmoxQuery & Pick<MachineQuery, "store">;
 
 /** The machine from which a new one inherits. */
-export interface Predecessor extends MachineRecord, Pick<Memberships, "unread"> {
+export interface Predecessor extends Omit<MachineRecord, "unread">, Pick<Memberships, "unread"> {
   /** The same node, or the sibling of an added one. */
   readonly node: CastleNode;
   /** Undefined: it is known only from its record. */
@@ -70,7 +81,7 @@ async function changeRecords(
 }
 
 /** Only castle changes the other machines of a lab. */
-function mayInherit(castle: Castle, { adopted, declared, metal }: CastleNode): boolean {
+export function mayInherit(castle: Castle, { adopted, declared, metal }: CastleNode): boolean {
   return metal === undefined && (getLab(castle) === undefined || (adopted ?? declared) !== undefined);
 }
 
@@ -81,10 +92,11 @@ export async function readLive(api: Api, guest: Guest, pool: string | undefined)
     readMemberships(api, guest.pool === pool ? { ...guest, pool: undefined } : guest),
   ]);
   const onboot = guest.tags.includes(ONBOOT_TAG) && { onboot: "1" };
+  const kept: MachineOptions = { ...omitFields(options, "digest", "cipassword"), ...onboot };
   return {
     guest,
     host: guest.host,
-    options: { ...omitFields(options, "digest", "cipassword"), ...onboot },
+    options: kept,
     ...memberships,
   };
 }
@@ -106,6 +118,7 @@ async function listLive(query: InheritanceQuery, nodes: readonly CastleNode[]) {
     const live = await readLive(query, guest, connection.pool);
     found.push({
       ...live,
+      memberships: [...live.memberships, ...listFilteredCards(node, live.options)],
       node,
       address: node.address,
       lacksDisks: holders.some((holder) => holder.node === node.name),
@@ -118,34 +131,53 @@ function isUnfinished({ tags, lock = "" }: Guest): boolean {
   return tags.includes(UNSHAPED_TAG) || tags.includes(JOINING_TAG) || /^(create|destroy)/.test(lock);
 }
 
-/** The record has what the machine does not show. */
-function complete(live: Awaited<ReturnType<typeof listLive>>[number], records: Records): Predecessor {
-  const { options = live.options, memberships = [] } = records.get(live.node.name) ?? {};
-  const hidden = memberships.filter(({ kind }) => live.unread.some(({ kinds }) => kinds.includes(kind)));
-  return { ...live, ...(live.lacksDisks && { options }), memberships: [...live.memberships, ...hidden] };
+export function listPendingKinds(tags: readonly string[]) {
+  return KINDS.filter((kind) => tags.includes(PENDING_TAG + kind));
 }
 
-/** @returns the machines that were read */
+/** The record has what the machine does not show, and what is pending. */
+function complete(live: Awaited<ReturnType<typeof listLive>>[number], records: Records): Predecessor {
+  const record = records.get(live.node.name);
+  if (record === undefined) return live;
+  const pending = listPendingKinds(parseTags(live.options["tags"]));
+  const kinds = new Set([...pending, ...live.unread.flatMap((one) => one.kinds)]);
+  // Without the targets, nothing would keep high availability from old replicas.
+  if (pending.includes("ha")) kinds.add("replication");
+  const hidden = record.memberships
+    .filter(({ kind }) => kinds.has(kind))
+    .map((one) => adapt(one, record, live));
+  const memberships = [...live.memberships, ...listMissing(hidden, live.memberships)];
+  return { ...live, ...(live.lacksDisks && { options: record.options ?? live.options }), memberships };
+}
+
+/**
+ * @param differs whether the next machine of a node that castle created would have other options
+ * @returns the machines that were read
+ */
 export async function recordMachines(
   query: InheritanceQuery,
   nodes: readonly CastleNode[],
   report: Report,
+  differs: (old: Predecessor) => boolean = () => false,
 ): Promise<readonly Predecessor[]> {
   const heirs = nodes.filter((node) => mayInherit(query.castle, node));
   const found = heirs.length === 0 ? [] : await listLive(query, heirs);
   if (found.length === 0) return [];
+  let completed: readonly Predecessor[] = found;
   await changeRecords(query, report, (before) => {
     const after = new Map(before);
-    for (const live of found) {
-      const { node, host, address, options, memberships } = complete(live, before);
-      const hasEntry = (node.adopted ?? node.declared) !== undefined;
-      if (hasEntry || memberships.length > 0)
-        after.set(node.name, { host, address, memberships, ...(hasEntry && { options }) });
+    completed = found.map((live) => complete(live, before));
+    for (const old of completed) {
+      const { node, host, address, options, memberships, unread } = old;
+      const hasOptions = (node.adopted ?? node.declared) !== undefined || differs(old);
+      const optional = { ...(hasOptions && { options }), ...(unread.length > 0 && { unread }) };
+      if (hasOptions || memberships.length > 0)
+        after.set(node.name, { host, address, memberships, ...optional });
       else after.delete(node.name);
     }
     return after;
   });
-  return found;
+  return completed;
 }
 
 /** For nodes that leave the cluster: a later node with the same name is another. */
@@ -179,7 +211,7 @@ export async function findPredecessors(
   const find = (node: CastleNode): Predecessor[] => {
     const [live, record] = [machines.find((one) => one.node === node), records.get(node.name)];
     if (live !== undefined) return [complete(live, records)];
-    return record === undefined ? [] : [{ ...record, node, unread: [] }];
+    return record === undefined ? [] : [{ ...record, node, unread: record.unread ?? [] }];
   };
   return new Map(
     heirs.flatMap((node) =>
@@ -196,17 +228,11 @@ export function inheritFrom(castle: Castle, node: CastleNode, old: Predecessor |
   return old === undefined || old.memberships.length === 0 ? shaped : { ...shaped, awaitsMemberships: true };
 }
 
-export interface Inheritance {
-  readonly hasNewMachines: boolean;
-  /** Of the new machines, by node name. */
-  readonly predecessors: ReadonlyMap<string, Predecessor>;
-}
-
 /** The query in which each node that gets a machine, or has an unfinished one, has what it inherits. */
 export async function resolveInheritance<Query extends InheritanceQuery>(
   query: Query,
   leaving: readonly CastleNode[] = [],
-): Promise<Query & Inheritance> {
+): Promise<Query> {
   const { castle, client, signal } = query;
   const heirs = castle.nodes.filter((node) => mayInherit(castle, node) && !hasAdoptedMachine(node));
   const staying = (heirs.length === 0 ? [] : await client.machines(signal)).filter(
@@ -218,5 +244,5 @@ export async function resolveInheritance<Query extends InheritanceQuery>(
   const nodes = castle.nodes.map((node) =>
     created.includes(node) ? inheritFrom(castle, node, predecessors.get(node.name)) : node,
   );
-  return { ...query, castle: { ...castle, nodes }, predecessors, hasNewMachines: created.length > 0 };
+  return { ...query, castle: { ...castle, nodes } };
 }

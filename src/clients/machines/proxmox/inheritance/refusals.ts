@@ -1,7 +1,8 @@
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
 import type { CastleNode } from "../../../../spec/castle.ts";
 import { isOlder } from "../../../../support/version.ts";
-import { holdsAny } from "../privileges.ts";
+import type { Secret } from "../../../../support/secret.ts";
+import { formatGrant, holdsAny } from "../privileges.ts";
 import type { Permissions } from "../proxmox-responses.ts";
 import { type Api, type Fields, type Membership, readRows, splitList } from "./memberships.ts";
 import type { Predecessor } from "./records.ts";
@@ -15,20 +16,47 @@ export interface JoinAccess {
   /** Undefined: unknown. */
   readonly roles: readonly Fields[] | undefined;
   readonly groups: readonly Fields[] | undefined;
+  readonly backups: readonly Fields[] | undefined;
+}
+
+/** Why a machine cannot get a membership. */
+export interface Obstacle {
+  readonly reason: string;
+  /** The membership is not meant for this machine, so it does not become pending. */
+  readonly isFinal?: boolean;
+  readonly privileges?: readonly (readonly [path: string, privilege: string])[];
+  /** What to do besides granting those. */
+  readonly remedy?: string;
+}
+
+/** The commands that grant what these obstacles need, in one sentence. */
+export function adviseGrants(token: Secret, obstacles: readonly Obstacle[]): readonly string[] {
+  const lines = obstacles
+    .flatMap(({ privileges = [] }) => privileges)
+    .flatMap(([path, privilege]) =>
+      // A grant on a machine ends with it.
+      path.startsWith("/vms/")
+        ? `pveum role modify Castle --privs ${privilege} --append 1`
+        : formatGrant(token, path, privilege),
+    );
+  return lines.length === 0 ? [] : [`run as root on a Proxmox host: ${[...new Set(lines)].join("; ")}`];
 }
 
 export async function readJoinAccess(api: Api, pool: string | undefined): Promise<JoinAccess> {
-  const [permissions, version, roles, groups] = await Promise.all([
+  const [permissions, version, roles, groups, backups] = await Promise.all([
     api.client.permissions(api.signal),
     api.client.version(api.signal),
     readRows(api, "access/roles").catch(ignoreFailure),
     readRows(api, "cluster/ha/groups").catch(ignoreFailure),
+    readRows(api, "cluster/backup").catch(ignoreFailure),
   ]);
-  return { permissions, version, pool, roles, groups };
+  return { permissions, version, pool, roles, groups, backups };
 }
 
 /** The settings of a backup job that only root may write. */
 const ROOT_FIELDS = ["dumpdir", "tmpdir", "script"];
+
+const exclude = (reason: string) => ({ reason, isFinal: true });
 
 /** Why the node's new machine cannot get a membership of the old one; undefined: it can. */
 export function explainRefusal(
@@ -36,22 +64,27 @@ export function explainRefusal(
   node: CastleNode,
   old: Predecessor,
   membership: Membership,
-): string | undefined {
+): Obstacle | undefined {
   const { kind, fields } = membership;
   const isAdded = old.node.name !== node.name;
-  if (kind === "pool" && access.pool !== undefined) return `hypervisor.proxmox.pool is ${access.pool}`;
-  if (kind === "permission" && isAdded) return "castle grants no access to an added machine";
-  if (kind === "replication" && "remove_job" in fields) return "Proxmox is removing that job";
+  if (kind === "pool" && access.pool !== undefined)
+    return exclude(`hypervisor.proxmox.pool is ${access.pool}`);
+  if (kind === "permission" && isAdded) return exclude("castle grants no access to an added machine");
+  if (kind === "replication" && "remove_job" in fields) return exclude("Proxmox is removing that job");
   // Proxmox deletes a job with its last machine, and only root could create this one again.
   const isAlone = kind === "backup" && !isAdded && splitList(fields["vmid"]).length === 1;
   if ("dumpdir" in fields || (isAlone && ROOT_FIELDS.some((key) => key in fields)))
-    return "only root may write that job";
+    return { reason: "only root may write that job" };
   if (isAdded && old.host !== node.host && !allowsHost(access, membership, node.host))
-    return `Proxmox could move the machine away from ${node.host}`;
+    return exclude(`Proxmox could move the machine away from ${node.host}`);
   return findMissingPrivileges(access, `/vms/${node.vmid}`, membership);
 }
 
-function findMissingPrivileges(access: JoinAccess, own: string, membership: Membership): string | undefined {
+export function findMissingPrivileges(
+  access: JoinAccess,
+  own: string,
+  membership: Membership,
+): Obstacle | undefined {
   const { kind, fields } = membership;
   const holds = (path: string, privilege: string) =>
     [path, ...(path === own && access.pool !== undefined ? [`/pool/${access.pool}`] : [])].some((one) =>
@@ -63,7 +96,8 @@ function findMissingPrivileges(access: JoinAccess, own: string, membership: Memb
     return undefined;
   const missing = listNeeded(access, own, membership).filter(([path, privilege]) => !holds(path, privilege));
   if (missing.length === 0) return undefined;
-  return `the API token lacks ${missing.map(([path, privilege]) => `${privilege} on ${path}`).join(" and ")}`;
+  const names = missing.map(([path, privilege]) => `${privilege} on ${path}`);
+  return { reason: `the API token lacks ${names.join(" and ")}`, privileges: missing };
 }
 
 function listNeeded(
@@ -97,6 +131,29 @@ function allowsHost({ groups }: JoinAccess, { kind, fields }: Membership, host: 
     splitList(nodes).map((one) => [one.split(":")[0], Number(one.split(":")[1] ?? 0)]),
   );
   return priorities.get(host) === Math.max(...priorities.values());
+}
+
+export const NEEDS_REPLICAS: Obstacle = {
+  reason: "a failover without replication would start it from old data, or from none",
+};
+
+export function isOfFailover({ kind }: Membership): boolean {
+  return kind === "ha" || kind === "ha-rule";
+}
+
+/** The backup jobs that select a machine, on whichever hosts they run. */
+export function selectBackups(
+  jobs: readonly Fields[],
+  vmid: number,
+  pool: string | undefined,
+): readonly Fields[] {
+  const isIn = (list?: string) => splitList(list).includes(String(vmid));
+  return jobs.filter(
+    (job) =>
+      isIn(job["vmid"]) ||
+      (job["all"] === "1" && !isIn(job["exclude"])) ||
+      (pool !== undefined && job["pool"] === pool),
+  );
 }
 
 export function isOfBackup({ kind }: Pick<Membership, "kind">): boolean {

@@ -1,0 +1,18 @@
+import { getLab } from "../../../spec/lab.ts";
+import type { Check } from "../check.ts";
+
+export const proxmoxJobs: Check = {
+  id: "proxmox-jobs",
+  title: "The machines have their jobs in Proxmox, and replication works",
+  appliesTo: (castle) => castle.hypervisor.kind !== "none" && getLab(castle) === undefined,
+  explainSkip: ({ machineProblems }) => machineProblems === "unknown" && "the hypervisor did not report them",
+  judge: ({ machineProblems = [] }) =>
+    machineProblems === "unknown"
+      ? []
+      : machineProblems.map(({ node, message, hint }) => ({
+          severity: "warning",
+          object: node,
+          message,
+          fix: hint,
+        })),
+};
