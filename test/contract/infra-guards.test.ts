@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { findMachines } from "../../src/clients/machines/providers.ts";
 import { ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
+import { createProxmoxProvider } from "../../src/clients/machines/proxmox/provider.ts";
 import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";
 import type { CastleNode } from "../../src/spec/castle.ts";
 import { NODE, POOL_GRANTS, startOneMachine, TAGS } from "./hypervisor/one-machine.ts";
@@ -51,13 +52,15 @@ describe("options that the token may not write", () => {
   });
 
   it("recognizes a registered tag and names the missing privilege for a pool's token", async () => {
-    const { lab, manager, specify } = await startOneMachine({
+    const { lab, specify } = await startOneMachine({
       registeredTags: ["prod"],
       grants: POOL_GRANTS,
     });
     lab.editAsRoot(vmid, { tags: `${TAGS};prod;web` });
     const node = { ...NODE, proxmox: { tags: "prod;web;new" } };
-    const write = withProxmox({ ...lab.connection, pool: "k8s" }, (client) =>
+    const connection = { ...lab.connection, pool: "k8s" };
+    const manager = createProxmoxProvider(connection).manager!;
+    const write = withProxmox(connection, (client) =>
       client.changeMachine(NODE, { action: "config", form: { startup: "order=1" } }),
     );
     await expect(write).rejects.toMatchObject({ hint: expect.stringContaining("--privs Sys.Modify") });

@@ -98,8 +98,8 @@ describe("Infisical, through its official SDK and a test server,", () => {
           (error) => error.code,
         );
     const results = await Promise.all([put("one"), put("two")]);
-    expect(results.toSorted()).toEqual(
-      [(await store().get("talos-secrets"))?.reveal(), "secrets/conflict"].toSorted(),
+    expect(new Set(results)).toEqual(
+      new Set([(await store().get("talos-secrets"))?.reveal(), "secrets/conflict"]),
     );
   });
 
@@ -114,9 +114,9 @@ describe("Infisical, through its official SDK and a test server,", () => {
   });
 
   it("does not lock out other computers with an outdated client secret", async () => {
-    const login = () => ({ clientId: server.clientId, clientSecret: new Secret("outdated") });
+    const outdated = { clientId: server.clientId, clientSecret: new Secret("outdated") };
     for (const _ of [1, 2, 3, 4])
-      await expect(store({ login }).list()).rejects.toThrow("Invalid credentials");
+      await expect(store({ login: () => outdated }).list()).rejects.toThrow("Invalid credentials");
     expect(await store().list()).toEqual([]);
   });
 

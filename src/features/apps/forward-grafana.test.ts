@@ -28,13 +28,14 @@ async function start(items: object[]) {
   return { urls, events, ended, open, done: forwardGrafana(run, server.api, (url) => urls.push(url)) };
 }
 
+const answer = (pod: string) =>
+  `/api/v1/namespaces/monitoring/pods/${pod}/portforward?ports=3000 GET /d/castle-castle HTTP/1.1 ${PAGE}`;
+
 it("forwards to the pod that is ready, also after a restart, until it is interrupted", async () => {
   const pods = [buildPod("old", "False"), buildPod("first", "True")];
   const { urls, events, ended, open, done } = await start(pods);
   const url = await vi.waitUntil(() => urls[0], 30_000);
   const read = async () => (await fetch(url)).text();
-  const answer = (pod: string) =>
-    `/api/v1/namespaces/monitoring/pods/${pod}/portforward?ports=3000 GET /d/castle-castle HTTP/1.1 ${PAGE}`;
   expect(await read()).toBe(answer("first"));
   pods.pop();
   await expect(read()).rejects.toThrow("fetch failed");

@@ -33,12 +33,12 @@ export class HighAvailability {
     this.#machines = settings.jobs?.highAvailability ?? new Set();
     const isOnline = (host: string) => settings.outages?.hosts?.has(host) !== true;
     const recover = async (vm: VmRecord) => {
-      const online = settings.hosts.filter(isOnline);
-      if (online[0] === undefined) return;
+      const online = settings.hosts.find(isOnline);
+      if (online === undefined) return;
       await power.stop(vm);
       const replica = replication.replicas.find(({ vmid, host }) => vmid === vm.vmid && isOnline(host));
       const origin = vm.host;
-      await fleet.move(vm, replica?.host ?? online[0]);
+      await fleet.move(vm, replica?.host ?? online);
       replication.failOver(vm, origin);
     };
     const act = async (vm: VmRecord) => {

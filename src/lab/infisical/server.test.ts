@@ -55,10 +55,12 @@ const find = (name: string) => recordShape.parse(records.find((one) => one.name 
 const getStatus = ({ answer, laterSource }: Recorded) =>
   typeof laterSource === "string" ? answer.status : laterSource.status;
 
+const ANY_TEXT = expect.any(String);
+
 /** Generated values match any text, and the secrets of a list have no order. */
 function toPattern(body: unknown): unknown {
   return JSON.parse(JSON.stringify(body), (key, value) => {
-    if (value === "$ID" || value === "$TOKEN") return expect.any(String);
+    if (value === "$ID" || value === "$TOKEN") return ANY_TEXT;
     if (key !== "secrets") return value;
     return expect.arrayContaining(
       value.map((secret: Record<string, unknown>) => expect.objectContaining(secret)),
@@ -72,8 +74,9 @@ it("gives the recorded answers, in order", async () => {
   for (const record of replayed) {
     const { status, body } = await send(record.request);
     expect.soft(status, record.name).toBe(getStatus(record));
-    if (status === 200)
-      expect.soft({ body }, record.name).toMatchObject({ body: toPattern(record.answer.body) });
+    expect
+      .soft({ body }, record.name)
+      .toMatchObject(status === 200 ? { body: toPattern(record.answer.body) } : {});
   }
 });
 

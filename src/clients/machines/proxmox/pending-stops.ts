@@ -32,9 +32,9 @@ export async function waitForPendingStops(
   };
   const names = await listStopping();
   if (names.length === 0) return;
+  const check = async () => (await listStopping()).length === 0 || undefined;
   const title = `Stopped by high availability, as requested earlier: ${names.join(", ")}`;
   await runStep(report, { id: "pending-stops", title }, async () => {
-    const check = async () => (await listStopping()).length === 0 || undefined;
     return { incomplete: (await tryPoll(check, { interval: 1_000, timeout, signal })) === undefined };
   });
 }

@@ -48,12 +48,14 @@ function checkPrivileges(
   { permissions }: OptionAccess,
   { created, leaving, isDeferred = false }: Succession,
 ): readonly PreflightFault[] {
-  const ending = leaving
-    .map(({ vmid }) => `/vms/${vmid}`)
-    .filter((path) => !isDeferred || permissions[path]?.["VM.Allocate"] === 0);
-  const after = Object.fromEntries(Object.entries(permissions).filter(([path]) => !ending.includes(path)));
+  const ending = new Set(
+    leaving
+      .map(({ vmid }) => `/vms/${vmid}`)
+      .filter((path) => !isDeferred || permissions[path]?.["VM.Allocate"] === 0),
+  );
+  const after = Object.fromEntries(Object.entries(permissions).filter(([path]) => !ending.has(path)));
   const required = requirements({ ...castle, nodes: created }, connection).filter(({ path }) =>
-    ending.includes(path),
+    ending.has(path),
   );
   const missing = missingPrivileges(after, required);
   if (missing.length === 0 || missingPrivileges(permissions, required).length > 0) return [];

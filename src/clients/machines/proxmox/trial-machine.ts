@@ -118,9 +118,9 @@ async function tryNode(
     if (!isRefusal(error)) throw error;
     assertNoFaults(checkTags(query, access, succession, true));
   });
-  const identifying = [ownershipTag(castle.name), specifyNodeHolder(castle, node).tag];
+  const identifying = new Set([ownershipTag(castle.name), specifyNodeHolder(castle, node).tag]);
   const tags = [...listOwnTags(query, node), ...listStatedTags(node)];
-  await write({ tags: joinTags(tags.filter((tag) => !identifying.includes(tag))) });
+  await write({ tags: joinTags(tags.filter((tag) => !identifying.has(tag))) });
 }
 
 /**

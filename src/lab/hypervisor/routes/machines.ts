@@ -83,8 +83,8 @@ async function create(datacenter: Datacenter, { path, input, user, access }: Cal
   assertConfigAccess(access.assumeMember(vmid, pool), vmid, input);
   fleet.assertFree(vmid);
   const request = { host, type: "qmcreate", id: String(vmid), user };
-  const fail = (error: Error) => {
-    const reason = error instanceof ApiError ? `${error.status} ${error.message}` : error.message;
+  const fail = (cause: Error) => {
+    const reason = cause instanceof ApiError ? `${cause.status} ${cause.message}` : cause.message;
     return tasks.begin(request, () => Promise.reject(new Error(`unable to create VM ${vmid} - ${reason}`)));
   };
   if (configuration instanceof Error) return fail(configuration);
