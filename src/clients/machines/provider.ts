@@ -199,9 +199,14 @@ export interface MachineManager {
   tryCreation(run: MachineRun, nodes: readonly CastleNode[]): Promise<void>;
   /**
    * Checks that it can delete these machines, and that the spec's settings allow creating them again later.
+   * @param isFinal their data disks are deleted too
    * @throws CastleError infra/host-offline, infra/preflight
    */
-  assertDeletable(query: MachineQuery, machines: readonly Pick<Machine, "name" | "vmid">[]): Promise<void>;
+  assertDeletable(
+    query: MachineQuery,
+    machines: readonly Pick<Machine, "name" | "vmid">[],
+    isFinal?: boolean,
+  ): Promise<void>;
   /**
    * Checks that these nodes come back without a configuration after a wipe of STATE.
    * @throws CastleError infra/host-offline, infra/preflight
@@ -231,12 +236,12 @@ export interface MachineManager {
   listReplaced(query: MachineQuery): Promise<readonly ReplacedNode[]>;
   /**
    * How the new machines of these nodes would differ from their old ones, or from those of their siblings.
-   * @param query with the cluster after the change @param leaving the nodes whose machines are deleted
+   * @param query with the cluster after the change @param leaving the machines that are deleted
    */
   describeDifferences(
     query: MachineQuery,
     nodes: readonly CastleNode[],
-    leaving: readonly CastleNode[],
+    leaving: readonly Pick<Machine, "name" | "vmid">[],
   ): Promise<MachineDifferences>;
   /** What the machines have not inherited yet, and their jobs that fail. */
   findProblems(query: MachineQuery): Promise<readonly MachineProblem[]>;

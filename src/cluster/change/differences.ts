@@ -85,15 +85,16 @@ async function compareMachines(
   const created = selectAffected(castle.nodes, effects, "create-machine");
   const isLeaving = (node: string) => leaving.some(({ name }) => name === node);
   const nodes = castle.nodes.filter((node) => created.includes(node) || isLeaving(node.name));
-  if (nodes.length + leaving.length === 0) return { notes: [], effects: [] };
+  if (nodes.length + (doomed ?? leaving).length === 0) return { notes: [], effects: [] };
   const answers = await askProviders(runForCastle(run, { castle }), async ({ manager }, own) =>
-    manager === undefined ? [] : [await manager.describeDifferences(own, nodes, leaving)],
+    manager === undefined ? [] : [await manager.describeDifferences(own, nodes, doomed ?? leaving)],
   ).catch((error: unknown) => {
     if (!isFailure(error)) throw error;
     return [{ notes: [`It is unknown what new machines would lack: ${error.message}`], losses: [] }];
   });
-  // Only a deletion loses something: `up` needs no consent for a machine that is gone already.
-  const asked = selectAffected(leaving, effects.filter(isDestructive), "delete-machine");
+  // `up` needs no consent for a machine that is gone already, and an upgrade none for its spare worker.
+  const lasting = effects.filter((effect) => isDestructive(effect) || effect.kind === "create-machine");
+  const asked = selectAffected(leaving, lasting, "delete-machine", "create-machine");
   const losses = answers
     .flatMap((one) => one.losses)
     .filter(({ node }) => (doomed ? isLeaving(node) : asked.some(({ name }) => name === node)));

@@ -117,7 +117,11 @@ const CLUSTER_GUARDS: Guards = {
     unless: ["reconcile", "create-machine"],
     check: (run, plan) =>
       askProviders(run, ({ manager }, own) =>
-        manager?.assertDeletable(own, plan.doomed ?? select(own, plan, "delete-machine")),
+        manager?.assertDeletable(
+          own,
+          plan.doomed ?? select(own, plan, "delete-machine"),
+          plan.returning?.length === 0,
+        ),
       ),
   },
   machinesWipeable: {

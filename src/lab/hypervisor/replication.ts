@@ -5,7 +5,7 @@ import { mapVolumes } from "./config/disk.ts";
 import type { Datacenter } from "./datacenter.ts";
 import type { Row } from "./inventory/memberships.ts";
 import type { VmRecord, VolumeRecord } from "./inventory/record.ts";
-import { findVolume, storageOf } from "./inventory/volumes.ts";
+import { findVolume, isCloudInit, storageOf } from "./inventory/volumes.ts";
 
 interface Replica extends VolumeRecord {
   /** The job whose snapshot it has. A later job with the same ID has no snapshot in common with it. */
@@ -103,6 +103,10 @@ export class Replication {
       if (volume !== undefined) [volume.image, replica.image] = [replica.image, volume.image];
     }
     this.#reverse(vm, origin);
+    // A cloud-init drive is not replicated. The machine gets another, and no job ever deletes the old one.
+    for (const drive of this.#datacenter.file.state.volumes.filter(isCloudInit))
+      if (drive.vmid === vm.vmid && !drive.isShared && !findVolume(this.replicas, origin, drive.volid))
+        this.replicas = [...this.replicas, { ...drive, host: origin, job: {} }];
   }
 
   /** A machine that has moved to a job's target replicates to the host that it came from. */

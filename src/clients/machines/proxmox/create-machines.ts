@@ -22,6 +22,7 @@ import {
 import { removeJobs } from "./inheritance/replication.ts";
 import { freeCloudInitDrives } from "./leftover-volumes.ts";
 import { assertHostsOnline } from "./offline-hosts.ts";
+import { sortTaggedMachines } from "./ownership.ts";
 import { assertNoFaults, preflight } from "./preflight.ts";
 import type { ProxmoxQuery } from "./proxmox-client.ts";
 import { needsDeferredTags, tagNewMachines } from "./resource-pool.ts";
@@ -159,6 +160,15 @@ export async function trySuccessors(run: ProxmoxRun, leaving: readonly CastleNod
   await tryCreation(query, { created, leaving }, run.report);
 }
 
+/** @see MachineManager.listOwn */
+export async function listOwnMachines(
+  { castle, client, signal }: ProxmoxQuery,
+  home: Pick<MachineRun["home"], "terraform">,
+) {
+  const [state, machines] = await Promise.all([readState(home.terraform), client.machines(signal)]);
+  return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
+}
+
 /** @see MachineManager.remove */
 export async function removeMachines(
   run: ProxmoxRun,
@@ -171,7 +181,7 @@ export async function removeMachines(
   const recorded = await recordMachines(run, isFinal ? [] : leaving, report, (old) =>
     differsInOptions(run, old),
   );
-  await removeJobs(run, leaving, report);
+  await removeJobs(run, names ? leaving : await listOwnMachines(run, run.home), report);
   const access = recorded.length === 0 ? undefined : await readJoinAccess(run, connection.pool);
   const unpurged = recorded
     .filter((old) => access && staysInBackups(access, old))

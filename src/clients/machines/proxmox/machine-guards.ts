@@ -21,6 +21,7 @@ import { findSuccessorFaults } from "./successor-faults.ts";
 export async function assertDeletable(
   query: ProxmoxQuery,
   machines: readonly Pick<Machine, "name" | "vmid">[],
+  isFinal = false,
 ): Promise<void> {
   const { castle, client, signal } = query;
   const guests = await locateMachines(query, machines);
@@ -36,7 +37,11 @@ export async function assertDeletable(
   );
   assertNoFaults([
     ...(await findDeletionFaults(client, guests, signal)),
-    ...(await findSuccessorFaults(query, { created: inherited.nodes, leaving: guests, isDeferred: true })),
+    ...(await findSuccessorFaults(query, {
+      created: isFinal ? [] : inherited.nodes,
+      leaving: guests,
+      isDeferred: true,
+    })),
     ...(await findOptionFaults(
       query,
       recreated.nodes.map((node) => ({ node })),

@@ -12,6 +12,7 @@ import {
   assertReady,
   downloadImages,
   findJobProblems,
+  listOwnMachines,
   planMachines,
   removeMachines,
   trySuccessors,
@@ -35,7 +36,6 @@ import { assertDeletable, assertPowerPrivileges, assertTaggable, assertWipeable 
 import { findMachine, machinePower, powerOn, shutDown } from "./machine-power.ts";
 import { assertRestartable, assertStartable, resetMachine, restartMachine } from "./machine-restart.ts";
 import { findConflicts } from "./machine-settings.ts";
-import { sortTaggedMachines } from "./ownership.ts";
 import { waitForPendingStops } from "./pending-stops.ts";
 import { assertActionsAllowed } from "./planned-privileges.ts";
 import { createPoolLock } from "./pool-lock.ts";
@@ -147,7 +147,7 @@ function createManager(
     },
     assertReady: (run, leaving) => assertReady(connect(run), leaving),
     tryCreation: (run, nodes) => trySuccessors(connect(run), nodes),
-    assertDeletable: (query, machines) => assertDeletable(connect(query), machines),
+    assertDeletable: (query, machines, isFinal) => assertDeletable(connect(query), machines, isFinal),
     assertWipeable: (query, nodes) => assertWipeable(connect(query), nodes),
     findConflicts: async ({ castle, signal }) => {
       const conflicts = [];
@@ -176,10 +176,7 @@ function createManager(
         warn: (message) => run.report({ type: "warning", message }),
       }),
     reset: ({ castle, signal }, node) => resetMachine(client, { castle, node, connection }, signal),
-    listOwn: async ({ castle, signal }, home) => {
-      const [state, machines] = await Promise.all([readState(home.terraform), client.machines(signal)]);
-      return (await sortTaggedMachines(castle, machines, { client, state, signal })).own;
-    },
+    listOwn: (query, home) => listOwnMachines(connect(query), home),
     listReplaced: (query) => listReplaced(connect(query)),
     describeDifferences: (query, nodes, leaving) => describeDifferences(connect(query), nodes, leaving),
     findProblems: (query) => findJobProblems(connect(query)),

@@ -81,6 +81,7 @@ export async function findPoolFaults({
       message: `the API token cannot see the guests with the IDs ${hidden.join(", ")}, because they are not in the pool ${pool}`,
       hint: [
         `if they are this cluster's machines, run as root on a Proxmox host: pveum pool modify ${pool} --vms ${hidden.join(",")}`,
+        "for a VM in another pool, add --allow-move 1, which takes it out of that pool's backup jobs",
         "if Proxmox is still creating them, wait for its tasks; otherwise choose other IDs with hypervisor.proxmox.vmIds.from",
       ].join("\n"),
     });

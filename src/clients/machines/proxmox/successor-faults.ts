@@ -5,7 +5,7 @@ import type { PreflightFault } from "../plan.ts";
 import { specifyNodeHolder } from "./adopted-disks/inventory.ts";
 import { formatDeviceTag } from "./device-settings.ts";
 import { setSlotsTag } from "./disk-settings.ts";
-import { placeCards, placeDisks } from "./inheritance/layout.ts";
+import { type NewNode, placeCards, placeDisks } from "./inheritance/layout.ts";
 import { planOptions } from "./inheritance/new-options.ts";
 import { listStatedTags } from "./machine-settings.ts";
 import { isTagRestricted, limitsTags, type OptionAccess, readOptionAccess } from "./option-faults.ts";
@@ -26,7 +26,7 @@ import { labelMachine } from "./virtual-machine.ts";
 
 export interface Succession {
   /** The nodes that get new machines, with what those inherit. */
-  readonly created: readonly CastleNode[];
+  readonly created: readonly NewNode[];
   /** The machines that are deleted first. */
   readonly leaving: readonly Pick<CastleNode, "vmid">[];
   /** A later command creates the machines, so a grant on `/vms/ID` can be renewed in between. */
@@ -94,7 +94,13 @@ export function checkTags(
   const holder = specifyHolder(query.castle);
   const needsHolder =
     created.some(({ storage }) => storage !== undefined) && !staying.includes(holder.tags[0]);
-  const own = [...created.flatMap((node) => listOwnTags(query, node)), ...(needsHolder ? holder.tags : [])];
+  // A machine that is gone already is better created than refused: without these, it keeps the tag castle.joining.
+  const pending = leaving.length === 0 ? [] : created.flatMap(({ pendingTags = [] }) => pendingTags);
+  const own = [
+    ...created.flatMap((node) => listOwnTags(query, node)),
+    ...pending,
+    ...(needsHolder ? holder.tags : []),
+  ];
   const needed = [...new Set([...own, ...created.flatMap(listStatedTags)])].sort();
   // `findOptionFaults` reports the other tags of `proxmox.tags`.
   const refused = needed.filter((tag) =>

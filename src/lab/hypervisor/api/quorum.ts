@@ -29,8 +29,11 @@ export async function assertWritable(
   { method, path }: Route,
   values: ReadonlyMap<string, string>,
 ): Promise<void> {
-  if (method === "GET" || hasQuorum(settings) || /\/(storage|tasks|agent|status)\/(?!start)/.test(path))
-    return;
+  if (hasQuorum(settings)) return;
+  // Proxmox corrects the jobs of moved machines while it lists them.
+  if (path === "nodes/:host/replication")
+    throw new ApiError(500, await failToLock(settings, "file-replication_cfg"));
+  if (method === "GET" || /\/(storage|tasks|agent|status)\/(?!start)/.test(path)) return;
   if (/\/(qemu|start|clone|migrate)$/.test(path)) throw new ApiError(500, "cluster not ready - no quorum?");
   if (path.startsWith("nodes/")) {
     const file = `/etc/pve/nodes/${values.get("host")}/qemu-server/${values.get("vmid")}.conf.tmp.1`;

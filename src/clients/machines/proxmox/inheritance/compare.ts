@@ -17,7 +17,7 @@ import { EFI_DISK, labelMachine, TPM_DISK } from "../virtual-machine.ts";
 import { isIdentity } from "./describe.ts";
 import { listOtherCards } from "./layout.ts";
 import { describeLacks, findIdleFirewall, listLacks } from "./lacks.ts";
-import { describeRemoval, planRemovals, predictObstacle } from "./replication.ts";
+import { describeRemoval, type JobOwner, planRemovals, predictObstacle } from "./replication.ts";
 import { planOptions } from "./new-options.ts";
 import { adviseGrants, type JoinAccess, type Obstacle, readJoinAccess } from "./refusals.ts";
 import { INERT, joinParts, readEffectiveParts } from "./options.ts";
@@ -27,7 +27,7 @@ import { findPredecessors, type InheritanceQuery, inheritFrom, type Predecessor 
 export async function describeDifferences(
   query: InheritanceQuery,
   nodes: readonly CastleNode[],
-  leaving: readonly CastleNode[],
+  leaving: readonly JobOwner[],
 ): Promise<MachineDifferences> {
   const [predecessors, removals] = await Promise.all([
     findPredecessors(query, nodes),

@@ -53,7 +53,7 @@ interface Failure {
 type Attempt = (guest: Guest, membership: Membership) => Promise<Obstacle | undefined>;
 
 const isNew = ({ tags }: Guest) => tags.includes(JOINING_TAG);
-const isPending = ({ tags }: Guest) => listPendingKinds(tags).length > 0;
+const isIncomplete = (guest: Guest) => isNew(guest) || listPendingKinds(guest.tags).length > 0;
 
 /** Gives new machines their pools, permissions, and firewalls, without which they must not start. */
 export async function protectNewMachines(query: InheritanceQuery, report: Report): Promise<void> {
@@ -80,7 +80,7 @@ export async function joinMachines(query: InheritanceQuery, report: Report): Pro
       query,
       awaited.map(({ guest }) => guest.vmid),
     );
-  const heirs = await listHeirs(query, (guest) => isNew(guest) || isPending(guest));
+  const heirs = await listHeirs(query, isIncomplete);
   const failures = await join(query, heirs, KINDS, async (guest, membership) =>
     membership.kind === "rule" ? LATE_RULE : tryJoin(query, guest, membership),
   );
@@ -98,14 +98,14 @@ export async function joinMachines(query: InheritanceQuery, report: Report): Pro
       // A job or the HA manager may have locked it already.
       if (!isRefusal(error)) throw error;
       const message = `The tags of ${heir.node.name} still mark it as incomplete: ${error.message}`;
-      report({ type: "warning", message, hint: "run castle up again later" });
+      report({ type: "warning", message, hint: error.hint ?? "run castle up again later" });
     });
   }
 }
 
 /** What `joinMachines` would report about pending memberships, or restore. Changes nothing. */
 export async function listPending(query: InheritanceQuery): Promise<readonly MachineProblem[]> {
-  const heirs = await listHeirs(query, isPending);
+  const heirs = await listHeirs(query, isIncomplete);
   const failures = await join(query, heirs, KINDS, async (_, { kind }) =>
     kind === "rule" ? LATE_RULE : { reason: "it is pending" },
   );

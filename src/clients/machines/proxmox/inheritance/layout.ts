@@ -14,6 +14,8 @@ export const PENDING_TAG = "castle.pending.";
 export type NewNode = CastleNode & {
   readonly awaitsDisks?: boolean;
   readonly awaitsMemberships?: boolean;
+  /** It gets one for each kind of its memberships that cannot be restored. */
+  readonly pendingTags?: readonly string[];
 };
 
 /** The slots of a new machine's system disk and `disks`. */

@@ -225,7 +225,10 @@ export async function findPredecessors(
 
 export function inheritFrom(castle: Castle, node: CastleNode, old: Predecessor | undefined): NewNode {
   const shaped = inheritShape(castle, node, old?.options && { node: old.node, options: old.options });
-  return old === undefined || old.memberships.length === 0 ? shaped : { ...shaped, awaitsMemberships: true };
+  if (old === undefined || old.memberships.length === 0) return shaped;
+  const pendingTags =
+    old.node.name === node.name ? old.memberships.map(({ kind }) => PENDING_TAG + kind) : [];
+  return { ...shaped, awaitsMemberships: true, pendingTags };
 }
 
 /** The query in which each node that gets a machine, or has an unfinished one, has what it inherits. */

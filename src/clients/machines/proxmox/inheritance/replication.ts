@@ -3,6 +3,7 @@ import { type Report, runStep } from "../../../../support/journal/step.ts";
 import { tryPoll } from "../../../../support/poll.ts";
 import { DISK_SLOT } from "../../../../spec/adopted-vm.ts";
 import type { CastleNode } from "../../../../spec/castle.ts";
+import { isCloudInitDrive } from "../cloud-init.ts";
 import { readStorage } from "../option-parts.ts";
 import { joinTags, ownershipTag, parseTags } from "../ownership.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
@@ -24,12 +25,15 @@ const REMOVAL_TIMEOUT_MS = 300_000;
 /** Matches the error of a job whose replicas are no copies of the machine's disks, with their names. */
 export const NO_COMMON_BASE = /No common base snapshot on volume\(s\) (\S+)/;
 
+/** A node, or a machine that castle.yaml no longer lists. */
+export type JobOwner = Pick<CastleNode, "name" | "vmid">;
+
 /** The jobs of these nodes' machines, with the results of their last runs. Leaves out hosts that are offline. */
-export async function listJobs(query: ProxmoxQuery, nodes: readonly CastleNode[]) {
+export async function listJobs(query: ProxmoxQuery, nodes: readonly JobOwner[]) {
   const { castle, client, signal } = query;
-  const heirs = nodes.filter((node) => mayInherit(castle, node));
-  const all = heirs.length === 0 ? [] : await readRows(query, "cluster/replication");
-  const replicated = heirs.filter(({ vmid }) => all.some(({ guest }) => guest === String(vmid)));
+  if (nodes.length === 0 || !castle.nodes.some((node) => mayInherit(castle, node))) return [];
+  const all = await readRows(query, "cluster/replication");
+  const replicated = nodes.filter(({ vmid }) => all.some(({ guest }) => guest === String(vmid)));
   if (replicated.length === 0) return [];
   const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
   const found = [];
@@ -52,7 +56,7 @@ type Removal = Job & { readonly kept: string | undefined };
 
 export async function planRemovals(
   query: ProxmoxQuery,
-  nodes: readonly CastleNode[],
+  nodes: readonly JobOwner[],
 ): Promise<readonly Removal[]> {
   const jobs = await listJobs(query, nodes);
   if (jobs.length === 0) return [];
@@ -80,7 +84,7 @@ export function describeRemoval({ node: { name, vmid }, target, kept }: Removal)
 /** Removes the jobs of machines that are about to be deleted, and their replicas. The jobs must have been recorded. */
 export async function removeJobs(
   query: ProxmoxQuery,
-  nodes: readonly CastleNode[],
+  nodes: readonly JobOwner[],
   report: Report,
 ): Promise<void> {
   const { client, signal } = query;
@@ -94,7 +98,10 @@ export async function removeJobs(
         // After an interruption, the tag keeps the job in the record, and lets `up` restore it on this machine.
         const tags = parseTags((await client.options(job.guest, "next", signal))["tags"]);
         const form = { tags: joinTags([...tags, `${PENDING_TAG}replication`]) };
-        await client.changeMachine(job.guest, { action: "config", form }, signal);
+        await client.changeMachine(job.guest, { action: "config", form }, signal).catch((error: unknown) => {
+          // The preflight requires the tag only for a machine that is to return.
+          if (!isRefusal(error) || error.code !== "infra/permission-denied") throw error;
+        });
         await client.write("DELETE", `cluster/replication/${job.id}`, undefined, signal);
       } catch (error) {
         if (!isRefusal(error)) throw error;
@@ -138,7 +145,10 @@ export async function checkTarget(
       ({ type, enabled }) => type === "zfspool" && enabled !== false,
     );
     const volumes = await Promise.all(storages.map(({ storage }) => client.volumes(target, storage, signal)));
-    const names = volumes.flat().flatMap((volume) => (volume.vmid === vmid ? volume.volid : []));
+    // A failover leaves the cloud-init drive behind. It is not replicated, and is in no job's way.
+    const names = volumes
+      .flat()
+      .flatMap((one) => (one.vmid === vmid && !isCloudInitDrive(one.volid) ? one.volid : []));
     if (names.length === 0) return undefined;
     return { reason: `${target} has replicas of an earlier machine`, remedy: adviseFreeing(target, names) };
   } catch (error) {
