@@ -56,9 +56,10 @@ export function unreachableError({ url }: InfisicalPlace, why: string, cause?: u
   });
 }
 
-/** Unlike a rejection or a 500, this says nothing about the entry, and each further call would cost seconds. */
+/** Unlike a rejection or a 500, this affects every entry. Each further call would cost seconds, or request an approval. */
 export function isOutage({ code, details }: CastleError): boolean {
-  return details["locked"] === true || (code === "secrets/unreachable" && details["status"] !== 500);
+  if (details["locked"] === true || details["approval"] === true) return true;
+  return code === "secrets/unreachable" && details["status"] !== 500;
 }
 
 /** @param name the first entry that failed @param unwritten all that were not stored */
@@ -93,6 +94,7 @@ export function approvalPendingError({ environment, path }: InfisicalPlace, name
   return new CastleError("secrets/refused", {
     message: `Infisical did not write ${path}/${name}: environment ${environment} requires approval for every change`,
     hint: `exempt machine identities or ${path} from the approval policy of ${environment}, then: castle secrets sync`,
+    details: { approval: true },
   });
 }
 

@@ -2,6 +2,7 @@ import type { InfisicalSDK } from "@infisical/sdk";
 import type { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
 import { isFailure } from "../../support/errors/failure.ts";
+import type { Report } from "../../support/journal/step.ts";
 import { type CallInfisical, connectInfisical, type InfisicalCredentials } from "./infisical-client.ts";
 import {
   approvalPendingError,
@@ -25,6 +26,7 @@ export interface InfisicalSettings {
   readonly castle: string;
   /** @throws CastleError secrets/credentials */
   readonly login: () => InfisicalCredentials;
+  readonly report?: Report;
 }
 
 const CLOUD = "https://app.infisical.com";
@@ -101,6 +103,11 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
     if (stored.secretValueHidden !== true && stored.secretValue !== change.secretValue)
       throw unexpectedAnswerError(place, "the stored value differs from the one that was sent");
     entries.set(name, { value, comment: change.secretComment ?? known?.comment, kept: stored.updatedAt });
+    if (change.secretValue !== value) {
+      const message = `${name} is stored encoded, because Infisical trims white space. castle 0.5.0 and other programs would use the encoded text`;
+      const hint = "update castle on every computer, or remove the white space from both ends of the value";
+      settings.report?.({ type: "warning", message, hint });
+    }
     // Machines are about to be created with this secret, so verify that it can be read back.
     if (name === "talos-secrets" && known === undefined && !(await readEntries(place, ask)).has(name))
       throw unreadableError(place, name);

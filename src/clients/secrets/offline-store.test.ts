@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { CastleError } from "../../support/errors/castle-error.ts";
 import { type InfisicalServer, serveInfisical, writeInfisicalSettings } from "../../lab/infisical/server.ts";
 import { Secret } from "../../support/secret.ts";
@@ -36,14 +36,15 @@ describe("a store whose server may be unreachable", () => {
       castle: "fortress",
       login: () => ({ clientId: server.clientId, clientSecret: new Secret(server.clientSecret) }),
     });
+  const openFile = (machine: string, name: string) =>
+    encryptedFileStore({
+      path: join(folder, machine, name),
+      identity: (locked) => ageIdentity(join(folder, machine, "identity"), undefined, locked),
+      now: () => new Date(),
+    });
   /** A run on a machine; `strict` as commands that only look have it. */
   const run = (machine = "here", strict = false, environment = "prod") => {
-    const encrypted = (name: string) =>
-      encryptedFileStore({
-        path: join(folder, machine, name),
-        identity: (locked) => ageIdentity(join(folder, machine, "identity"), undefined, locked),
-        now: () => new Date(),
-      });
+    const encrypted = (name: string) => openFile(machine, name);
     return offlineStore({
       remote: remote(environment),
       earlier: encrypted("earlier"),
@@ -155,17 +156,72 @@ describe("a store whose server may be unreachable", () => {
       hint: expect.stringContaining("castle.yaml"),
     });
     expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
-    const file = encryptedFileStore({
-      path: join(folder, "there", "earlier"),
-      identity: (locked) => ageIdentity(join(folder, "there", "identity"), undefined, locked),
-      now: () => new Date(),
-    });
-    await file.put({ "talos-secrets": new Secret("of the file") });
+    await openFile("there", "earlier").put({ "talos-secrets": new Secret("of the file") });
     await expect(run("there", false, "dev").get("talos-secrets")).rejects.toMatchObject({
       code: "secrets/missing",
     });
     expect(await run("there", true, "dev").sync()).toEqual(["talos-secrets"]);
     expect((await remote("dev").get("talos-secrets"))?.reveal()).toBe("of the file");
+  });
+
+  it("does not queue its outdated copy if the wrong environment rejects it", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle"), "value-A": new Secret("old") });
+    await remote().put({ "value-A": new Secret("new") });
+    await writeInfisicalSettings(server, { writes: "approval" });
+    await expect(run("here", true, "dev").sync()).rejects.toMatchObject({ code: "secrets/refused" });
+    await writeInfisicalSettings(server, {});
+    expect((await run().get("value-A"))?.reveal()).toBe("new");
+  });
+
+  it("keeps the keys if a move from the file was killed after the Talos secrets", async () => {
+    const bundle = { "talos-secrets": new Secret("bundle") };
+    const [key, value] = [new Secret("key"), new Secret("old")];
+    await openFile("here", "earlier").put({ ...bundle, "value-A": value, "volumes-key": key });
+    await remote().put({ ...bundle, "value-A": new Secret("new") });
+    expect((await run().get("volumes-key"))?.reveal()).toBe("key");
+    expect((await remote().get("value-A"))?.reveal()).toBe("new");
+  });
+
+  it("takes nothing from the file of another cluster, or from one that it cannot decrypt", async () => {
+    await remote().put({ "talos-secrets": new Secret("bundle") });
+    for (const machine of ["other", "locked"]) {
+      const values = { "talos-secrets": new Secret("another"), "disk-key": new Secret("key") };
+      await openFile(machine, "earlier").put(values);
+      if (machine === "locked") await rm(join(folder, machine, "identity"));
+      expect(await run(machine).get("disk-key")).toBeUndefined();
+    }
+  });
+
+  it("requests one approval in a run, and does not advise discarding the value", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle") });
+    await writeInfisicalSettings(server, { writes: "approval" });
+    const calls = vi.spyOn(globalThis, "fetch");
+    onTestFinished(() => calls.mockRestore());
+    const store = run();
+    for (const name of ["A", "B", "C"]) await store.put({ [`value-${name}`]: new Secret(name) });
+    expect(calls.mock.calls.filter(([, request]) => request?.method === "POST")).toHaveLength(1);
+    expect(warnings).toMatchObject([{ hint: expect.not.stringContaining("--drop") }]);
+    await writeInfisicalSettings(server, {});
+    expect(await run().sync()).toEqual(["value-A", "value-B", "value-C"]);
+  });
+
+  it("serves a known cluster if a read-only database fails the login, but refuses a new one", async () => {
+    await run().put({ "talos-secrets": new Secret("bundle") });
+    await server.close();
+    await restoreServer();
+    await writeInfisicalSettings(server, { writes: "read-only" });
+    expect((await run().get("talos-secrets"))?.reveal()).toBe("bundle");
+    const creation = run("elsewhere").put({ "talos-secrets": new Secret("new") });
+    await expect(creation).rejects.toMatchObject({ details: { status: 500 } });
+  });
+
+  it.each(["fail", "read-only"] as const)("lets a restore queue the Talos secrets: %s", async (writes) => {
+    await writeInfisicalSettings(server, { writes });
+    const [copy, waiting] = [openFile("here", "copy"), openFile("here", "waiting")];
+    const store = offlineStore({ remote: remote(), copy, waiting, isRestore: true });
+    await store.put({ "talos-secrets": new Secret("bundle") });
+    await writeInfisicalSettings(server, {});
+    expect(await run().sync()).toEqual(["talos-secrets"]);
   });
 
   it("restores a lost disk key automatically, and accepts a new cluster identity", async () => {

@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import {
   type KeptSecret,
   type SecretName,
@@ -22,6 +23,8 @@ export interface OfflineStoreOptions {
   readonly offlineError?: CastleError | undefined;
   /** The store that was used before castle.yaml specified the remote one; read-only. */
   readonly earlier?: SecretStore | undefined;
+  /** A backup has the Talos secrets, so a server that fails to store them does not stop the run. */
+  readonly isRestore?: boolean;
   /**
    * Called once when castle falls back to the local copy because the remote store does not respond, rejects writes, or
    * has lost the cluster's secrets. Without it, a secret that is also missing locally is an error.
@@ -48,7 +51,7 @@ const KEYS = ["disk-key", "sops-age-key", "sops-own-keys", "volumes-key"] as con
  * cluster's secrets exist locally, they are never regenerated because the server lost them.
  */
 export function offlineStore(parts: OfflineStoreOptions): SecretStore {
-  const { remote, copy, waiting, earlier, onOffline, onQueued } = parts;
+  const { remote, copy, waiting, earlier, isRestore = false, onOffline, onQueued } = parts;
   let looking: Promise<RemoteState> | undefined;
   let found: RemoteState | undefined;
   let isReported = false;
@@ -108,7 +111,12 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   const catchUp = async (): Promise<RemoteState> => {
     const held = new Set((await remote.list()).map(({ name }) => name));
     const lost = KEYS.filter((name) => !held.has(name));
-    const restored = await Promise.all(lost.map(async (name) => [name, await copy.get(name)] as const));
+    // A move from the earlier store may have been killed after the Talos secrets.
+    const moved = await (await former())?.get(IDENTITY).catch(ignoreFailure);
+    const isMoved = moved !== undefined && moved.reveal() === (await remote.get(IDENTITY))?.reveal();
+    const source = isMoved ? earlier : undefined;
+    const read = async (name: SecretName) => (await copy.get(name)) ?? source?.get(name);
+    const restored = await Promise.all(lost.map(async (name) => [name, await read(name)] as const));
     const values: SecretValues = {
       ...Object.fromEntries(restored.filter(([, value]) => value !== undefined)),
       ...(await resolvePending(parts)),
@@ -122,7 +130,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   };
   /**
    * Queues what the store does not accept, because its readable secrets are still of use.
-   * @param isNew the identity is not in use yet. If it is not stored, this fails, so that no cluster is created
+   * @param isNew the store gets its first identity. If that is not stored, this fails, and queues nothing
    */
   const upload = async (values: SecretValues, isNew = false): Promise<RemoteState> => {
     const names = Object.keys(values).toSorted();
@@ -132,7 +140,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
       throw error;
     });
     const unwritten = why === undefined ? [] : [why.details["unwritten"] ?? names].flat();
-    if (why !== undefined && isNew && unwritten.includes(IDENTITY)) throw why;
+    if (isNew && unwritten.includes(IDENTITY) && (isRefusal(why) || !isRestore)) throw why;
     const select = (isQueued: boolean) =>
       Object.fromEntries(Object.entries(values).filter(([name]) => unwritten.includes(name) === isQueued));
     await waiting.put(select(true));
@@ -148,6 +156,8 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   const put = async (values: SecretValues): Promise<void> => {
     let now = await remoteState();
     const isNew = values[IDENTITY] !== undefined && (await readLocal(IDENTITY)) === undefined;
+    // A server with a read-only database already fails the login, with 500. A proxy reports an outage with 502 to 504.
+    if (isNew && !isRestore && now.kind === "away" && Number(now.why.details["status"]) <= 500) throw now.why;
     if (now.kind === "open" || (now.kind === "read-only" && (isNew || !isOutage(now.why)))) {
       // With the queue, because a new key must not overtake the queued copy of the old one.
       const queued = now.kind === "open" ? {} : await resolvePending(parts);
@@ -225,7 +235,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
     },
     sync: async () => {
       // An emptied store gets all of the cluster's secrets back.
-      if ((await remoteState()).kind === "emptied") found = await upload(await readAllLocal());
+      if ((await remoteState()).kind === "emptied") found = await upload(await readAllLocal(), true);
       const now = await remoteState();
       if (now.kind === "open") return now.caughtUp;
       throw await withWaiting(now.why);

@@ -58,6 +58,7 @@ function createStore(context: CastleContext, options: StoreOptions): SecretStore
       ...options,
       remote,
       earlier,
+      isRestore: context.restored !== undefined,
       copy: encrypted(secretsCopy),
       waiting: encrypted(secretsWaiting),
     });
@@ -69,7 +70,7 @@ function createStore(context: CastleContext, options: StoreOptions): SecretStore
         : withLocalCopy(createFileStore(context));
     case "infisical": {
       const login = () => readInfisicalLogin(context);
-      const remote = infisicalStore({ ...secrets, castle: castle.name, login });
+      const remote = infisicalStore({ ...secrets, castle: castle.name, login, report: context.report });
       return withHistory(context, withLocalCopy(remote, encrypted(file)));
     }
     default:

@@ -76,6 +76,8 @@ export class InfisicalRoutes {
     const { method, path } = request;
     if (method === "GET" && path === "/api/status") return { date: new Date().toISOString(), message: "Ok" };
     if (method === "POST" && path === "/api/v1/auth/universal-auth/login") {
+      // Infisical records a login in its database.
+      if (settings.writes === "read-only") throw databaseError();
       return this.#authenticator.login(loginShape.parse(request.body), settings);
     }
     this.#authenticator.authorize(request.authorization, path.startsWith("/api/v3/secrets"), settings);
@@ -111,7 +113,7 @@ export class InfisicalRoutes {
     if (!ENVIRONMENTS.has(environment)) {
       throw notFound(`Environment with slug '${environment}' in project with ID '${workspaceId}' not found`);
     }
-    if (writes === "fail") throw databaseError();
+    if (writes === "fail" || writes === "read-only") throw databaseError();
     const whole = `${path === "/" ? "" : path}/${name}`;
     if (this.#hasFolder(environment, whole))
       throw badRequest(`Folder '${name}' already exists in path '${path}'`);
@@ -234,8 +236,8 @@ function folderDocument({ id, environment, path, createdAt }: VaultFolder) {
 }
 
 /** Nothing was written: the database fails, or the change needs an approval first. */
-function rejectWrite(writes: "fail" | "approval") {
-  if (writes === "fail") throw databaseError();
+function rejectWrite(writes: InfisicalSettings["writes"]) {
+  if (writes !== "approval") throw databaseError();
   const id = randomUUID();
   return { approval: { id, slug: id.slice(0, 8), status: "open", hasMerged: false } };
 }

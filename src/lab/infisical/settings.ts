@@ -32,8 +32,8 @@ const settingsShape = z.strictObject({
     },
     { subject: "secret-folders", action: ["create"], secretPath: "/**" },
   ]),
-  /** `fail` simulates a read-only database, and `approval` a policy that does not exempt machine identities. */
-  writes: z.enum(["work", "fail", "approval"]).default("work"),
+  /** `read-only` is like `fail`, but for logins too. `approval` is a policy that does not exempt machine identities. */
+  writes: z.enum(["work", "fail", "read-only", "approval"]).default("work"),
 });
 
 /** Administrator settings, with Infisical's defaults. Durations are in seconds. */
