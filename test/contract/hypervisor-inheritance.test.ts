@@ -13,9 +13,12 @@ const [managed, offline] = [new Set<number>(), new Set<string>()];
 let lab: TestLab;
 
 const getDatacenter = () => known(lab.hypervisor.datacenter);
-const create = async (vmid: number, body: Body = {}) =>
-  expect(await lab.task("POST", "nodes/pve1/qemu", { vmid, ...body })).toBe("OK");
+const create = async (vmid: number, body: Body = {}, host = "pve1") =>
+  expect(await lab.task("POST", `nodes/${host}/qemu`, { vmid, ...body })).toBe("OK");
 const createOnZfs = () => create(304, { scsi0: "tank:1", scsi1: "tank:1", scsi2: "tank:1" });
+const loseQuorum = () => offline.add("pve2").add("pve3");
+const replicate = () =>
+  lab.call("POST", "cluster/replication", { id: "302-0", type: "local", target: "pve1", schedule: "*/1" });
 
 function download(host: string, version: string, cluster: string) {
   const url = `https://factory.talos.dev/image/376567988ad3/${version}/nocloud-amd64.qcow2`;
@@ -81,10 +84,49 @@ const BEFORE: Readonly<Record<number, () => unknown>> = {
   },
   15: () => managed.add(304),
   16: () => create(416103, { scsi0: "local-lvm:1" }),
+  18: async () => {
+    grants["/"] = ROLE;
+    Object.assign(lab.settings, { userTags: undefined });
+    await create(301);
+    await create(302, { scsi0: "tank:20", scsi1: "tank:50" }, "pve2");
+    loseQuorum();
+  },
+  20: () => offline.clear(),
+  21: async () => {
+    managed.add(302);
+    const start = { host: "pve2", type: "qmstart", id: "302", user: "root@pam!root" };
+    await lab.taskEnd(await getDatacenter().tasks.begin(start, async () => undefined));
+  },
+  // The host was slow, so the task of line 21 was still running.
+  22: () => delete known(getDatacenter().file.state.tasks.at(-1)).endTime,
+  30: loseQuorum,
+  33: async () => {
+    offline.clear();
+    await lab.call("DELETE", "cluster/replication/304-0");
+    await replicate();
+    getDatacenter().replication.run();
+  },
+  36: () => getDatacenter().replication.run(),
+  37: () => lab.task("DELETE", "nodes/pve1/qemu/304?purge=1"),
+  38: replicate,
+  39: () => {
+    grants["/mapping/cpu/x"] = ["Mapping.Use"];
+    const list = ["castle", "castle.disks.scsi1", "castle.inherited", "castle.unshaped", "worker"];
+    Object.assign(lab.settings, { userTags: { allow: "list", list } });
+  },
 };
 
-/** Besides the usual ones: the times of a job or a task, a task's process, and a host's usage. */
-const VARIABLE = /^(duration|next_sync|last_try|starttime|pstart|pid|disk)$/;
+/** Besides the usual ones: the times of a job or a task, a task's process, a host's usage, and addresses. */
+const VARIABLE = /^(duration|next_sync|last_try|starttime|endtime|pstart|pid|total|disk|ip|net0)$/;
+
+/** Omits the cluster's name, the process ID in a temporary file's name, and the time of a successful replication. */
+function normalize(value: unknown): unknown {
+  const text = JSON.stringify(value ?? null)
+    .replace(/"name":"(trial|castle-lab)"/, '"name":""')
+    .replace(/\.tmp\.\d+/, ".tmp")
+    .replace(/"last_sync":[1-9]\d*/, '"last_sync":1');
+  return generalize(JSON.parse(text), VARIABLE);
+}
 
 describe("the hypervisor treats jobs, leftovers, and a lost quorum as Proxmox VE did, call after call", () => {
   let task = "";
@@ -116,7 +158,7 @@ describe("the hypervisor treats jobs, leftovers, and a lost quorum as Proxmox VE
     // The recording of the hosts was shortened by this field.
     const hosts = [data].flat().map((row) => ({ ...record(row), ssl_fingerprint: undefined }));
     const body = path === "nodes" ? JSON.parse(JSON.stringify({ data: hosts })) : reply.body;
-    expect([reply.status, reply.reason]).toEqual([status, reason]);
-    expect(generalize(body, VARIABLE)).toEqual(generalize(answer, VARIABLE));
+    expect([reply.status, normalize(reply.reason)]).toEqual([status, normalize(reason)]);
+    expect(normalize(body)).toEqual(normalize(answer));
   });
 });

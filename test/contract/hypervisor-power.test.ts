@@ -77,8 +77,8 @@ it("lists a running task only on request, as Proxmox does", async () => {
   const newest = async (query: string) => list((await lab.call("GET", `nodes/pve1/tasks?${query}`)).data)[0];
   const [finished, any] = [await newest("vmid=100"), await newest("vmid=100&source=all")];
   shutdown.emit("over");
-  expect(finished).toMatchObject({ status: "stopped" });
-  expect(any).toMatchObject({ type: "qmshutdown", status: "running" });
+  expect(finished).toMatchObject({ status: "OK" });
+  expect(any).toMatchObject({ type: "qmshutdown", status: "RUNNING" });
 });
 
 describe("a restart", () => {
@@ -135,7 +135,7 @@ describe("a restart", () => {
       }
     });
     const [task] = list((await lab.call("GET", "nodes/pve1/tasks?vmid=100")).data);
-    expect(task).toMatchObject({ status: "stopped", exitstatus: expect.stringContaining("interrupted") });
+    expect(task).toMatchObject({ status: expect.stringContaining("interrupted") });
   });
 
   it("wipes the disks of a machine whose reset was interrupted by a kill", async () => {

@@ -28,17 +28,15 @@ export function taskRoutes({ tasks, file }: Datacenter): readonly Route[] {
       handle: ({ path, input }) => {
         const vmid = input.get("vmid");
         const source = input.get("source") ?? "archive";
-        return file.state.tasks
+        const rows = file.state.tasks
           .filter(
             ({ endTime }) => source === "all" || source === (endTime === undefined ? "active" : "archive"),
           )
-          .map((task) => ({
-            ...describe(task),
-            ...(task.endTime === undefined ? {} : { endtime: task.endTime }),
-          }))
-          .filter((task) => task.node === path("host") && (vmid === undefined || task.id === vmid))
           .reverse()
-          .slice(0, optionalInteger(input, "limit") ?? 50);
+          .sort((one, other) => Number(one.endTime !== undefined) - Number(other.endTime !== undefined))
+          .map(describeRow)
+          .filter((task) => task.node === path("host") && (vmid === undefined || task.id === vmid));
+        return new Page(rows.slice(0, optionalInteger(input, "limit") ?? 50), rows.length);
       },
     },
     {
@@ -85,4 +83,11 @@ function describe(task: TaskRecord) {
     status: task.endTime === undefined ? "running" : "stopped",
     ...(task.endTime === undefined ? {} : { exitstatus: task.exitStatus ?? "unknown" }),
   };
+}
+
+/** In a list, `status` is the result, and the user of a running task includes the token. */
+function describeRow(task: TaskRecord) {
+  const { exitstatus, ...row } = describe(task);
+  if (task.endTime !== undefined) return { ...row, status: exitstatus, endtime: task.endTime };
+  return { ...row, status: "RUNNING", saved: "0", user: parseUpid(task.upid)?.user, tokenid: undefined };
 }
