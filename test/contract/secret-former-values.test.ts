@@ -67,6 +67,13 @@ describe.each(["a file", "Infisical"])("a replaced value in %s", (kind) => {
     expect(await laptop.read()).toEqual({ ...FIRST, "value-A": "b", [`value-${former}`]: "a" });
   });
 
+  it("stays in the store if the backup location does not have it", async () => {
+    await writeFile(locate("nas"), "");
+    const { laptop, add } = await createTeam(NAS);
+    const { former } = await laptop.set("A", "b");
+    expect(await (await add("other")).get(former)).toBe("a");
+  });
+
   it.each([true, false])("outlasts a CI job (a location with backups: %s)", async (hasBackups) => {
     const { add } = await createTeam(NAS);
     await mkdir(locate("nas"), { recursive: true });

@@ -58,14 +58,22 @@ it("castle open grafana serves the cluster's dashboard until Ctrl-C, and then su
   await expect(fetch(url)).rejects.toThrow("fetch failed");
 });
 
-it.each([
-  ["does not run", [], SPEC, [], "Grafana is not running"],
-  ["is not in castle.yaml", [POD], SPEC.replace(", grafana: true", ""), [], "no site or application grafana"],
-  ["is asked for as JSON", [POD], SPEC, ["-o", "json"], "there is no JSON result"],
-])("castle open grafana prints no address if Grafana %s", async (_, pods, spec, flags, message) => {
-  const cwd = await createCheckout(pods, spec);
-  const { stdout, stderr, exit } = await castle({ cwd }, "open", "grafana", ...flags);
-  expect(stdout + stderr).toContain(message);
-  expect(stdout).not.toContain("127.0.0.1");
-  expect(exit).toBeGreaterThan(0);
-});
+it.each<[string, { pods?: object[]; spec?: string }, string[], string]>([
+  ["does not run", { pods: [] }, [], "Grafana is not running"],
+  [
+    "is not in castle.yaml",
+    { spec: SPEC.replace(", grafana: true", "") },
+    [],
+    "no site or application grafana",
+  ],
+  ["is asked for as JSON", {}, ["-o", "json"], "there is no JSON result"],
+])(
+  "castle open grafana prints no address if Grafana %s",
+  async (_, { pods = [POD], spec = SPEC }, flags, message) => {
+    const cwd = await createCheckout(pods, spec);
+    const { stdout, stderr, exit } = await castle({ cwd }, "open", "grafana", ...flags);
+    expect(stdout + stderr).toContain(message);
+    expect(stdout).not.toContain("127.0.0.1");
+    expect(exit).toBeGreaterThan(0);
+  },
+);

@@ -11,9 +11,16 @@ import { openBackupStorage } from "./backups.ts";
 import { type CastleContext, resolvePaths } from "./context.ts";
 import { nameOrigin, openBackupHistory, openLocalHistory } from "./secret-history.ts";
 
+/** A backup location must have it too: only the current version is ever sent there again. */
 export async function hasDurableCopy(context: CastleContext, version: Version): Promise<boolean> {
+  const shared = await openBackupHistory(context, version);
+  if (shared !== undefined && !(await hasCopy(context, version, [shared]))) return false;
+  return hasCopy(context, version, await listDurable(context, version));
+}
+
+export async function hasCopy(context: CastleContext, version: Version, histories: readonly History[]) {
   const name = nameVersion(version, nameOrigin(context.castle));
-  for (const history of await listDurable(context, version))
+  for (const history of histories)
     if ((await history.read(name).catch(ignoreFailure))?.includes("-----END AGE") === true) return true;
   return false;
 }

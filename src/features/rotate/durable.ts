@@ -1,5 +1,5 @@
 import { type CastleContext, resolvePaths } from "../../cluster/context/context.ts";
-import { hasDurableCopy, listDurable } from "../../cluster/context/durable-history.ts";
+import { hasCopy, listDurable } from "../../cluster/context/durable-history.ts";
 import { openStoreFile } from "../../cluster/context/secret-store.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
@@ -55,7 +55,8 @@ export function createRotationStore(
 
 async function assertCopied(context: CastleContext): Promise<void> {
   const { version } = (await openStoreFile(context)?.inspect()) ?? {};
-  if (version !== undefined && !(await hasDurableCopy(context, version))) throw notDurableError(context);
+  if (version !== undefined && !(await hasCopy(context, version, await listDurable(context, version))))
+    throw notDurableError(context);
 }
 
 function notDurableError(context: CastleContext): CastleError {

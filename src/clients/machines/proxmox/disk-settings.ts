@@ -1,3 +1,4 @@
+import { listSlots } from "../../../spec/adopted-vm.ts";
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { defineCloudInitDrive, isCloudInitDrive } from "./cloud-init.ts";
@@ -69,23 +70,29 @@ export function findDiskConflicts(node: CastleNode, options: MachineOptions): re
 
 /**
  * The slots of castle's data disks, by their position in the spec, from 1. The serial number identifies them, because a
- * CSI driver may take any slot. The disks of an adopted machine count in the order of their slots, until a tag
- * records it.
+ * CSI driver may take any slot. The disks of an adopted machine have the slots that castle.yaml states, until a tag
+ * records them. Others follow in the order of their slots.
  */
-export function findDataDisks(
-  options: MachineOptions,
-  node: Pick<CastleNode, "vmid">,
-): ReadonlyMap<number, string> {
+export function findDataDisks(options: MachineOptions, node: CastleNode): ReadonlyMap<number, string> {
   const marked = findMarkedDisks(options);
-  const listed = readSlotsTag(parseTags(options["tags"]));
+  const tagged = readSlotsTag(parseTags(options["tags"]));
   if (!hasAdoptedDisks(parseTags(options["tags"]))) return marked;
   const unmarked = listOwnDataDisks(options, node.vmid).filter(
     (slot) => ![...marked.values()].includes(slot),
   );
+  const listed = tagged.length > 0 ? tagged : matchStatedSlots(node, unmarked);
   const found = [...listed, ...unmarked.filter((slot) => !listed.includes(slot))]
     .map((slot, index) => [index + 1, slot] as const)
     .filter(([, slot]) => unmarked.includes(slot));
   return new Map([...found, ...marked]);
+}
+
+/** If scsi1 is gone, its disk may have moved to another slot, or have been removed from `disks`. If not, it leaves a gap. */
+function matchStatedSlots(node: CastleNode, attached: readonly string[]): readonly string[] {
+  const stated = listSlots(node, "disks").slice(1);
+  const others = attached.filter((slot) => !stated.includes(slot));
+  if (stated.length > node.disks.length) return stated.filter((slot) => attached.includes(slot));
+  return stated.map((slot) => (attached.includes(slot) ? slot : (others.shift() ?? slot)));
 }
 
 export function readSlotsTag(tags: readonly string[]): readonly string[] {

@@ -1,11 +1,13 @@
 import type { CastleNode } from "../../../spec/castle.ts";
 import { listHolders } from "./adopted-disks/inventory.ts";
+import { isCloudInitDrive } from "./cloud-init.ts";
 import { listOwnDataDisks } from "./disk-settings.ts";
 import { placeDisks } from "./inheritance/layout.ts";
 import { findPredecessors, type InheritanceQuery } from "./inheritance/records.ts";
 import { listLeftovers } from "./leftover-volumes.ts";
 import { listDiskWarnings } from "./storage/changes.ts";
 import { readDiskInventory } from "./storage/inventory.ts";
+import { listStorageContents } from "./storage-contents.ts";
 import { listDisks } from "./virtual-machine.ts";
 
 /** @see DiskManager.describeLost */
@@ -20,7 +22,12 @@ export async function describeLostDisks(
   );
   if (gone.length === 0) return [];
   const nodes = gone.map(({ node }) => node);
-  const [predecessors, inventory] = await Promise.all([
+  const { client, signal } = query;
+  const hosts = [...(await client.hosts(signal))].flatMap(([host, state]) =>
+    state === "online" ? host : [],
+  );
+  const [contents, predecessors, inventory] = await Promise.all([
+    listStorageContents(client, { hosts, withLocal: hosts }, signal),
     findPredecessors(query, nodes),
     readDiskInventory(query),
   ]);
@@ -37,7 +44,16 @@ export async function describeLostDisks(
     if (stated.length + further.length === 0) return [];
     const doubt =
       unread.length === 0 ? "" : `, unless they are in ${unread.join(" or ")}, which cannot be read`;
-    return `${node.name}: these data disks are gone with its machine${host === undefined ? "" : ` on ${host}`}${doubt}: ${[...stated, ...further].join(", ")}. The new machine has none of their data`;
+    const replicas = contents.flatMap(({ volumes = [], ...place }) =>
+      volumes
+        .filter(({ vmid, volid }) => vmid === node.vmid && !isCloudInitDrive(volid))
+        .map(({ volid }) => `${volid} on ${place.host}`),
+    );
+    const rescue =
+      replicas.length === 0
+        ? ""
+        : `. They may have replicas: ${replicas.join(", ")}. To keep those, first set nodes.overrides.${node.name}.host to that host`;
+    return `${node.name}: these data disks are gone with its machine${host === undefined ? "" : ` on ${host}`}${doubt}: ${[...stated, ...further].join(", ")}. The new machine has none of their data${rescue}`;
   });
   const storage = listDiskWarnings(
     { ...query, castle: { ...query.castle, nodes } },

@@ -1,6 +1,7 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import type { Machine } from "../provider.ts";
+import { isCloudInitDrive } from "./cloud-init.ts";
 import { ownershipTag } from "./ownership.ts";
 import type { Guest, Hosts, ProxmoxClient } from "./proxmox-client.ts";
 import type { StateResource } from "./state-file.ts";
@@ -38,7 +39,7 @@ export async function assertHostsOnline(
   throw findOfflineHosts(castle, leaving, view, await chooseNewHosts(client, castle, view, signal)) ?? fault;
 }
 
-/** For each machine that may have disks on shared storage, by its ID, a host that can take it over. */
+/** For each machine that may have replicas, or disks on shared storage, by its ID, a host that can take it over. */
 type NewHosts = ReadonlyMap<number, string>;
 
 /** The options of a machine on an offline host cannot be read, but the names of its volumes have its ID. */
@@ -56,12 +57,16 @@ async function chooseNewHosts(
   const online = [...hosts.keys()]
     .filter((host) => hosts.get(host) === "online")
     .sort((one, other) => rank(one) - rank(other) || one.localeCompare(other));
-  const shared = await listStorageContents(client, { hosts: online, withLocal: [] }, signal);
+  const contents = await listStorageContents(client, { hosts: online, withLocal: online }, signal);
   return new Map(
     own.flatMap(({ vmid }) => {
-      const found = shared.find(({ volumes }) => volumes?.some((volume) => volume.vmid === vmid) ?? true);
+      const found = contents.filter(
+        ({ shared, volumes }) =>
+          volumes?.some((one) => one.vmid === vmid && (shared || !isCloudInitDrive(one.volid))) ?? true,
+      );
+      const replica = found.find(({ shared, volumes }) => !shared && volumes !== undefined);
       const placed = nodes.find((node) => node.vmid === vmid && online.includes(node.host));
-      return found === undefined ? [] : [[vmid, (placed ?? found).host]];
+      return found[0] === undefined ? [] : [[vmid, (replica ?? placed ?? found[0]).host]];
     }),
   );
 }
@@ -133,8 +138,8 @@ export function findOfflineResources(
 }
 
 /**
- * The commands that remove permanently lost hosts from Proxmox, for root on a remaining host. A machine with disks on
- * shared storage moves to another host, because those disks would otherwise belong to no machine.
+ * The commands that remove permanently lost hosts from Proxmox, for root on a remaining host. A machine with replicas
+ * or disks on shared storage moves to another host, because those disks would otherwise belong to no machine.
  * @param newHosts undefined: it is unknown where the disks are
  */
 export function forgetLines(
@@ -151,7 +156,7 @@ export function forgetLines(
     ...machines.map(({ host, vmid }) => {
       const file = `/etc/pve/nodes/${host}/qemu-server/${vmid}.conf`;
       if (newHosts === undefined)
-        return `mv ${file} /etc/pve/qemu-server/ # or rm that file, if the VM has no disk on shared storage`;
+        return `mv ${file} /etc/pve/qemu-server/ # or rm that file, if the VM has no replica and no disk on shared storage`;
       return newHosts.has(vmid)
         ? `mv ${file} /etc/pve/nodes/${newHosts.get(vmid)}/qemu-server/`
         : `rm ${file}`;
@@ -195,5 +200,10 @@ function remedy(hosts: Hosts, stranded: readonly Stranded[], newHosts: NewHosts 
     `power on ${lost} and run the same command again; if it is permanently lost, run as root on another host:`,
     ...forgetLines(hosts, machines, newHosts),
     `then ${spec}${moves.join("")}, and run ${command}`,
+    ...(moves.length === 0
+      ? []
+      : [
+          "if all disks of a VM are on shared storage or replicated, run castle up instead, which erases none",
+        ]),
   ].join("\n");
 }

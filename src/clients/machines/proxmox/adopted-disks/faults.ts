@@ -95,10 +95,10 @@ async function findMissingVolumes(
     const volume = parseParts(options[slot] ?? "").get("file") ?? "";
     const listed = await client.volumes(host, readStorage(volume) ?? "", signal).catch(ignoreFailure);
     // The name of a linked clone may begin with that of its base.
-    if (listed?.some(({ volid }) => volid.endsWith(volume.replace(/^.*[:/]/, ""))) ?? true) return [];
+    if (listed?.some(({ volid }) => volid.endsWith(volume.replace(/^.*[:/]/, ""))) === true) return [];
     return {
-      message: `${host} does not have ${volume}, the disk in ${slot}`,
-      hint: `check that its datastore is mounted. If the disk was lost with another host, detach it on ${host} to get an empty one: qm set ${vmid} --delete ${slot}`,
+      message: `${host} ${listed === undefined ? "cannot read" : "does not have"} ${volume}, the disk in ${slot}`,
+      hint: `check that its datastore is mounted. If the disk is lost and has a replica, turn off VM ${vmid}, and move its file in /etc/pve/nodes to that host. If it has none, detach it on ${host} to get an empty one: qm set ${vmid} --delete ${slot}`,
     };
   });
   return (await Promise.all(faults)).flat();

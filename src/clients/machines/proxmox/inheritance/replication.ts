@@ -72,7 +72,32 @@ export async function planRemovals(
     return findMissingPrivileges(access, `/vms/${node.vmid}`, { kind: "replication", name: target, fields })
       ?.reason;
   };
-  return jobs.map((job) => ({ ...job, kept: explain(job) }));
+  return Promise.all(
+    jobs.map(async (job) => ({ ...job, kept: explain(job) ?? (await findLastCopy(query, job)) })),
+  );
+}
+
+/** If the machine's own pool has failed, for example, a replica is all that remains of a disk. */
+async function findLastCopy(api: Api, { guest: { host, vmid }, target }: Job): Promise<string | undefined> {
+  try {
+    const [replicas, own] = await Promise.all([listOnZfs(api, vmid, target), listOnZfs(api, vmid, host)]);
+    const lost = replicas.filter((volid) => !own.includes(volid));
+    return lost.length === 0 ? undefined : `${host} may have lost ${lost.join(", ")}`;
+  } catch (error) {
+    if (!isFailure(error) || api.signal?.aborted === true) throw error;
+    return `it is unknown whether they are the last copy: ${error.message}`;
+  }
+}
+
+/** Without the cloud-init drive. A failover leaves it behind, but it is not replicated, and is in no job's way. */
+async function listOnZfs({ client, signal }: Api, vmid: number, host: string): Promise<readonly string[]> {
+  const storages = (await client.storages(host, signal)).filter(
+    ({ type, enabled }) => type === "zfspool" && enabled !== false,
+  );
+  const volumes = await Promise.all(storages.map(({ storage }) => client.volumes(host, storage, signal)));
+  return volumes
+    .flat()
+    .flatMap((one) => (one.vmid === vmid && !isCloudInitDrive(one.volid) ? one.volid : []));
 }
 
 export function describeRemoval({ node: { name, vmid }, target, kept }: Removal): string {
@@ -141,14 +166,7 @@ export async function checkTarget(
   const state = (await client.hosts(signal)).get(target);
   if (state !== "online") return { reason: `${target} is ${state ?? "no longer in the Proxmox cluster"}` };
   try {
-    const storages = (await client.storages(target, signal)).filter(
-      ({ type, enabled }) => type === "zfspool" && enabled !== false,
-    );
-    const volumes = await Promise.all(storages.map(({ storage }) => client.volumes(target, storage, signal)));
-    // A failover leaves the cloud-init drive behind. It is not replicated, and is in no job's way.
-    const names = volumes
-      .flat()
-      .flatMap((one) => (one.vmid === vmid && !isCloudInitDrive(one.volid) ? one.volid : []));
+    const names = await listOnZfs({ client, signal }, vmid, target);
     if (names.length === 0) return undefined;
     return { reason: `${target} has replicas of an earlier machine`, remedy: adviseFreeing(target, names) };
   } catch (error) {
