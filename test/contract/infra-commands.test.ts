@@ -92,7 +92,8 @@ it.each([
 ])("%s has the plan of its dry run, and stops with %s", async (line, code) => {
   const { plan } = JSON.parse((await run(`${line} --dry-run -o json`)).stdout);
   const { stdout } = await run(`${line} -o json`);
-  expect(JSON.parse(stdout)).toMatchObject({ code, details: { plan } });
+  const notes = plan.notes.filter((note: string) => !note.startsWith("Only the real run can prove"));
+  expect(JSON.parse(stdout)).toMatchObject({ code, details: { plan: { ...plan, notes } } });
   expect(findUnnamed(stdout)).toEqual([]);
 });
 
