@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { cp, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { deriveRecipient } from "../../src/clients/secrets/age.ts";
+import { deriveRecipient, generateKey } from "../../src/clients/secrets/age.ts";
 import { extendStore } from "../../src/clients/secrets/store.ts";
 import { putWithCopy } from "../../src/clients/secrets/values.ts";
 import { readSecrets } from "../../src/cluster/backup/create-backup.ts";
@@ -72,6 +72,15 @@ describe.each(["a file", "Infisical"])("a replaced value in %s", (kind) => {
     const { laptop, add } = await createTeam(NAS);
     const { former } = await laptop.set("A", "b");
     expect(await (await add("other")).get(former)).toBe("a");
+  });
+
+  it.runIf(kind === "Infisical")("stays in the store if this computer has a replaced identity", async () => {
+    const { laptop } = await createTeam(NAS, {
+      ...FIRST,
+      "former-age-identities": key.reveal(),
+      "backup-recipients": await deriveRecipient(await generateKey()),
+    });
+    expect(await laptop.get((await laptop.set("A", "b")).former)).toBe("a");
   });
 
   it.each([true, false])("outlasts a CI job (a location with backups: %s)", async (hasBackups) => {

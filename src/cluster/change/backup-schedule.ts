@@ -52,6 +52,11 @@ export async function checkScheduleAccess(context: CastleContext): Promise<S3Acc
   return resolveAccess(context, openSecretStore(context, context.report));
 }
 
+/** For a dry run, which does not try a key, because that writes to the bucket. @throws CastleError backup/schedule */
+export async function assertScheduleHasKey(context: CastleContext): Promise<void> {
+  if (!context.env["AWS_ACCESS_KEY_ID"]) await checkScheduleAccess(context);
+}
+
 /**
  * Updates the backup schedule after an operation that has changed the nodes, the spec or the secrets.
  * @param required without it, a failure is only a warning

@@ -78,6 +78,9 @@ export async function fetchSecrets(context: CastleContext, place?: string): Prom
     });
   }
   const after = (found.length === 0 ? undefined : await openStoreFile(context)?.inspect()) ?? before;
+  // Only the Talos secrets show that a version which the identity does not open belongs to this cluster.
+  if (found.length > 0 && before.version.entries["talos-secrets"] === undefined)
+    await findRemoteVersions(context, after.version, place);
   assertNoConflicts(file.description, after.conflicts);
   assertValuesCurrent(castle, file.description, listChanged(before.version, after.version));
   const { stored, outdated } = after;

@@ -17,7 +17,7 @@ import { Secret } from "../../support/secret.ts";
 import { type CastleContext, type HostContext, resolvePaths } from "./context.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { deriveRecipient } from "../../clients/secrets/age.ts";
-import { preferCurrentKey } from "../../clients/secrets/recipients.ts";
+import { listReaders, preferCurrentKey } from "../../clients/secrets/recipients.ts";
 import { isCi } from "../../support/ci.ts";
 import { captureVersion, createFileHistory, saveVersions } from "./secret-history.ts";
 
@@ -130,6 +130,9 @@ async function archiveValue(context: CastleContext, store: SecretStore, name: Se
   const entry = version?.entries[name];
   if (version === undefined || entry === undefined || entry.value !== (await store.get(name))?.reveal())
     return undefined;
+  // A computer that has missed a rotation of its identity cannot read the history that it writes.
+  const own = await deriveRecipient(await preferCurrentKey(await loadFileIdentity(context), version));
+  if (!(await listReaders(version, [own])).includes(own)) return undefined;
   const { hasDurableCopy } = await import("./durable-history.ts");
   return (await hasDurableCopy(context, version).catch(ignoreFailure))
     ? nameFormerValue(name, entry)

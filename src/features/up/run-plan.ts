@@ -16,6 +16,7 @@ import { listLabDifferences } from "../../cluster/infrastructure/lab.ts";
 import { omitMissingImages } from "../../cluster/platform/missing-images.ts";
 import { listCreations, planUp } from "./effects.ts";
 import { type CastlePlan, hasChanges, planCastle, planNewCastle } from "./plan.ts";
+import { assertScheduleHasKey } from "../../cluster/change/backup-schedule.ts";
 import { inspectCastle, type OpenedRun } from "../../cluster/change/change-castle.ts";
 import { type ChangeReview, reviewPlan } from "../../cluster/change/review.ts";
 import { reviewValues } from "../../cluster/change/values.ts";
@@ -70,6 +71,7 @@ export async function runPlan(
   if (needsTerraform(castle) && (installTools || lab === undefined))
     await ensureTerraform(context, installTools);
   if (lab === undefined) await assertConfigsValid(context);
+  if (dryRun) await assertScheduleHasKey(context);
   const unchecked = lab === undefined ? [] : await validateConfigsIfPossible(context);
   return inspectCastle(context, { overwrite: false }, async (opened) => {
     if (opened !== undefined) await waitForHypervisor(opened);
