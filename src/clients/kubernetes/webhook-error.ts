@@ -4,9 +4,11 @@ import { quoteForShell, quoteMessage } from "../../support/quote.ts";
 const LIST_COMMAND =
   "castle kubectl -- get validatingwebhookconfigurations,mutatingwebhookconfigurations -o 'custom-columns=KIND:.kind,NAME:.metadata.name,WEBHOOKS:.webhooks[*].name'";
 
-/** The admission webhook that the API server could not call, if that is why it has failed a request. */
+/** The admission webhook that the API server could not call, from its own message or that of `deadWebhookError`. */
 export function findDeadWebhook(message: string): string | undefined {
-  return /failed calling webhook "([\w.-]+)"/.exec(message)?.[1];
+  return /(?<=failed calling webhook ")[\w.-]+(?=")|(?<=^The admission webhook )[\w.-]+(?= does not respond)/.exec(
+    message,
+  )?.[0];
 }
 
 /**

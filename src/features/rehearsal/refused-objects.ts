@@ -3,6 +3,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { applyObject } from "../../clients/kubernetes/apply.ts";
 import { Resources } from "../../clients/kubernetes/resources.ts";
+import { findDeadWebhook } from "../../clients/kubernetes/webhook-error.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import type { ClusterContent } from "./cluster-objects.ts";
 
@@ -35,7 +36,7 @@ export async function findRefused(
     } catch (error) {
       if (!(error instanceof CastleError)) throw error;
       if (REFUSALS.has(error.code)) return [[name, error.message] as const];
-      const webhook = findDeadWebhook(error.message);
+      const webhook = nameDeadWebhook(error.message);
       if (webhook !== undefined && dead === undefined) return [[name, error.message] as const];
       if (webhook !== undefined && (before?.has(name) === true || dead?.includes(webhook) === true))
         return [];
@@ -47,11 +48,14 @@ export async function findRefused(
 
 /** The webhooks that did not respond for these objects. */
 export function listDeadWebhooks(refused: ReadonlyMap<string, string>): readonly string[] {
-  return [...new Set([...refused.values()].flatMap((message) => findDeadWebhook(message) ?? []))];
+  return [...new Set([...refused.values()].flatMap((message) => nameDeadWebhook(message) ?? []))];
 }
 
-function findDeadWebhook(message: string): string | undefined {
-  return /(?<=failed calling )webhook "[^"]+"|conversion webhook for [^/]+/.exec(message)?.[0];
+function nameDeadWebhook(message: string): string | undefined {
+  const admission = findDeadWebhook(message);
+  return admission === undefined
+    ? /conversion webhook for [^/]+/.exec(message)?.[0]
+    : `webhook "${admission}"`;
 }
 
 /** Objects whose manifests use an API version that is no longer served: Flux cannot apply them again. */
