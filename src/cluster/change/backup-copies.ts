@@ -227,7 +227,7 @@ async function findStorage(context: CastleContext, backup: string): Promise<Back
 async function assertNoneExpected(store: SecretStore, storage: BackupStorage): Promise<undefined> {
   if ("s3" in storage.location || (await store.get("volumes-key")) === undefined) return undefined;
   throw new CastleError("backup/not-found", {
-    message: `${storage.description} has no backups, although this cluster has been backed up, or a first backup was interrupted`,
+    message: `${storage.description} has no backups of this cluster. Either they are elsewhere, or its first backup was interrupted`,
     hint: "copy them there, or restore each claim with castle volumes restore NAME --from FILE",
   });
 }
