@@ -9,15 +9,15 @@ const rows = page
   .filter((line) => line.startsWith("| `"))
   .map((line) => line.slice(2, -2).split(" | "));
 
-test("docs/errors.md has every code of the catalogue, and no other, with its exit code and meaning", () => {
-  const listed = rows.map(([code, exit, meaning]) => `| ${code} | ${exit} | ${meaning} |`);
-  const known = Object.entries(catalogue).map(
-    ([code, { exit, meaning }]) => `| \`${code}\` | ${exit} | ${meaning} |`,
-  );
+test("docs/errors.md has every code of the catalogue, and no other, with its exit code", () => {
+  const listed = rows.map(([code, exit]) => `| ${code} | ${exit} |`);
+  const known = Object.entries(catalogue).map(([code, exit]) => `| \`${code}\` | ${exit} |`);
   expect(listed.toSorted(order)).toEqual(known.toSorted(order));
 });
 
-test("docs/errors.md gives advice for every code", () => {
-  const idle = rows.filter(([, , , advice = ""]) => !/\w.*\.$/.test(advice));
+test("docs/errors.md gives the meaning of every code, and advice", () => {
+  const idle = rows.filter(
+    ([, , meaning = "", advice = ""]) => ![meaning, advice].every((text) => /\w.*\.$/.test(text)),
+  );
   expect(idle).toEqual([]);
 });

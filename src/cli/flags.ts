@@ -13,6 +13,30 @@ export function formerSwitch(current: string) {
   return formerFlag(switchFlag(""), current);
 }
 
+/** An optional flag with a value. */
+export function parsedFlag<Value>(placeholder: string, brief: string, parse: (text: string) => Value) {
+  return { kind: "parsed", parse, brief, placeholder, optional: true } as const;
+}
+
+/** An optional flag with any text. */
+export function textFlag(placeholder: string, brief: string) {
+  return parsedFlag(placeholder, brief, String);
+}
+
+/** An optional flag with values that are separated by commas. */
+export function listFlag<Value>(placeholder: string, brief: string, parse: (text: string) => Value) {
+  return { ...parsedFlag(placeholder, brief, parse), variadic: "," } as const;
+}
+
+/** A positional argument with any text. */
+export function argument(placeholder: string, brief: string) {
+  return { parse: String, brief, placeholder } as const;
+}
+
+export function optionalArgument(placeholder: string, brief: string) {
+  return { ...argument(placeholder, brief), optional: true } as const;
+}
+
 export const optionalText = { kind: "parsed", parse: String, optional: true } as const;
 
 /** Flags with the same meaning in every command. */
@@ -45,6 +69,12 @@ export const dryRunFlag = {
   dryRun: switchFlag("Only show what would be done"),
 } as const;
 
+/** For commands that read a cluster. */
+export const clusterFlags = { ...fileFlag, ...outputFlag } as const;
+
+/** For commands that change a cluster. */
+export const changeFlags = { ...clusterFlags, ...yesFlag, ...dryRunFlag } as const;
+
 export const keyLossFlag = {
   acceptKeyLoss: switchFlag("Create new keys even if only this checkout or this CI job would have them"),
 } as const;
@@ -56,13 +86,7 @@ export const installToolsFlag = {
 } as const;
 
 export const insecureRegistryFlag = {
-  insecureRegistry: {
-    kind: "parsed",
-    parse: String,
-    brief: "Registries that use plain HTTP, as HOST[:PORT], separated by commas",
-    placeholder: "HOSTS",
-    optional: true,
-  },
+  insecureRegistry: textFlag("HOSTS", "Registries that use plain HTTP, as HOST[:PORT], separated by commas"),
 } as const;
 
 /** @throws Error that stricli shows */
@@ -101,15 +125,11 @@ function parseMilliseconds(text: string): number {
 
 /** For operations that drain and restart nodes. */
 export const ignoreBudgetsFlag = {
-  ignoreBudgets: {
-    kind: "parsed",
-    parse: parseBudget,
-    variadic: ",",
-    brief:
-      "Stop the pods of these PodDisruptionBudgets if they block a drain, as NAMESPACE/NAME, separated by commas",
-    placeholder: "BUDGETS",
-    optional: true,
-  },
+  ignoreBudgets: listFlag(
+    "BUDGETS",
+    "Stop the pods of these PodDisruptionBudgets if they block a drain, as NAMESPACE/NAME, separated by commas",
+    parseBudget,
+  ),
 } as const;
 
 function parseBudget(text: string): string {
@@ -130,15 +150,11 @@ export const overwriteFlag = {
 
 /** For operations that can configure, wipe, or delete machines. */
 export const untestedFlag = {
-  allowUntested: {
-    kind: "parsed",
-    parse: parseRelease,
-    variadic: ",",
-    brief:
-      "Accept these minor releases that castle was not tested with, as talos-1.N or kubernetes-1.N, separated by commas",
-    placeholder: "RELEASES",
-    optional: true,
-  },
+  allowUntested: listFlag(
+    "RELEASES",
+    "Accept these minor releases that castle was not tested with, as talos-1.N or kubernetes-1.N, separated by commas",
+    parseRelease,
+  ),
 } as const;
 
 function parseRelease(text: string): string {
@@ -148,8 +164,7 @@ function parseRelease(text: string): string {
 
 /** For operations that change a cluster's nodes or their addresses. */
 export const nodeChangeFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   ...yesFlag,
   ...overwriteFlag,
   ...dryRunFlag,
@@ -160,12 +175,7 @@ export const nodeChangeFlags = {
 } as const;
 
 /** The argument that selects one of the file's sites. */
-export const sitePositional = {
-  brief: "The site's name; required if the file has several",
-  placeholder: "SITE",
-  parse: String,
-  optional: true,
-} as const;
+export const sitePositional = optionalArgument("SITE", "The site's name; required if the file has several");
 
 export const aliases = { f: "file", o: "output" } as const;
 export const aliasesWithYes = { f: "file", o: "output", y: "yes" } as const;

@@ -1,5 +1,6 @@
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { ignoreMissingFile } from "../support/errors/failure.ts";
 import { exists } from "../support/exists.ts";
 import type { LabFolders } from "./folders.ts";
 import { GIBIBYTE } from "./hypervisor/config/size.ts";
@@ -26,10 +27,7 @@ export async function hasContent({ state, loadedImages }: LabFolders): Promise<b
 }
 
 export async function hasDataDisks({ state }: Pick<LabFolders, "state">): Promise<boolean> {
-  const names = await readdir(dataDisksFolder(state)).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return [];
-    throw error;
-  });
+  const names = (await readdir(dataDisksFolder(state)).catch(ignoreMissingFile)) ?? [];
   return names.some((name) => name.endsWith(".img"));
 }
 

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { unzipSync } from "fflate";
 import { CastleError } from "../support/errors/castle-error.ts";
 import { sha256 } from "../support/sha256.ts";
+import { tryCall } from "../support/try-call.ts";
 import { type PinnedModule, pinsFile } from "./part.ts";
 
 /** A Go module as a module proxy serves it: https://go.dev/ref/mod#goproxy-protocol */
@@ -49,7 +49,9 @@ export async function readModuleZip(
   file: string,
   { id, hash }: ModuleZip,
 ): Promise<Readonly<Record<string, Uint8Array>>> {
-  const files = tryUnzip(await readFile(file));
+  const bytes = await readFile(file);
+  // The data may be no archive, but a proxy's login page, for example.
+  const files = tryCall(() => unzipSync(bytes)) ?? {};
   const lines = Object.entries(files)
     .sort(([one], [other]) => Buffer.compare(Buffer.from(one), Buffer.from(other)))
     .map(([name, content]) => `${sha256(content)}  ${name}\n`);
@@ -59,13 +61,4 @@ export async function readModuleZip(
   throw new CastleError("download/checksum-mismatch", {
     message: `${id} has the hash ${found}, expected ${hash}`,
   });
-}
-
-/** Returns no files if the data is not an archive, such as a proxy's login page. */
-function tryUnzip(bytes: Uint8Array): Record<string, Uint8Array> {
-  try {
-    return unzipSync(bytes);
-  } catch {
-    return {};
-  }
 }

@@ -2,6 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { chmod, mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import { tryCall } from "../support/try-call.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { lstatSync } from "node:fs";
 import { tarStream } from "../clients/registry/tar-stream.ts";
@@ -71,7 +72,7 @@ export class ObjectStore {
     const record = await this.#record(key);
     if (record === undefined) return { state: "missing" };
     const folder = this.#object(record.digest);
-    const stamp = findStamp(folder);
+    const stamp = tryCall(() => treeStamp(folder));
     if (stamp === undefined) return { state: "missing" };
     const known = await readFile(this.#stampFile(record.digest), "utf8").catch(() => undefined);
     if (!full && stamp === known) return { state: "whole", folder, record };
@@ -88,11 +89,7 @@ export class ObjectStore {
   async #record(key: string): Promise<PartRecord | undefined> {
     const text = await readFile(this.#recordFile(key), "utf8").catch(() => undefined);
     if (text === undefined) return undefined;
-    try {
-      return recordShape.parse(JSON.parse(text));
-    } catch {
-      return undefined;
-    }
+    return tryCall(() => parsePartRecord(text));
   }
 
   #object(digest: string): string {
@@ -111,15 +108,6 @@ export class ObjectStore {
 /** Reads a record of an archive. @throws ZodError */
 export function parsePartRecord(text: string): PartRecord {
   return recordShape.parse(JSON.parse(text));
-}
-
-/** Undefined: the tree cannot be read. */
-function findStamp(folder: string): string | undefined {
-  try {
-    return treeStamp(folder);
-  } catch {
-    return undefined;
-  }
 }
 
 /** The hash of a tree's paths, modes, links and contents: that of its deterministic tar. */

@@ -1,6 +1,7 @@
 import { copyFile, link, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
 import { exists } from "../support/exists.ts";
+import { groupBy } from "../support/group-by.ts";
 
 /** Folder of a pinned module with packages that are compiled instead of upstream's of the same path. */
 const FOLDER = "instead";
@@ -28,11 +29,7 @@ export async function prepareStandIns({
   const packages = await findPackages(join(home, FOLDER));
   if (packages.length === 0) return undefined;
   const text = await readFile(pins, "utf8");
-  const modules = new Map<string, string[]>();
-  for (const path of packages) {
-    const module = moduleOf(path, text);
-    modules.set(module, [...(modules.get(module) ?? []), path]);
-  }
+  const modules = groupBy(packages, (path) => moduleOf(path, text));
   const replaced: string[] = [];
   for (const [module, paths] of modules) {
     const folder = join(work, String(replaced.length));

@@ -1,4 +1,5 @@
 import { X509Certificate } from "node:crypto";
+import { tryCall } from "../support/try-call.ts";
 import { text } from "./schema-parts.ts";
 
 /** Every certificate of a PEM text. @throws Error if the content of one cannot be read */
@@ -16,9 +17,5 @@ export const rootCertificates = text(
 });
 
 function isReadable(pem: string): boolean {
-  try {
-    return certificatesIn(pem).length > 0;
-  } catch {
-    return false;
-  }
+  return tryCall(() => certificatesIn(pem).length > 0) ?? false;
 }

@@ -5,19 +5,16 @@ import { parsePlaceholder, replacePlaceholders } from "./values.ts";
 
 /** The files that could not be decrypted, and the values that are not available. */
 export function listLocked({ files }: Castle, { withAlerts = false } = {}) {
-  return [...(files ?? [])].flatMap(([name, { bytes, locked, isForAlerts }]) =>
-    locked === undefined || (isForAlerts && !withAlerts)
-      ? []
-      : [
-          {
-            name,
-            bytes,
-            isMissing: locked.isMissing === true,
-            message: `${name} ${locked.problem}`,
-            hint: parsePlaceholder(name) ? locked.hint : locked.hint.replace(/\bFILE\b/, () => name),
-          },
-        ],
-  );
+  return [...(files ?? [])].flatMap(([name, { bytes, locked, isForAlerts }]) => {
+    if (locked === undefined || (isForAlerts && !withAlerts)) return [];
+    return {
+      name,
+      bytes,
+      isMissing: locked.isMissing === true,
+      message: `${name} ${locked.problem}`,
+      hint: parsePlaceholder(name) ? locked.hint : locked.hint.replace(/\bFILE\b/, () => name),
+    };
+  });
 }
 
 /** For everything that configures nodes or the platform. @throws CastleError secrets/unreadable, secrets/no-value */

@@ -2,8 +2,9 @@ import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { kill } from "node:process";
 import { z } from "zod";
-import { poll } from "./poll.ts";
+import { poll, tryPoll } from "./poll.ts";
 import { run } from "./run.ts";
+import { tryCall } from "./try-call.ts";
 
 /** Pids are reused, so a process is identified by its pid, start time and boot. */
 export const processIdentityShape = z.object({
@@ -29,11 +30,7 @@ export async function identify(pid: number): Promise<ProcessIdentity | undefined
  * Synchronous: the file is in memory, watchers read it often, and four thread pool round trips cost more than the read.
  */
 function readProcessStat(pid: number): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/stat`, "latin1");
-  } catch {
-    return undefined;
-  }
+  return tryCall(() => readFileSync(`/proc/${pid}/stat`, "latin1"));
 }
 
 /**
@@ -71,17 +68,12 @@ export async function sendSignal(
  * @throws Error if it survives SIGKILL for 10 s
  */
 export async function endProcess(identity: ProcessIdentity, grace = 2_000): Promise<void> {
-  class StillRunning extends Error {}
   const gone = async () => ((await isAlive(identity)) ? undefined : true);
-  const onTimeout = () => new StillRunning(`process ${identity.pid} did not exit`);
+  const onTimeout = () => new Error(`process ${identity.pid} did not exit`);
   await sendSignal(identity, "SIGTERM");
-  try {
-    await poll(gone, { interval: 10, timeout: grace, onTimeout });
-  } catch (error) {
-    if (!(error instanceof StillRunning)) throw error;
-    await sendSignal(identity, "SIGKILL");
-    await poll(gone, { interval: 10, timeout: 10_000, onTimeout });
-  }
+  if (await tryPoll(gone, { interval: 10, timeout: grace })) return;
+  await sendSignal(identity, "SIGKILL");
+  await poll(gone, { interval: 10, timeout: 10_000, onTimeout });
 }
 
 let boot: Promise<string> | undefined;

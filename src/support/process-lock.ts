@@ -7,6 +7,7 @@ import { z } from "zod";
 import { identify, isAlive, processIdentityShape } from "./process-identity.ts";
 import { parseJson } from "./json.ts";
 import { poll, type PollOptions } from "./poll.ts";
+import { tryCall } from "./try-call.ts";
 
 const holderShape = z.object({
   process: processIdentityShape,
@@ -148,11 +149,7 @@ async function readText(path: string): Promise<string | undefined> {
 
 /** The current user's name, or the UID if it has none. */
 export function userName(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return String(getuid?.() ?? "unknown");
-  }
+  return tryCall(() => userInfo().username) ?? String(getuid?.() ?? "unknown");
 }
 
 function createMark(): string {

@@ -1,5 +1,5 @@
-import { buildCommand } from "@stricli/core";
-import { aliases, dryRunFlag, fileFlag, outputFlag, switchFlag } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { clusterFlags, dryRunFlag, parsedFlag, switchFlag } from "../flags.ts";
 
 const UNITS_MS = { m: 60_000, h: 3_600_000, d: 86_400_000 };
 
@@ -19,47 +19,29 @@ function parseUser(text: string): string {
   );
 }
 
-function defineParameters<const Role extends string>(values: readonly Role[]) {
-  const flags = {
-    ...fileFlag,
-    ...outputFlag,
+function defineFlags<const Role extends string>(values: readonly Role[]) {
+  return {
+    ...clusterFlags,
     lan: switchFlag("Use the addresses on the cluster's own network"),
     role: { kind: "enum", values, brief: "Issue a new credential with this role", optional: true },
-    ttl: {
-      kind: "parsed",
-      parse: parseTtl,
-      brief: "With --role: its lifetime, from 1m to 365d (default: 12h)",
-      placeholder: "DURATION",
-      optional: true,
-    },
-    user: {
-      kind: "parsed",
-      parse: parseUser,
-      brief: "With --role: the name in its certificate (default: the role)",
-      placeholder: "NAME",
-      optional: true,
-    },
+    ttl: parsedFlag("DURATION", "With --role: its lifetime, from 1m to 365d (default: 12h)", parseTtl),
+    user: parsedFlag("NAME", "With --role: the name in its certificate (default: the role)", parseUser),
     ...dryRunFlag,
   } as const;
-  return { flags, aliases };
 }
 
-export const kubeconfigCommand = buildCommand({
-  docs: {
-    brief: "Print the administrator's kubeconfig, or issue one for someone else",
-    fullDescription:
-      "Prints the administrator's kubeconfig, with full access to the cluster: castle kubeconfig > ~/.kube/config. For a lab it contains a forwarded port on 127.0.0.1; with --lan it contains the VIP. With --role it issues a kubeconfig for someone else, which expires: a reader can neither write nor read Secrets.",
-  },
-  parameters: defineParameters(["reader", "admin"]),
+export const kubeconfigCommand = defineCommand({
+  brief: "Print the administrator's kubeconfig, or issue one for someone else",
+  fullDescription:
+    "Prints the administrator's kubeconfig, with full access to the cluster: castle kubeconfig > ~/.kube/config. For a lab it contains a forwarded port on 127.0.0.1; with --lan it contains the VIP. With --role it issues a kubeconfig for someone else, which expires: a reader can neither write nor read Secrets.",
+  flags: defineFlags(["reader", "admin"]),
   loader: async () => (await import("./access.run.ts")).printKubeconfig,
 });
 
-export const talosconfigCommand = buildCommand({
-  docs: {
-    brief: "Print the administrator's talosconfig, or issue one for someone else",
-    fullDescription:
-      "Prints the administrator's talosconfig, with full access to every node. For a lab it contains forwarded ports on 127.0.0.1; with --lan it contains the nodes' own addresses. With --role it issues a talosconfig for someone else, which expires and has the Talos role os:reader, os:operator or os:admin. Even a reader can read the cluster's join token and the Secrets in inline manifests, so prefer castle kubeconfig --role reader.",
-  },
-  parameters: defineParameters(["reader", "operator", "admin"]),
+export const talosconfigCommand = defineCommand({
+  brief: "Print the administrator's talosconfig, or issue one for someone else",
+  fullDescription:
+    "Prints the administrator's talosconfig, with full access to every node. For a lab it contains forwarded ports on 127.0.0.1; with --lan it contains the nodes' own addresses. With --role it issues a talosconfig for someone else, which expires and has the Talos role os:reader, os:operator or os:admin. Even a reader can read the cluster's join token and the Secrets in inline manifests, so prefer castle kubeconfig --role reader.",
+  flags: defineFlags(["reader", "operator", "admin"]),
   loader: async () => (await import("./access.run.ts")).printTalosconfig,
 });

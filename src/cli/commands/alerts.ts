@@ -1,32 +1,28 @@
-import { buildCommand, buildRouteMap } from "@stricli/core";
-import { aliases, dryRunFlag, fileFlag, type FlagValues, outputFlag, timeoutFlag } from "../flags.ts";
+import { buildRouteMap } from "@stricli/core";
+import { defineCommand } from "../define-command.ts";
+import { clusterFlags, dryRunFlag, type FlagValues, timeoutFlag } from "../flags.ts";
 
 const testFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   ...dryRunFlag,
   timeout: { ...timeoutFlag.timeout, brief: "Timeout for each receiver's response", default: "120" },
 } as const;
 
 export type TestFlags = FlagValues<typeof testFlags>;
 
-const testCommand = buildCommand({
-  docs: {
-    brief: "Send a test notification, and report who accepted it",
-    fullDescription:
-      "Sends an alert through Alertmanager, and waits for the response of each receiver. It also checks Prometheus, waits for the next heartbeat, and tests backup.ping without reporting a backup. With backup.metrics, it tests your own Prometheus and Alertmanager.\n\nExit codes: 0 all passed, 2 nothing is configured, 3 a test failed or its result is unknown.",
-  },
-  parameters: { flags: testFlags, aliases },
+const testCommand = defineCommand({
+  brief: "Send a test notification, and report who accepted it",
+  fullDescription:
+    "Sends an alert through Alertmanager, and waits for the response of each receiver. It also checks Prometheus, waits for the next heartbeat, and tests backup.ping without reporting a backup. With backup.metrics, it tests your own Prometheus and Alertmanager.\n\nExit codes: 0 all passed, 2 nothing is configured, 3 a test failed or its result is unknown.",
+  flags: testFlags,
   loader: async () => (await import("./alerts.run.ts")).runTests,
 });
 
-const rulesCommand = buildCommand({
-  docs: {
-    brief: "Print the alerting rules for scheduled backups",
-    fullDescription:
-      "Prints a rule file for a Prometheus that you run without the Prometheus Operator. With the operator, backup.metrics installs the rules.",
-  },
-  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+const rulesCommand = defineCommand({
+  brief: "Print the alerting rules for scheduled backups",
+  fullDescription:
+    "Prints a rule file for a Prometheus that you run without the Prometheus Operator. With the operator, backup.metrics installs the rules.",
+  flags: clusterFlags,
   loader: async () => (await import("./alerts.run.ts")).printRules,
 });
 

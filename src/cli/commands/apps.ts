@@ -1,31 +1,25 @@
-import { buildCommand, buildRouteMap } from "@stricli/core";
+import { buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
+import { defineCommand } from "../define-command.ts";
 import {
-  aliases,
-  aliasesWithYes,
-  dryRunFlag,
-  fileFlag,
+  argument,
+  changeFlags,
+  clusterFlags,
   insecureRegistryFlag,
-  outputFlag,
+  parsedFlag,
   parseWholeNumber,
   switchFlag,
+  textFlag,
   timeoutFlag,
-  yesFlag,
 } from "../flags.ts";
 
-export const appListCommand = buildCommand({
-  docs: {
-    brief: "List applications with their version, state and address",
-    fullDescription:
-      "Lists the Kustomizations and HelmReleases of all namespaces: your applications, then the platform. Exit code 3 if one has failed or its workloads are not ready.",
-  },
-  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+export const appListCommand = defineCommand({
+  brief: "List applications with their version, state and address",
+  fullDescription:
+    "Lists the Kustomizations and HelmReleases of all namespaces: your applications, then the platform. Exit code 3 if one has failed or its workloads are not ready.",
+  flags: clusterFlags,
   loader: async () => (await import("./apps.run.ts")).showApps,
 });
-
-function textFlag(placeholder: string, brief: string) {
-  return { kind: "parsed", parse: String, brief, placeholder, optional: true } as const;
-}
 
 function parsePort(text: string): number {
   const port = parseWholeNumber(text);
@@ -33,75 +27,56 @@ function parsePort(text: string): number {
   throw new Error("the port must be a number from 1 to 65535");
 }
 
-const changeFlags = {
-  ...fileFlag,
-  ...outputFlag,
-  ...yesFlag,
-  ...dryRunFlag,
+const appFlags = {
+  ...changeFlags,
   timeout: { ...timeoutFlag.timeout, brief: "Timeout for each wait" },
 } as const;
-const name = {
-  parse: String,
-  brief: "The name of the application and its folder",
-  placeholder: "NAME",
-} as const;
+const name = argument("NAME", "The name of the application and its folder");
 
-const addCommand = buildCommand({
-  docs: {
-    brief: "Deploy an image or a Helm chart, and wait until it serves HTTPS",
-    fullDescription:
-      "Commits plain manifests to PATH/apps/NAME in the GitOps repository, for the namespace NAME. You can edit them: castle never overwrites an edited file. If the application has no web port, castle only waits until it is ready. Run the command again to continue after an interruption.",
-  },
-  parameters: {
-    flags: {
-      image: textFlag("REF", "A container image, such as nginx:1.27"),
-      chart: textFlag(
-        "REF",
-        "oci://HOST/PATH[:VERSION], https://REPOSITORY/CHART[@VERSION], https://HOST/REPOSITORY.git//FOLDER[@REF], or ./FOLDER of the GitOps repository",
-      ),
-      host: textFlag(
-        "HOST",
-        "Default: NAME.CASTLE.lan in a lab, otherwise NAME under a wildcard of ingress.hosts",
-      ),
-      port: {
-        ...textFlag(
-          "N",
-          "The HTTP or HTTPS port of the container, or of the chart's Service. Default: detected",
-        ),
-        parse: parsePort,
-      },
-      volume: {
-        ...textFlag("PATH:SIZE", "Store this folder of the container on a volume, such as /data:10GiB"),
-        variadic: true,
-      },
-      values: textFlag("FILE", "Values file for the chart"),
-      podSecurity: {
-        kind: "enum",
-        values: ["baseline", "privileged", "restricted"],
-        brief: "Pod Security level of a chart's namespace. Default: the current one, or baseline",
-        optional: true,
-      },
-      allowPlainSecrets: switchFlag("Commit values that look like passwords"),
-      ...insecureRegistryFlag,
-      ...changeFlags,
+const addCommand = defineCommand({
+  brief: "Deploy an image or a Helm chart, and wait until it serves HTTPS",
+  fullDescription:
+    "Commits plain manifests to PATH/apps/NAME in the GitOps repository, for the namespace NAME. You can edit them: castle never overwrites an edited file. If the application has no web port, castle only waits until it is ready. Run the command again to continue after an interruption.",
+  positional: [name],
+  flags: {
+    image: textFlag("REF", "A container image, such as nginx:1.27"),
+    chart: textFlag(
+      "REF",
+      "oci://HOST/PATH[:VERSION], https://REPOSITORY/CHART[@VERSION], https://HOST/REPOSITORY.git//FOLDER[@REF], or ./FOLDER of the GitOps repository",
+    ),
+    host: textFlag(
+      "HOST",
+      "Default: NAME.CASTLE.lan in a lab, otherwise NAME under a wildcard of ingress.hosts",
+    ),
+    port: parsedFlag(
+      "N",
+      "The HTTP or HTTPS port of the container, or of the chart's Service. Default: detected",
+      parsePort,
+    ),
+    volume: {
+      ...textFlag("PATH:SIZE", "Store this folder of the container on a volume, such as /data:10GiB"),
+      variadic: true,
     },
-    aliases: aliasesWithYes,
-    positional: { kind: "tuple", parameters: [name] },
+    values: textFlag("FILE", "Values file for the chart"),
+    podSecurity: {
+      kind: "enum",
+      values: ["baseline", "privileged", "restricted"],
+      brief: "Pod Security level of a chart's namespace. Default: the current one, or baseline",
+      optional: true,
+    },
+    allowPlainSecrets: switchFlag("Commit values that look like passwords"),
+    ...insecureRegistryFlag,
+    ...appFlags,
   },
   loader: async () => (await import("./app.run.ts")).add,
 });
 
-const removeCommand = buildCommand({
-  docs: {
-    brief: "Remove an application with its namespace and claims",
-    fullDescription:
-      "Lists the application's volumes and asks for confirmation. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone. Data on the data disks is kept.",
-  },
-  parameters: {
-    flags: changeFlags,
-    aliases: aliasesWithYes,
-    positional: { kind: "tuple", parameters: [name] },
-  },
+const removeCommand = defineCommand({
+  brief: "Remove an application with its namespace and claims",
+  fullDescription:
+    "Lists the application's volumes and asks for confirmation. Then removes PATH/apps/NAME from the GitOps repository, and waits until Helm has uninstalled its releases and its namespace is gone. Data on the data disks is kept.",
+  positional: [name],
+  flags: appFlags,
   loader: async () => (await import("./app.run.ts")).remove,
 });
 

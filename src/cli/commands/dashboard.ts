@@ -1,9 +1,8 @@
-import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, type FlagValues, outputFlag, parseWholeNumber } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { argument, clusterFlags, type FlagValues, parseWholeNumber } from "../flags.ts";
 
 const dashboardFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   port: {
     kind: "parsed",
     parse: parseWholeNumber,
@@ -16,23 +15,14 @@ const dashboardFlags = {
 
 export type DashboardFlags = FlagValues<typeof dashboardFlags>;
 
-export const dashboardCommand = buildCommand({
-  docs: {
-    brief: "Open a live dashboard in the browser",
-    fullDescription:
-      "Serves a read-only dashboard on 127.0.0.1 and opens it. Press Ctrl-C to stop. It queries the hypervisor, each node's Talos API, etcd, Kubernetes, Git and castle's journal. Nothing is installed in the cluster, so it also works while the cluster is down.\n\nEach printed URL works once; after you use it, a new one is printed. Pass several configuration files, or a folder of them, to show several clusters on one page. -o json prints the dashboard's data.",
+export const dashboardCommand = defineCommand({
+  brief: "Open a live dashboard in the browser",
+  fullDescription:
+    "Serves a read-only dashboard on 127.0.0.1 and opens it. Press Ctrl-C to stop. It queries the hypervisor, each node's Talos API, etcd, Kubernetes, Git and castle's journal. Nothing is installed in the cluster, so it also works while the cluster is down.\n\nEach printed URL works once; after you use it, a new one is printed. Pass several configuration files, or a folder of them, to show several clusters on one page. -o json prints the dashboard's data.",
+  positional: {
+    kind: "array",
+    parameter: argument("SPEC", "Additional configuration files, or folders that contain them"),
   },
-  parameters: {
-    flags: dashboardFlags,
-    positional: {
-      kind: "array",
-      parameter: {
-        parse: String,
-        brief: "Additional configuration files, or folders that contain them",
-        placeholder: "SPEC",
-      },
-    },
-    aliases,
-  },
+  flags: dashboardFlags,
   loader: async () => (await import("./dashboard.run.ts")).showDashboard,
 });

@@ -1,9 +1,8 @@
-import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, type FlagValues, outputFlag, parseWholeNumber, switchFlag } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { clusterFlags, type FlagValues, parseWholeNumber, switchFlag } from "../flags.ts";
 
 const eventsFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   follow: switchFlag("Print new events until interrupted"),
   tail: {
     kind: "parsed",
@@ -16,12 +15,10 @@ const eventsFlags = {
 
 export type EventsFlags = FlagValues<typeof eventsFlags>;
 
-export const eventsCommand = buildCommand({
-  docs: {
-    brief: "Show events from the nodes and from castle commands",
-    fullDescription:
-      "Merges the machine events of all nodes with the journals of recent castle commands, in chronological order. A node keeps its events until it restarts. Nodes that do not respond are listed.",
-  },
-  parameters: { flags: eventsFlags, aliases },
+export const eventsCommand = defineCommand({
+  brief: "Show events from the nodes and from castle commands",
+  fullDescription:
+    "Merges the machine events of all nodes with the journals of recent castle commands, in chronological order. A node keeps its events until it restarts. Nodes that do not respond are listed.",
+  flags: eventsFlags,
   loader: async () => (await import("./events.run.ts")).listEvents,
 });

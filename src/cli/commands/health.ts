@@ -1,20 +1,17 @@
-import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, type FlagValues, outputFlag, switchFlag } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { clusterFlags, type FlagValues, switchFlag } from "../flags.ts";
 
 const healthFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   watch: switchFlag("Repeat every few seconds and print changes, until interrupted"),
 } as const;
 
 export type HealthFlags = FlagValues<typeof healthFlags>;
 
-export const healthCommand = buildCommand({
-  docs: {
-    brief: "Run health checks on the nodes, etcd and Kubernetes",
-    fullDescription:
-      "Checks the nodes, etcd, the VIP, Kubernetes, versions and certificates in parallel. Includes all checks of talosctl health. Exit code 3 if a check fails or gets no response.",
-  },
-  parameters: { flags: healthFlags, aliases },
+export const healthCommand = defineCommand({
+  brief: "Run health checks on the nodes, etcd and Kubernetes",
+  fullDescription:
+    "Checks the nodes, etcd, the VIP, Kubernetes, versions and certificates in parallel. Includes all checks of talosctl health. Exit code 3 if a check fails or gets no response.",
+  flags: healthFlags,
   loader: async () => (await import("./health.run.ts")).showHealth,
 });

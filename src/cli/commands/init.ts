@@ -1,42 +1,26 @@
-import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, type FlagValues, optionalText, outputFlag, switchFlag } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { clusterFlags, type FlagValues, switchFlag, textFlag } from "../flags.ts";
 
 const initFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   name: { kind: "parsed", parse: String, brief: "The cluster's name", default: "fortress" },
   proxmox: switchFlag("Target Proxmox hosts instead of the lab"),
-  endpoint: {
-    ...optionalText,
-    placeholder: "URL",
-    brief: "The Proxmox API to read, such as pve1.lan or https://pve1.lan:8006",
-  },
-  ca: {
-    ...optionalText,
-    placeholder: "FILE",
-    brief: "The endpoint's certificate authority: a copy of /etc/pve/pve-root-ca.pem",
-  },
+  endpoint: textFlag("URL", "The Proxmox API to read, such as pve1.lan or https://pve1.lan:8006"),
+  ca: textFlag("FILE", "The endpoint's certificate authority: a copy of /etc/pve/pve-root-ca.pem"),
   insecure: switchFlag("Do not verify the endpoint's certificate"),
-  bridge: {
-    ...optionalText,
-    placeholder: "NAME",
-    brief: "The nodes' bridge; by default the one with the hosts' gateway",
-  },
-  gateway: {
-    ...optionalText,
-    placeholder: "ADDRESS/PREFIX",
-    brief: "The nodes' gateway and network, such as 192.168.1.1/24; by default those of the bridge",
-  },
+  bridge: textFlag("NAME", "The nodes' bridge; by default the one with the hosts' gateway"),
+  gateway: textFlag(
+    "ADDRESS/PREFIX",
+    "The nodes' gateway and network, such as 192.168.1.1/24; by default those of the bridge",
+  ),
 } as const;
 
 export type InitFlags = FlagValues<typeof initFlags>;
 
-export const initCommand = buildCommand({
-  docs: {
-    brief: "Create a castle.yaml that describes your cluster",
-    fullDescription:
-      "Writes a commented castle.yaml for the local lab, or for Proxmox hosts with --proxmox. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a configuration that fits them. Never overwrites a file.",
-  },
-  parameters: { flags: initFlags, aliases },
+export const initCommand = defineCommand({
+  brief: "Create a castle.yaml that describes your cluster",
+  fullDescription:
+    "Writes a commented castle.yaml for the local lab, or for Proxmox hosts with --proxmox. With --endpoint and the token in PROXMOX_VE_API_TOKEN, reads the hosts, storages and bridges, and writes a configuration that fits them. Never overwrites a file.",
+  flags: initFlags,
   loader: async () => (await import("./init.run.ts")).writeSpec,
 });

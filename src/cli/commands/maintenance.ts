@@ -1,63 +1,47 @@
-import { buildCommand, buildRouteMap } from "@stricli/core";
+import { buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
+import { defineCommand } from "../define-command.ts";
 import {
-  aliasesWithYes,
-  dryRunFlag,
-  fileFlag,
+  argument,
+  changeFlags,
   type FlagValues,
   ignoreBudgetsFlag,
   machineTimeoutFlag,
-  outputFlag,
-  yesFlag,
+  parsedFlag,
 } from "../flags.ts";
 
-const commonFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag, ...machineTimeoutFlag } as const;
+const commonFlags = { ...changeFlags, ...machineTimeoutFlag } as const;
 
 export type OperateFlags = FlagValues<typeof commonFlags>;
 
-const host = {
-  kind: "tuple",
-  parameters: [{ brief: "A Proxmox host, or a physical node", parse: String, placeholder: "HOST" }],
-} as const;
+const host = [argument("HOST", "A Proxmox host, or a physical node")] as const;
 
 export const maintenanceRoutes = buildRouteMap<string, CommandLine>({
   docs: { brief: "Take a host out of service, and bring it back" },
   routes: {
-    start: buildCommand({
-      docs: {
-        brief: "Drain the nodes on a host and shut them down",
-        fullDescription:
-          "Checks that etcd keeps its quorum without the host, and asks for confirmation if applications will stop. Moves the VIP and the ingress address, drains the nodes, and shuts their machines down. They stay off when the host restarts. The host itself is not changed.",
-      },
-      parameters: {
-        positional: host,
-        flags: { ...commonFlags, ...ignoreBudgetsFlag },
-        aliases: aliasesWithYes,
-      },
+    start: defineCommand({
+      brief: "Drain the nodes on a host and shut them down",
+      fullDescription:
+        "Checks that etcd keeps its quorum without the host, and asks for confirmation if applications will stop. Moves the VIP and the ingress address, drains the nodes, and shuts their machines down. They stay off when the host restarts. The host itself is not changed.",
+      positional: host,
+      flags: { ...commonFlags, ...ignoreBudgetsFlag },
       loader: async () => (await import("./maintenance.run.ts")).startHostMaintenance,
     }),
-    end: buildCommand({
-      docs: { brief: "Start the nodes on a host, and wait until the cluster is healthy" },
-      parameters: { positional: host, flags: commonFlags, aliases: aliasesWithYes },
+    end: defineCommand({
+      brief: "Start the nodes on a host, and wait until the cluster is healthy",
+      positional: host,
+      flags: commonFlags,
       loader: async () => (await import("./maintenance.run.ts")).endHostMaintenance,
     }),
   },
 });
 
-export const rebootCommand = buildCommand({
-  docs: {
-    brief: "Restart nodes, one at a time",
-    fullDescription:
-      "Checks the quorum of etcd, drains a node, restarts it, and waits for its health before the next one. A virtual machine that hangs is powered off and on.",
-  },
-  parameters: {
-    positional: {
-      kind: "array",
-      parameter: { brief: "The nodes' names; by default all", parse: String, placeholder: "NODE" },
-    },
-    flags: { ...commonFlags, ...ignoreBudgetsFlag },
-    aliases: aliasesWithYes,
-  },
+export const rebootCommand = defineCommand({
+  brief: "Restart nodes, one at a time",
+  fullDescription:
+    "Checks the quorum of etcd, drains a node, restarts it, and waits for its health before the next one. A virtual machine that hangs is powered off and on.",
+  positional: { kind: "array", parameter: argument("NODE", "The nodes' names; by default all") },
+  flags: { ...commonFlags, ...ignoreBudgetsFlag },
   loader: async () => (await import("./maintenance.run.ts")).rebootCastle,
 });
 
@@ -73,33 +57,23 @@ function parseDeadline(text: string): number {
 
 const stopFlags = {
   ...commonFlags,
-  deadline: {
-    kind: "parsed",
-    parse: parseDeadline,
-    brief: "Time within which all machines are off",
-    placeholder: "SECONDS",
-    optional: true,
-  },
+  deadline: parsedFlag("SECONDS", "Time within which all machines are off", parseDeadline),
 } as const;
 
 export type StopFlags = FlagValues<typeof stopFlags>;
 
-export const stopCommand = buildCommand({
-  docs: {
-    brief: "Shut down the whole cluster cleanly, keeping all data",
-    fullDescription:
-      "Stops the applications, then the workers with their storage, then the control planes. castle start brings the cluster back, and so do hosts that start its machines when they boot.\n\nWith --deadline, as in a UPS hook, it asks no question, does not wait for another command's lock, and cuts the power of the machines that are not off in time. If the cluster refuses its credentials, or the secret store cannot be read, it shuts the VMs down through Proxmox. --dry-run tests each credential.\n\nExit code 3 if it has cut the power of a machine, or if the dry run cannot confirm that every credential works.",
-  },
-  parameters: { flags: stopFlags, aliases: aliasesWithYes },
+export const stopCommand = defineCommand({
+  brief: "Shut down the whole cluster cleanly, keeping all data",
+  fullDescription:
+    "Stops the applications, then the workers with their storage, then the control planes. castle start brings the cluster back, and so do hosts that start its machines when they boot.\n\nWith --deadline, as in a UPS hook, it asks no question, does not wait for another command's lock, and cuts the power of the machines that are not off in time. If the cluster refuses its credentials, or the secret store cannot be read, it shuts the VMs down through Proxmox. --dry-run tests each credential.\n\nExit code 3 if it has cut the power of a machine, or if the dry run cannot confirm that every credential works.",
+  flags: stopFlags,
   loader: async () => (await import("./stop.run.ts")).stopCastle,
 });
 
-export const startCommand = buildCommand({
-  docs: {
-    brief: "Start a stopped cluster, and wait until it is healthy",
-    fullDescription:
-      "Starts the control planes and then the workers, except those in maintenance. Unlike castle up, it applies no change from castle.yaml.",
-  },
-  parameters: { flags: commonFlags, aliases: aliasesWithYes },
+export const startCommand = defineCommand({
+  brief: "Start a stopped cluster, and wait until it is healthy",
+  fullDescription:
+    "Starts the control planes and then the workers, except those in maintenance. Unlike castle up, it applies no change from castle.yaml.",
+  flags: commonFlags,
   loader: async () => (await import("./maintenance.run.ts")).startCastle,
 });

@@ -1,101 +1,84 @@
-import { buildCommand, buildRouteMap } from "@stricli/core";
+import { buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
-import { aliases, installToolsFlag, outputFlag, switchFlag, dryRunFlag, yesFlag } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import {
+  argument,
+  installToolsFlag,
+  outputFlag,
+  switchFlag,
+  dryRunFlag,
+  textFlag,
+  yesFlag,
+} from "../flags.ts";
 
 const partsFlags = {
   ...outputFlag,
-  file: {
-    kind: "parsed",
-    parse: String,
-    brief:
-      "Configuration to select parts for (default: castle.yaml if it exists, otherwise the parts every lab needs)",
-    placeholder: "FILE",
-    optional: true,
-  },
+  file: textFlag(
+    "FILE",
+    "Configuration to select parts for (default: castle.yaml if it exists, otherwise the parts every lab needs)",
+  ),
   all: switchFlag("Select all parts, including platform and monitoring"),
 } as const;
 
-const archiveParameter = {
-  kind: "tuple",
-  parameters: [{ parse: String, brief: "Archive: .tar, .tar.gz, .tgz or .tar.zst", placeholder: "ARCHIVE" }],
-} as const;
+const archiveParameter = [argument("ARCHIVE", "Archive: .tar, .tar.gz, .tgz or .tar.zst")] as const;
 
-const listCommand = buildCommand({
-  docs: {
-    brief: "List the parts and their state",
-    fullDescription:
-      "Only compares sizes and times of the stored files; castle parts verify reads every byte.",
-  },
-  parameters: { flags: partsFlags, aliases },
+const listCommand = defineCommand({
+  brief: "List the parts and their state",
+  fullDescription: "Only compares sizes and times of the stored files; castle parts verify reads every byte.",
+  flags: partsFlags,
   loader: async () => (await import("./parts.run.ts")).runList,
 });
 
-const verifyCommand = buildCommand({
-  docs: {
-    brief: "Verify the checksum of every stored part",
-    fullDescription: "Exit code 3 if a needed part is missing or any part is damaged.",
-  },
-  parameters: { flags: partsFlags, aliases },
+const verifyCommand = defineCommand({
+  brief: "Verify the checksum of every stored part",
+  fullDescription: "Exit code 3 if a needed part is missing or any part is damaged.",
+  flags: partsFlags,
   loader: async () => (await import("./parts.run.ts")).runVerify,
 });
 
-const buildPartsCommand = buildCommand({
-  docs: {
-    brief: "Build the missing parts",
-    fullDescription:
-      "Builds missing parts from pinned Go modules, in the order of their dependencies. Finished parts are kept, so an interrupted build resumes where it stopped.",
-  },
-  parameters: {
-    flags: {
-      ...partsFlags,
-      ...installToolsFlag,
-      keepCaches: switchFlag("Keep Go's caches for the next build (up to 12 GiB), even if disk space is low"),
-    },
-    aliases,
-    positional: {
-      kind: "array",
-      parameter: { parse: String, brief: "Build only these parts", placeholder: "PART" },
-    },
+const buildPartsCommand = defineCommand({
+  brief: "Build the missing parts",
+  fullDescription:
+    "Builds missing parts from pinned Go modules, in the order of their dependencies. Finished parts are kept, so an interrupted build resumes where it stopped.",
+  positional: { kind: "array", parameter: argument("PART", "Build only these parts") },
+  flags: {
+    ...partsFlags,
+    ...installToolsFlag,
+    keepCaches: switchFlag("Keep Go's caches for the next build (up to 12 GiB), even if disk space is low"),
   },
   loader: async () => (await import("./parts.run.ts")).runBuild,
 });
 
-const pullCommand = buildCommand({
-  docs: {
-    brief: "Download official images and release binaries",
-    fullDescription:
-      "Downloads and verifies the missing parts that are published upstream, as castle up does, and OpenTofu if this machine has no Terraform. Without a castle.yaml, it selects those of a lab with the platform and metrics-server. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are built by castle up or castle parts build.",
-  },
-  parameters: { flags: partsFlags, aliases },
+const pullCommand = defineCommand({
+  brief: "Download official images and release binaries",
+  fullDescription:
+    "Downloads and verifies the missing parts that are published upstream, as castle up does, and OpenTofu if this machine has no Terraform. Without a castle.yaml, it selects those of a lab with the platform and metrics-server. An interrupted download resumes. Honors HTTPS_PROXY and CASTLE_MIRROR. castle's own parts are built by castle up or castle parts build.",
+  flags: partsFlags,
   loader: async () => (await import("./parts.run.ts")).runPull,
 });
 
-const exportCommand = buildCommand({
-  docs: {
-    brief: "Write the parts to an archive for another machine",
-    fullDescription:
-      "The file's extension sets the compression. The file works for the same castle version and processor architecture.",
-  },
-  parameters: { flags: partsFlags, aliases, positional: archiveParameter },
+const exportCommand = defineCommand({
+  brief: "Write the parts to an archive for another machine",
+  fullDescription:
+    "The file's extension sets the compression. The file works for the same castle version and processor architecture.",
+  positional: archiveParameter,
+  flags: partsFlags,
   loader: async () => (await import("./parts.run.ts")).runExport,
 });
 
-const importCommand = buildCommand({
-  docs: {
-    brief: "Import parts from an archive",
-    fullDescription: "Checks the hash of every part first.",
-  },
-  parameters: { flags: outputFlag, aliases: { o: "output" }, positional: archiveParameter },
+const importCommand = defineCommand({
+  brief: "Import parts from an archive",
+  fullDescription: "Checks the hash of every part first.",
+  positional: archiveParameter,
+  flags: outputFlag,
   loader: async () => (await import("./parts.run.ts")).runImport,
 });
 
-const pruneCommand = buildCommand({
-  docs: {
-    brief: "Remove the parts of other castle versions from the store",
-    fullDescription:
-      "Removes stored parts that this version of castle does not list, which are mostly those of earlier versions. Parts in use by labs on this machine are kept. Another castle version that shares the store has to build its parts again.",
-  },
-  parameters: { flags: { ...outputFlag, ...yesFlag, ...dryRunFlag }, aliases: { o: "output", y: "yes" } },
+const pruneCommand = defineCommand({
+  brief: "Remove the parts of other castle versions from the store",
+  fullDescription:
+    "Removes stored parts that this version of castle does not list, which are mostly those of earlier versions. Parts in use by labs on this machine are kept. Another castle version that shares the store has to build its parts again.",
+  flags: { ...outputFlag, ...yesFlag, ...dryRunFlag },
   loader: async () => (await import("./parts.run.ts")).runPrune,
 });
 

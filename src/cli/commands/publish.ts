@@ -1,22 +1,16 @@
-import { buildCommand } from "@stricli/core";
+import { defineCommand } from "../define-command.ts";
 import {
-  aliases,
-  fileFlag,
+  clusterFlags,
   type FlagValues,
   formerSwitch,
   insecureRegistryFlag,
-  outputFlag,
+  optionalArgument,
   sitePositional,
   switchFlag,
   timeoutFlag,
 } from "../flags.ts";
 
-const targetFlags = {
-  ...fileFlag,
-  ...outputFlag,
-  ...timeoutFlag,
-  ...insecureRegistryFlag,
-} as const;
+const targetFlags = { ...clusterFlags, ...timeoutFlag, ...insecureRegistryFlag } as const;
 
 export type TargetFlags = FlagValues<typeof targetFlags>;
 
@@ -33,55 +27,29 @@ const publishFlags = {
 
 export type PublishFlags = FlagValues<typeof publishFlags>;
 
-export const publishCommand = buildCommand({
-  docs: {
-    brief: "Publish a site from its commit and verify it in every pod",
-    fullDescription:
-      "Builds the site's current commit, pushes the image with a unique tag, commits the tag to the GitOps repository, and waits until every pod and the site's URL serve the new content. After an interruption, run it again to continue.\n\nInstead of a castle.yaml, you can use a file with only gitops and sites. In that case KUBECONFIG selects the cluster; if it is not set, the release is not verified.\n\nExit codes show the phase that failed: 10 source or Flux, 20 build, 30 registry, 40 GitOps repository, 50 rollout, 60 verification. --dry-run exits with 3 if anything would change.",
-  },
-  parameters: {
-    positional: { kind: "tuple", parameters: [sitePositional] },
-    flags: publishFlags,
-    aliases,
-  },
+export const publishCommand = defineCommand({
+  brief: "Publish a site from its commit and verify it in every pod",
+  fullDescription:
+    "Builds the site's current commit, pushes the image with a unique tag, commits the tag to the GitOps repository, and waits until every pod and the site's URL serve the new content. After an interruption, run it again to continue.\n\nInstead of a castle.yaml, you can use a file with only gitops and sites. In that case KUBECONFIG selects the cluster; if it is not set, the release is not verified.\n\nExit codes show the phase that failed: 10 source or Flux, 20 build, 30 registry, 40 GitOps repository, 50 rollout, 60 verification. --dry-run exits with 3 if anything would change.",
+  positional: [sitePositional],
+  flags: publishFlags,
   loader: async () => (await import("./publish.run.ts")).publish,
 });
 
-export const rollbackCommand = buildCommand({
-  docs: {
-    brief: "Roll a site back to an earlier release",
-    fullDescription:
-      "Commits an earlier release to the GitOps repository and verifies it. Nothing is built; the image must still match the digest in the repository's history. COMMIT defaults to the previous release. Exit codes are the same as for castle publish.",
-  },
-  parameters: {
-    positional: {
-      kind: "tuple",
-      parameters: [
-        sitePositional,
-        {
-          brief: "Hash of the site's commit, or a prefix of it",
-          placeholder: "COMMIT",
-          parse: String,
-          optional: true,
-        },
-      ],
-    },
-    flags: targetFlags,
-    aliases,
-  },
+export const rollbackCommand = defineCommand({
+  brief: "Roll a site back to an earlier release",
+  fullDescription:
+    "Commits an earlier release to the GitOps repository and verifies it. Nothing is built; the image must still match the digest in the repository's history. COMMIT defaults to the previous release. Exit codes are the same as for castle publish.",
+  positional: [sitePositional, optionalArgument("COMMIT", "Hash of the site's commit, or a prefix of it")],
+  flags: targetFlags,
   loader: async () => (await import("./publish.run.ts")).rollBack,
 });
 
-export const releasesCommand = buildCommand({
-  docs: {
-    brief: "List a site's releases",
-    fullDescription:
-      "Reads the GitOps repository's history and the registry to show which release is live, which ones a rollback can restore, and which images were overwritten or deleted.",
-  },
-  parameters: {
-    positional: { kind: "tuple", parameters: [sitePositional] },
-    flags: targetFlags,
-    aliases,
-  },
+export const releasesCommand = defineCommand({
+  brief: "List a site's releases",
+  fullDescription:
+    "Reads the GitOps repository's history and the registry to show which release is live, which ones a rollback can restore, and which images were overwritten or deleted.",
+  positional: [sitePositional],
+  flags: targetFlags,
   loader: async () => (await import("./publish.run.ts")).showReleases,
 });

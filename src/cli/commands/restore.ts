@@ -1,10 +1,10 @@
-import { buildCommand } from "@stricli/core";
+import { defineCommand } from "../define-command.ts";
 import {
-  aliasesWithYes,
-  fileFlag,
+  argument,
+  clusterFlags,
   insecureRegistryFlag,
   installToolsFlag,
-  outputFlag,
+  listFlag,
   overwriteFlag,
   switchFlag,
   machineTimeoutFlag,
@@ -13,45 +13,32 @@ import {
 } from "../flags.ts";
 import { placeFlag } from "./backup.ts";
 
-export const restoreCommand = buildCommand({
-  docs: {
-    brief: "Restore the cluster and its volumes from a backup",
-    fullDescription:
-      "BACKUP is a file, s3://BUCKET/KEY, a name from castle backup list, or newest. castle checks the backup before changing anything. It rejects a backup that is damaged, belongs to another cluster, has different versions, or is old (older than 7 days, or not the newest; see --allow-old).\n\ncastle then removes etcd's data from the control planes, restarts all nodes, and starts etcd from the backup. Everything else on the nodes' disks is kept. Volumes missing from the data disks are restored before their pods start; the others keep their data unless you add --overwrite-volumes. You only need the backup and the age identity: if castle.yaml or the files it references are missing, they are restored too.\n\nWorkloads that cannot start do not stop the restore. They are listed at the end, with the command to run. Exit code 3 if the restored cluster is not healthy, or if claims start without their data.",
-  },
-  parameters: {
-    positional: {
-      kind: "tuple",
-      parameters: [{ brief: "The backup, or newest", placeholder: "BACKUP", parse: String }],
-    },
-    flags: {
-      ...fileFlag,
-      ...outputFlag,
-      ...yesFlag,
-      ...overwriteFlag,
-      ...installToolsFlag,
-      ...insecureRegistryFlag,
-      ...machineTimeoutFlag,
-      ...untestedFlag,
-      from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
-      allowOld: switchFlag("Accept an old backup"),
-      overwriteVolumes: switchFlag("Replace the data on surviving disks with the backup's"),
-      skipVolumes: switchFlag("Restore the objects only, and leave the data disks as they are"),
-      wipe: {
-        kind: "parsed",
-        parse: String,
-        variadic: ",",
-        brief:
-          "Wipe the partition with etcd's data on these control planes, if the data alone cannot be removed",
-        placeholder: "NODES",
-        optional: true,
-      },
-      acceptDataLoss: switchFlag(
-        "Go on although --wipe, Longhorn, Rook or Mayastor may destroy data that no backup has",
-      ),
-      dryRun: switchFlag("Only check the backup and show what would be lost"),
-    },
-    aliases: aliasesWithYes,
+export const restoreCommand = defineCommand({
+  brief: "Restore the cluster and its volumes from a backup",
+  fullDescription:
+    "BACKUP is a file, s3://BUCKET/KEY, a name from castle backup list, or newest. castle checks the backup before changing anything. It rejects a backup that is damaged, belongs to another cluster, has different versions, or is old (older than 7 days, or not the newest; see --allow-old).\n\ncastle then removes etcd's data from the control planes, restarts all nodes, and starts etcd from the backup. Everything else on the nodes' disks is kept. Volumes missing from the data disks are restored before their pods start; the others keep their data unless you add --overwrite-volumes. You only need the backup and the age identity: if castle.yaml or the files it references are missing, they are restored too.\n\nWorkloads that cannot start do not stop the restore. They are listed at the end, with the command to run. Exit code 3 if the restored cluster is not healthy, or if claims start without their data.",
+  positional: [argument("BACKUP", "The backup, or newest")],
+  flags: {
+    ...clusterFlags,
+    ...yesFlag,
+    ...overwriteFlag,
+    ...installToolsFlag,
+    ...insecureRegistryFlag,
+    ...machineTimeoutFlag,
+    ...untestedFlag,
+    from: placeFlag("Location of the backups (default: backup.to in castle.yaml)"),
+    allowOld: switchFlag("Accept an old backup"),
+    overwriteVolumes: switchFlag("Replace the data on surviving disks with the backup's"),
+    skipVolumes: switchFlag("Restore the objects only, and leave the data disks as they are"),
+    wipe: listFlag(
+      "NODES",
+      "Wipe the partition with etcd's data on these control planes, if the data alone cannot be removed",
+      String,
+    ),
+    acceptDataLoss: switchFlag(
+      "Go on although --wipe, Longhorn, Rook or Mayastor may destroy data that no backup has",
+    ),
+    dryRun: switchFlag("Only check the backup and show what would be lost"),
   },
   loader: async () => (await import("./restore.run.ts")).restoreCastle,
 });

@@ -1,47 +1,21 @@
-import { buildCommand } from "@stricli/core";
-import {
-  aliasesWithYes,
-  dryRunFlag,
-  fileFlag,
-  type FlagValues,
-  keyLossFlag,
-  machineTimeoutFlag,
-  outputFlag,
-  yesFlag,
-  untestedFlag,
-} from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { changeFlags, type FlagValues, keyLossFlag, machineTimeoutFlag, untestedFlag } from "../flags.ts";
 
-const rotateFlags = {
-  ...fileFlag,
-  ...outputFlag,
-  ...yesFlag,
-  ...dryRunFlag,
-  ...keyLossFlag,
-  ...machineTimeoutFlag,
-  ...untestedFlag,
-} as const;
+const rotateFlags = { ...changeFlags, ...keyLossFlag, ...machineTimeoutFlag, ...untestedFlag } as const;
 
 export type RotateFlags = FlagValues<typeof rotateFlags>;
 
-export const rotateCommand = buildCommand({
-  docs: {
-    brief: "Replace a credential while the cluster keeps running",
-    fullDescription:
-      "Saves a new credential, makes everything trust and use it, and then drops the old one. Earlier backups still restore. Run it again to resume after an interruption. SECURITY.md lists what a rotation cannot revoke.",
-  },
-  parameters: {
-    positional: {
-      kind: "tuple",
-      parameters: [
-        {
-          brief: "talos-ca, kubernetes-ca, age-identity, volume-backup-key, sops-key, git, or s3",
-          parse: (text: string) => text.toLowerCase(),
-          placeholder: "CREDENTIAL",
-        },
-      ],
+export const rotateCommand = defineCommand({
+  brief: "Replace a credential while the cluster keeps running",
+  fullDescription:
+    "Saves a new credential, makes everything trust and use it, and then drops the old one. Earlier backups still restore. Run it again to resume after an interruption. SECURITY.md lists what a rotation cannot revoke.",
+  positional: [
+    {
+      brief: "talos-ca, kubernetes-ca, age-identity, volume-backup-key, sops-key, git, or s3",
+      parse: (text: string) => text.toLowerCase(),
+      placeholder: "CREDENTIAL",
     },
-    flags: rotateFlags,
-    aliases: aliasesWithYes,
-  },
+  ],
+  flags: rotateFlags,
   loader: async () => (await import("./rotate.run.ts")).rotateCredential,
 });

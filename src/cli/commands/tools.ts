@@ -1,53 +1,35 @@
-import { buildCommand } from "@stricli/core";
-import { fileFlag } from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { argument, fileFlag, textFlag } from "../flags.ts";
 
 const parameters = {
   flags: fileFlag,
-  aliases: { f: "file" },
-  positional: {
-    kind: "array",
-    parameter: { parse: String, brief: "Arguments to pass to the program", placeholder: "ARG" },
-  },
+  positional: { kind: "array", parameter: argument("ARG", "Arguments to pass to the program") },
 } as const;
 
-export const kubectlCommand = buildCommand({
-  docs: {
-    brief: "Run kubectl, for example: castle kubectl -- get nodes",
-    fullDescription:
-      "Runs kubectl with the cluster's kubeconfig and the arguments after --, and exits with its exit code.",
-  },
-  parameters,
+export const kubectlCommand = defineCommand({
+  brief: "Run kubectl, for example: castle kubectl -- get nodes",
+  fullDescription:
+    "Runs kubectl with the cluster's kubeconfig and the arguments after --, and exits with its exit code.",
+  ...parameters,
   loader: async () => (await import("./tools.run.ts")).runKubectl,
 });
 
-export const talosctlCommand = buildCommand({
-  docs: {
-    brief: "Run talosctl, for example: castle talosctl -- get members",
-    fullDescription:
-      "Runs talosctl with the cluster's talosconfig and the arguments after --, and exits with its exit code. Without -n, the first control plane is the target; you can use node names from castle.yaml instead of addresses.",
-  },
-  parameters,
+export const talosctlCommand = defineCommand({
+  brief: "Run talosctl, for example: castle talosctl -- get members",
+  fullDescription:
+    "Runs talosctl with the cluster's talosconfig and the arguments after --, and exits with its exit code. Without -n, the first control plane is the target; you can use node names from castle.yaml instead of addresses.",
+  ...parameters,
   loader: async () => (await import("./tools.run.ts")).runTalosctl,
 });
 
-export const resticCommand = buildCommand({
-  docs: {
-    brief: "Run restic on the volume backups: castle volumes restic -- snapshots",
-    fullDescription:
-      "Runs restic with the repository and its key in the environment and the arguments after --, and exits with its exit code. Does not need a running cluster.",
-  },
-  parameters: {
-    ...parameters,
-    flags: {
-      from: {
-        kind: "parsed",
-        parse: String,
-        brief: "A folder or s3://BUCKET/PREFIX, instead of the location in castle.yaml",
-        placeholder: "PLACE",
-        optional: true,
-      },
-      ...fileFlag,
-    },
+export const resticCommand = defineCommand({
+  brief: "Run restic on the volume backups: castle volumes restic -- snapshots",
+  fullDescription:
+    "Runs restic with the repository and its key in the environment and the arguments after --, and exits with its exit code. Does not need a running cluster.",
+  ...parameters,
+  flags: {
+    from: textFlag("PLACE", "A folder or s3://BUCKET/PREFIX, instead of the location in castle.yaml"),
+    ...fileFlag,
   },
   loader: async () => (await import("./volumes-restic.run.ts")).runRestic,
 });

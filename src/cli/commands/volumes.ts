@@ -1,71 +1,66 @@
-import { buildCommand, buildRouteMap } from "@stricli/core";
+import { buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../context.ts";
-import {
-  aliases,
-  aliasesWithYes,
-  dryRunFlag,
-  fileFlag,
-  type FlagValues,
-  outputFlag,
-  yesFlag,
-} from "../flags.ts";
+import { defineCommand } from "../define-command.ts";
+import { argument, changeFlags, clusterFlags, type FlagValues, switchFlag, textFlag } from "../flags.ts";
 import { resticCommand } from "./tools.ts";
-import { volumesRestoreCommand } from "./volumes-restore.ts";
 
-const changeFlags = { ...fileFlag, ...outputFlag, ...yesFlag, ...dryRunFlag } as const;
-const name = {
-  parse: String,
-  brief: "NAMESPACE/CLAIM, or CLAIM if that is unique",
-  placeholder: "NAME",
-} as const;
-const node = { kind: "parsed", parse: String, placeholder: "NODE" } as const;
+const name = argument("NAME", "NAMESPACE/CLAIM, or CLAIM if that is unique");
 
-const listCommand = buildCommand({
-  docs: {
-    brief: "List the volumes with their node, size and backup state",
-    fullDescription:
-      "Lists the claims of every storage class, and data on the data disks that has no claim. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
-  },
-  parameters: { flags: { ...fileFlag, ...outputFlag }, aliases },
+const listCommand = defineCommand({
+  brief: "List the volumes with their node, size and backup state",
+  fullDescription:
+    "Lists the claims of every storage class, and data on the data disks that has no claim. Exit code 3 if a disk cannot be read, data is missing or on two nodes, or a move or restore is unfinished.",
+  flags: clusterFlags,
   loader: async () => (await import("./volumes-list.run.ts")).showVolumes,
 });
 
 const deleteFlags = {
-  node: { ...node, brief: "Delete only the copy on this node", optional: true },
+  node: textFlag("NODE", "Delete only the copy on this node"),
   ...changeFlags,
 } as const;
 
 export type DeleteFlags = FlagValues<typeof deleteFlags>;
 
-const deleteCommand = buildCommand({
-  docs: {
-    brief: "Delete a volume's data and its claim",
-    fullDescription: "Asks for confirmation, and fails if a pod is using the data. Backups are not affected.",
-  },
-  parameters: {
-    flags: deleteFlags,
-    aliases: aliasesWithYes,
-    positional: { kind: "tuple", parameters: [name] },
-  },
+const deleteCommand = defineCommand({
+  brief: "Delete a volume's data and its claim",
+  fullDescription: "Asks for confirmation, and fails if a pod is using the data. Backups are not affected.",
+  positional: [name],
+  flags: deleteFlags,
   loader: async () => (await import("./volumes.run.ts")).remove,
 });
 
-const moveFlags = { to: { ...node, brief: "A node with a data disk" }, ...changeFlags } as const;
+const moveFlags = {
+  to: { kind: "parsed", parse: String, brief: "A node with a data disk", placeholder: "NODE" },
+  ...changeFlags,
+} as const;
 
 export type MoveFlags = FlagValues<typeof moveFlags>;
 
-const moveCommand = buildCommand({
-  docs: {
-    brief: "Move a volume to another node",
-    fullDescription:
-      "Stops the volume's pods, copies the data through this machine, verifies it, and starts the pods on the other node. Run the command again to continue after an interruption.",
-  },
-  parameters: {
-    flags: moveFlags,
-    aliases: aliasesWithYes,
-    positional: { kind: "tuple", parameters: [name] },
-  },
+const moveCommand = defineCommand({
+  brief: "Move a volume to another node",
+  fullDescription:
+    "Stops the volume's pods, copies the data through this machine, verifies it, and starts the pods on the other node. Run the command again to continue after an interruption.",
+  positional: [name],
+  flags: moveFlags,
   loader: async () => (await import("./volumes.run.ts")).move,
+});
+
+const restoreCommand = defineCommand({
+  brief: "Restore one volume from a backup",
+  fullDescription:
+    "Writes the backup's data next to the current data, and swaps the two while the volume's pods are stopped. A claim of a CloudNativePG cluster restores the whole database. Asks for confirmation before replacing data, and deletes the old data last. Run the command again to resume after an interruption.",
+  positional: [name],
+  flags: {
+    from: textFlag(
+      "BACKUP",
+      "A name from castle backup list, a file or s3://BUCKET/KEY (default: the newest with this volume)",
+    ),
+    as: textFlag("[NAMESPACE/]CLAIM", "Restore to this claim, which is created if it does not exist"),
+    class: textFlag("CLASS", "Restore to a new volume of this storage class, and keep the former volume"),
+    cancel: switchFlag("Give up an interrupted restore, and keep the volume's current data"),
+    ...changeFlags,
+  },
+  loader: async () => (await import("./volumes-restore.run.ts")).runVolumeRestore,
 });
 
 export const volumesRoutes = buildRouteMap<string, CommandLine>({
@@ -73,7 +68,7 @@ export const volumesRoutes = buildRouteMap<string, CommandLine>({
   routes: {
     list: listCommand,
     move: moveCommand,
-    restore: volumesRestoreCommand,
+    restore: restoreCommand,
     delete: deleteCommand,
     restic: resticCommand,
   },

@@ -1,5 +1,5 @@
 import type { ApiResponse } from "../kubernetes/api.ts";
-import { objectPath } from "../kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../kubernetes/model/kind.ts";
 import type { Api } from "../kubernetes/model/read.ts";
 import { FLUX_KINDS, type FluxKey } from "./model.ts";
 
@@ -15,14 +15,10 @@ export function requestReconcile(
   signal: AbortSignal | undefined,
 ): Promise<ApiResponse> {
   const reset = resets ? { "reconcile.fluxcd.io/resetAt": request } : {};
-  return api.call({
-    method: "PATCH",
-    // Flux removes the fields of every manager whose name starts with "castle".
-    path: `${objectPath(FLUX_KINDS[kind], metadata)}?fieldManager=requested-by-castle`,
-    body: { metadata: { annotations: { "reconcile.fluxcd.io/requestedAt": request, ...reset } } },
-    contentType: "application/merge-patch+json",
-    signal,
-  });
+  // Flux removes the fields of every manager whose name starts with "castle".
+  const path = `${objectPath(FLUX_KINDS[kind], metadata)}?fieldManager=requested-by-castle`;
+  const annotations = { "reconcile.fluxcd.io/requestedAt": request, ...reset };
+  return api.call(mergePatch(path, { metadata: { annotations } }, signal));
 }
 
 /** An object stores only one request. A later one, from another client, replaces ours and has the same effect. */

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { parseJson } from "../../support/json.ts";
 import { blobId } from "./blob-id.ts";
 import type { Repository, Tip } from "./repository.ts";
 
@@ -20,12 +21,7 @@ export function renderRecord(files: ReadonlyMap<string, Uint8Array>): Buffer {
 
 /** Returns an empty map for a damaged record, so that no file in the folder counts as castle's own. */
 export function parseRecord(text: string | undefined): FolderRecord {
-  if (text === undefined) return new Map();
-  try {
-    return new Map(Object.entries(recordShape.parse(JSON.parse(text)).files));
-  } catch {
-    return new Map();
-  }
+  return new Map(Object.entries(recordShape.safeParse(parseJson(text ?? "")).data?.files ?? {}));
 }
 
 export interface RecordedEdit {

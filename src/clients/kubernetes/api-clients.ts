@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { ConfigMaps } from "./model/core.ts";
-import { CLUSTER_WIDE, defineKind, objectPath } from "./model/kind.ts";
+import { CLUSTER_WIDE, defineKind, mergePatch, objectPath } from "./model/kind.ts";
 import { flag, listOf, text } from "./model/meta.ts";
 import { findOwner, UNFINISHED } from "./model/pod.ts";
 import { type Api, list } from "./model/read.ts";
@@ -77,11 +77,7 @@ export function formatClient({ kind, namespace, name }: ApiClient): string {
  * The API server adds its own to that list, and removes one only when it has expired.
  */
 export function setClientAuthority(api: Api, certificates: string, signal: AbortSignal): Promise<void> {
-  return changeIfExists(api, {
-    method: "PATCH",
-    path: objectPath(ConfigMaps, { namespace: "kube-system", name: "extension-apiserver-authentication" }),
-    contentType: "application/merge-patch+json",
-    body: { data: { "client-ca-file": certificates } },
-    signal,
-  });
+  const key = { namespace: "kube-system", name: "extension-apiserver-authentication" };
+  const path = objectPath(ConfigMaps, key);
+  return changeIfExists(api, mergePatch(path, { data: { "client-ca-file": certificates } }, signal));
 }

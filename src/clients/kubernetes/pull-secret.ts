@@ -4,7 +4,7 @@ import type { KubernetesApi } from "./api.ts";
 import { applyObjects } from "./apply.ts";
 import { OWN_LABELS } from "./castle-secrets.ts";
 import { ServiceAccounts } from "./model/core.ts";
-import { listPath } from "./model/kind.ts";
+import { listPath, mergePatch } from "./model/kind.ts";
 
 /** What a node needs to pull one private image. */
 export interface PullLogin {
@@ -92,16 +92,11 @@ async function addToAccount(
   if (read === undefined) throw pullSecretError(target, `status ${found.status}`);
   const { metadata, imagePullSecrets } = read;
   if (imagePullSecrets.some((one) => one.name === name)) return true;
-  const changed = await api.call({
-    method: "PATCH",
-    path: `${accounts}/${account}?fieldManager=castle`,
-    body: {
-      metadata: { resourceVersion: metadata.resourceVersion },
-      imagePullSecrets: [...imagePullSecrets, { name }],
-    },
-    contentType: "application/merge-patch+json",
-    signal,
-  });
+  const body = {
+    metadata: { resourceVersion: metadata.resourceVersion },
+    imagePullSecrets: [...imagePullSecrets, { name }],
+  };
+  const changed = await api.call(mergePatch(`${accounts}/${account}?fieldManager=castle`, body, signal));
   return isWritten(target, changed.status);
 }
 

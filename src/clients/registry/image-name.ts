@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { tryCall } from "../../support/try-call.ts";
 
 /** An image without tag and digest. As in Docker, a name without a host, such as `example/blog`, means Docker Hub. */
 export interface ImageName {
@@ -59,12 +60,8 @@ export function isSameImage(one: string, other: string): boolean {
 }
 
 function canonical(text: string): string | undefined {
-  try {
-    const { registry, repository } = parseImageName(text);
-    return `${registry}/${repository}`;
-  } catch {
-    return undefined;
-  }
+  const name = tryCall(() => parseImageName(text));
+  return name && `${name.registry}/${name.repository}`;
 }
 
 /** The key for this image's login in a kubelet's credentials file. Docker Hub has one key for all images. */

@@ -60,11 +60,8 @@ export async function platformManifest(
 
 /** A blob gets its name only after its hash was verified, so its size is enough to know that it is whole. */
 async function isWhole(folder: string, blob: Descriptor): Promise<boolean> {
-  try {
-    return (await stat(blobFile(folder, blob.digest))).size === blob.size;
-  } catch {
-    return false;
-  }
+  const file = await stat(blobFile(folder, blob.digest)).catch(() => undefined);
+  return file?.size === blob.size;
 }
 
 async function fetchBlob(registry: RegistryClient, blob: Descriptor, options: PullOptions): Promise<void> {

@@ -1,5 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import type { EtcdAlarm } from "./etcd-alarm.ts";
@@ -45,9 +45,9 @@ export async function etcdMembers(
   client: TalosClient,
   { local, ...settings }: MemberQuery = {},
 ): Promise<EtcdMember[]> {
-  const answers = await client.call(calls.etcdMemberList, { queryLocal: local ?? false }, settings);
-  return singleResponse(client, "EtcdMemberList", answers)
-    .members.map(({ id, hostname, peerUrls, isLearner }) => ({
+  const { members } = await callNode(client, calls.etcdMemberList, { queryLocal: local ?? false }, settings);
+  return members
+    .map(({ id, hostname, peerUrls, isLearner }) => ({
       id: memberId(id),
       name: hostname,
       peerUrls,
@@ -70,11 +70,7 @@ export async function etcdHasData(client: TalosClient, settings: CallSettings = 
 
 /** The queried member's own state. @throws CastleError talos/… */
 export async function etcdStatus(client: TalosClient, settings: CallSettings = {}): Promise<EtcdStatus> {
-  const { memberStatus } = singleResponse(
-    client,
-    "EtcdStatus",
-    await client.call(calls.etcdStatus, {}, settings),
-  );
+  const { memberStatus } = await callNode(client, calls.etcdStatus, {}, settings);
   if (memberStatus === null) {
     throw new CastleError("talos/malformed", {
       message: `${client.name} sent an etcd status without a member`,
@@ -100,7 +96,7 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
  * @throws CastleError talos/…
  */
 export async function etcdLeave(client: TalosClient, settings: CallSettings = {}): Promise<void> {
-  singleResponse(client, "EtcdLeaveCluster", await client.call(calls.etcdLeaveCluster, {}, settings));
+  await callNode(client, calls.etcdLeaveCluster, {}, settings);
 }
 
 /** Removes a member by the ID from `etcdMembers`. Requires quorum. */
@@ -110,11 +106,7 @@ export async function etcdRemoveMember(
   settings: CallSettings = {},
 ): Promise<void> {
   const request = { memberId: BigInt(`0x${id}`).toString() };
-  singleResponse(
-    client,
-    "EtcdRemoveMemberByID",
-    await client.call(calls.etcdRemoveMemberById, request, settings),
-  );
+  await callNode(client, calls.etcdRemoveMemberById, request, settings);
 }
 
 /**
@@ -132,11 +124,7 @@ export async function etcdPromoteMember(
 
 /** The alarms of all members, whichever is queried. @throws CastleError talos/… */
 export async function etcdAlarms(client: TalosClient, settings: CallSettings = {}): Promise<EtcdAlarm[]> {
-  const answer = singleResponse(
-    client,
-    "EtcdAlarmList",
-    await client.call(calls.etcdAlarmList, {}, settings),
-  );
+  const answer = await callNode(client, calls.etcdAlarmList, {}, settings);
   return answer.memberAlarms.flatMap(({ memberId: member, alarm }) =>
     alarm === "NONE" ? [] : [{ member: memberId(member), alarm }],
   );
@@ -148,11 +136,7 @@ export async function etcdValidateDowngrade(
   version: string,
   settings: CallSettings,
 ): Promise<void> {
-  singleResponse(
-    client,
-    "EtcdDowngradeValidate",
-    await client.call(calls.etcdDowngradeValidate, { version }, settings),
-  );
+  await callNode(client, calls.etcdDowngradeValidate, { version }, settings);
 }
 
 /**
@@ -165,16 +149,12 @@ export async function etcdEnableDowngrade(
   version: string,
   settings: CallSettings,
 ): Promise<void> {
-  singleResponse(
-    client,
-    "EtcdDowngradeEnable",
-    await client.call(calls.etcdDowngradeEnable, { version }, settings),
-  );
+  await callNode(client, calls.etcdDowngradeEnable, { version }, settings);
 }
 
 /** Does nothing if no downgrade is in progress. @throws CastleError talos/… */
 export async function etcdCancelDowngrade(client: TalosClient, settings: CallSettings): Promise<void> {
-  singleResponse(client, "EtcdDowngradeCancel", await client.call(calls.etcdDowngradeCancel, {}, settings));
+  await callNode(client, calls.etcdDowngradeCancel, {}, settings);
 }
 
 function memberId(decimal: string): string {

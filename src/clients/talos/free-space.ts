@@ -1,6 +1,6 @@
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 
 /** In bytes. */
 export interface DiskSpace {
@@ -17,7 +17,7 @@ export async function readDiskSpace(
   folder: string,
   settings: CallSettings = {},
 ): Promise<DiskSpace | undefined> {
-  const { stats } = singleResponse(client, "Mounts", await client.call(calls.mounts, {}, settings));
+  const { stats } = await callNode(client, calls.mounts, {}, settings);
   const found = stats.find(({ mountedOn }) => mountedOn === folder);
   return found && { size: Number(found.size), free: Number(found.available) };
 }

@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 import { type ApplyMode, calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
@@ -15,7 +15,7 @@ export interface MachineVersion {
 
 /** @throws CastleError talos/… */
 export async function getVersion(client: TalosClient, settings: CallSettings = {}): Promise<MachineVersion> {
-  const answer = singleResponse(client, "Version", await client.call(calls.version, {}, settings));
+  const answer = await callNode(client, calls.version, {}, settings);
   return {
     talos: answer.version?.tag ?? "",
     architecture: answer.version?.arch ?? "",
@@ -55,11 +55,7 @@ export async function applyConfig(
     dryRun: dryRun ?? false,
     ...(tryTimeout !== undefined && { tryModeTimeout: { seconds: Math.ceil(tryTimeout / 1000) } }),
   };
-  const answer = singleResponse(
-    client,
-    "ApplyConfiguration",
-    await client.call(calls.applyConfiguration, request, { deadline: 30_000, ...settings }),
-  );
+  const answer = await callNode(client, calls.applyConfiguration, request, { deadline: 30_000, ...settings });
   return { warnings: answer.warnings, mode: answer.mode, details: new Secret(answer.modeDetails) };
 }
 
@@ -77,14 +73,11 @@ export async function bootstrap(
   { recover, ...settings }: BootstrapSettings = {},
 ): Promise<"bootstrapped" | "already-bootstrapped"> {
   try {
-    singleResponse(
+    await callNode(
       client,
-      "Bootstrap",
-      await client.call(
-        calls.bootstrap,
-        { recoverEtcd: recover ?? false },
-        { deadline: 30_000, ...settings },
-      ),
+      calls.bootstrap,
+      { recoverEtcd: recover ?? false },
+      { deadline: 30_000, ...settings },
     );
     return "bootstrapped";
   } catch (error) {
@@ -116,7 +109,7 @@ export async function reset(
     systemPartitionsToWipe: (partitions ?? []).map((label) => ({ label, wipe: true })),
     mode: "ALL" as const,
   };
-  return singleResponse(client, "Reset", await client.call(calls.reset, request, settings)).actorId;
+  return (await callNode(client, calls.reset, request, settings)).actorId;
 }
 
 /**
@@ -124,5 +117,5 @@ export async function reset(
  * this returns.
  */
 export async function shutdown(client: TalosClient, settings: CallSettings = {}): Promise<void> {
-  singleResponse(client, "Shutdown", await client.call(calls.shutdown, { force: true }, settings));
+  await callNode(client, calls.shutdown, { force: true }, settings);
 }

@@ -1,6 +1,6 @@
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 
 export interface PullOptions extends CallSettings {
   /** SYSTEM has the kubelet and what Talos itself runs, CRI everything that the kubelet runs. */
@@ -17,6 +17,5 @@ export async function pullNodeImage(
   { namespace, ...settings }: PullOptions,
 ): Promise<void> {
   const request = { namespace: `NS_${namespace}` as const, reference };
-  const answer = await client.call(calls.imagePull, request, { deadline: PULL_TIMEOUT_MS, ...settings });
-  singleResponse(client, "ImagePull", answer);
+  await callNode(client, calls.imagePull, request, { deadline: PULL_TIMEOUT_MS, ...settings });
 }

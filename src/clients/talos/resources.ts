@@ -1,6 +1,7 @@
 import { parse, parseAllDocuments } from "yaml";
 import type { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreCode } from "../../support/errors/failure.ts";
 import { type ResourceKind, type WireResource, calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
@@ -26,13 +27,11 @@ export async function getResource<Spec>(
   settings: CallSettings = {},
 ): Promise<Resource<Spec> | undefined> {
   const { namespace, type } = kind;
-  try {
-    const { resource } = await client.call(calls.getResource, { namespace, type, id, options: {} }, settings);
-    return decode(client, kind, resource);
-  } catch (error) {
-    if (error instanceof CastleError && error.code === "talos/not-found") return undefined;
-    throw error;
-  }
+  const request = { namespace, type, id, options: {} };
+  const response = await client
+    .call(calls.getResource, request, settings)
+    .catch(ignoreCode("talos/not-found"));
+  return response && decode(client, kind, response.resource);
 }
 
 /** All resources of a kind, as the node orders them. @throws CastleError talos/malformed, talos/… */

@@ -1,4 +1,4 @@
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
@@ -17,7 +17,7 @@ export async function getServiceHistory(
   id: string,
   settings: CallSettings = {},
 ): Promise<ServiceHistory | undefined> {
-  const answer = singleResponse(client, "ServiceList", await client.call(calls.serviceList, {}, settings));
+  const answer = await callNode(client, calls.serviceList, {}, settings);
   const service = answer.services.find((one) => one.id === id);
   if (service === undefined) return undefined;
   const events = (service.events?.events ?? []).map(({ state, ts }) => ({

@@ -1,4 +1,4 @@
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
@@ -18,7 +18,7 @@ export async function listServices(
   client: TalosClient,
   settings: CallSettings = {},
 ): Promise<MachineService[]> {
-  const answer = singleResponse(client, "ServiceList", await client.call(calls.serviceList, {}, settings));
+  const answer = await callNode(client, calls.serviceList, {}, settings);
   return answer.services
     .map(({ id, state, events, health }) => {
       const healthy = health?.healthy === true ? ("healthy" as const) : ("unhealthy" as const);
@@ -54,7 +54,7 @@ export async function restartService(
   id: string,
   settings: CallSettings = {},
 ): Promise<void> {
-  singleResponse(client, "ServiceRestart", await client.call(calls.serviceRestart, { id }, settings));
+  await callNode(client, calls.serviceRestart, { id }, settings);
 }
 
 /** Starts a stopped service; does nothing if it is running. @throws CastleError talos/… */
@@ -63,7 +63,7 @@ export async function startService(
   id: string,
   settings: CallSettings = {},
 ): Promise<void> {
-  singleResponse(client, "ServiceStart", await client.call(calls.serviceStart, { id }, settings));
+  await callNode(client, calls.serviceStart, { id }, settings);
 }
 
 /** Stops a service until the next boot. Talos allows this for the kubelet. @throws CastleError talos/… */
@@ -72,7 +72,7 @@ export async function stopService(
   id: string,
   settings: CallSettings = {},
 ): Promise<void> {
-  singleResponse(client, "ServiceStop", await client.call(calls.serviceStop, { id }, settings));
+  await callNode(client, calls.serviceStop, { id }, settings);
 }
 
 /** Talos finishes booting when no service is pending, including those of extensions. */

@@ -1,6 +1,18 @@
+import { posix } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { NodeResponses, NodeResponse } from "./calls.ts";
-import type { TalosClient } from "./client.ts";
+import type { CallSettings, TalosClient } from "./client.ts";
+import type { Method } from "./schema.ts";
+
+/** Makes a call, and returns the response of its one node. @throws CastleError talos/… */
+export async function callNode<Request extends object, Answer extends NodeResponse>(
+  client: TalosClient,
+  method: Method<Request, NodeResponses<Answer>>,
+  request: Request,
+  settings: CallSettings,
+): Promise<Answer> {
+  return singleResponse(client, posix.basename(method.path), await client.call(method, request, settings));
+}
 
 /**
  * The response of a call's one node.

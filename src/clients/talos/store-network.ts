@@ -6,7 +6,7 @@ import { metaKeys } from "./kinds.ts";
 import { formatMetaNetwork, META_NETWORK_KEY } from "./meta-network.ts";
 import type { NodeLink } from "./physical-config.ts";
 import { getResource, listResources } from "./resources.ts";
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 
 /* A reset keeps META, from which the metal platform reads its network. It has the format of Talos' own resources. */
 
@@ -70,7 +70,7 @@ export async function storeNetwork(
       ? JSON.stringify({ links, operators })
       : formatMetaNetwork(castle, address, { name, links });
   const request = { key: META_NETWORK_KEY, value: Buffer.from(MARK + network) };
-  singleResponse(client, "MetaWrite", await client.call(calls.metaWrite, request, settings));
+  await callNode(client, calls.metaWrite, request, settings);
   return true;
 }
 

@@ -1,8 +1,9 @@
 import { createPrivateKey } from "node:crypto";
-import { parse, stringify } from "yaml";
+import { stringify } from "yaml";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
+import { tryCall } from "../../support/try-call.ts";
 
 /** The mutual TLS credentials, in PEM. */
 export interface Credentials {
@@ -74,7 +75,8 @@ export function readTargets(talosconfig: Secret): TalosconfigTargets {
 }
 
 function readTalosconfig(talosconfig: Secret) {
-  const parsed = Talosconfig.safeParse(parseQuietly(talosconfig.reveal()));
+  // The parser's own message would quote the file, secrets and all.
+  const parsed = Talosconfig.safeParse(tryCall(() => parse(talosconfig.reveal())));
   const current = parsed.data?.contexts[parsed.data.context];
   if (!parsed.success || current === undefined) {
     throw new CastleError("talos/malformed", {
@@ -83,15 +85,6 @@ function readTalosconfig(talosconfig: Secret) {
     });
   }
   return { document: parsed.data, current };
-}
-
-/** The parser's own message would quote the file, secrets and all. */
-function parseQuietly(text: string): unknown {
-  try {
-    return parse(text) as unknown;
-  } catch {
-    return undefined;
-  }
 }
 
 function decode(base64: string): string {

@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { type CallSettings, type TalosClient } from "./client.ts";
 import { calls } from "./calls.ts";
 import { readNodeFile } from "./files.ts";
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 
 /** Milliseconds for a node to pull an installer image over a slow line, and to write it to its disk. */
 const INSTALL_TIMEOUT_MS = 900_000;
@@ -75,13 +75,12 @@ export async function upgradeSystem(
   settings: CallSettings = {},
 ): Promise<void> {
   const request = { image, preserve: true, stage: false, force: false } as const;
-  const answer = await client.call(calls.upgrade, request, { deadline: INSTALL_TIMEOUT_MS, ...settings });
-  singleResponse(client, "Upgrade", answer);
+  await callNode(client, calls.upgrade, request, { deadline: INSTALL_TIMEOUT_MS, ...settings });
 }
 
 /** Starts the Reboot sequence, which continues after this returns. @throws CastleError talos/… */
 export async function reboot(client: TalosClient, settings: CallSettings = {}): Promise<void> {
-  singleResponse(client, "Reboot", await client.call(calls.reboot, {}, settings));
+  await callNode(client, calls.reboot, {}, settings);
 }
 
 /**
@@ -90,7 +89,7 @@ export async function reboot(client: TalosClient, settings: CallSettings = {}): 
  * @throws CastleError talos/call-failed if that slot is empty, talos/…
  */
 export async function rollBack(client: TalosClient, settings: CallSettings = {}): Promise<void> {
-  singleResponse(client, "Rollback", await client.call(calls.rollback, {}, settings));
+  await callNode(client, calls.rollback, {}, settings);
 }
 
 /** A restarting node may be gone before it responds. Its next boot shows whether the request succeeded. */

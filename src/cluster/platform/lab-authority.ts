@@ -1,7 +1,7 @@
 import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { ClusterIssuers } from "../../clients/kubernetes/model/cert-manager.ts";
-import { objectPath } from "../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { hasLabServices } from "../../spec/lab.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { buildDnsRecords } from "./dns-records.ts";
@@ -46,12 +46,7 @@ export async function renewLabAccounts(
 ): Promise<void> {
   if (!hasLabServices(castle)) return;
   for (const { name } of listIssuers(castle, undefined)) {
-    await api.call({
-      method: "PATCH",
-      path: `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`,
-      contentType: "application/merge-patch+json",
-      body: { status: { acme: { uri: null } } },
-      signal,
-    });
+    const path = `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`;
+    await api.call(mergePatch(path, { status: { acme: { uri: null } } }, signal));
   }
 }

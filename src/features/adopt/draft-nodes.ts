@@ -6,6 +6,7 @@ import { getAt, setAt } from "../../spec/config-tree.ts";
 import { locatePool } from "../../spec/edit/pool-section.ts";
 import { dropDomain } from "../../spec/identity.ts";
 import { splitDocuments } from "../../clients/talos/config-text.ts";
+import { groupBy } from "../../support/group-by.ts";
 import type { LiveNode } from "./read-nodes.ts";
 
 /** A node with the keys of castle.yaml that describe its machine; those below `proxmox` are written as paths. */
@@ -113,15 +114,11 @@ export function draftShapes(machines: MachineSurvey["machines"] = new Map()) {
 
 /** Groups workers with equal settings into pools. `workers` gets the largest group, and each VM that is in no group. */
 function groupWorkers(workers: readonly Member[]): readonly (readonly [string, readonly Member[]])[] {
-  const sets = new Map<string, Member[]>();
-  for (const member of workers) {
-    const shape = Object.entries(member.settings).filter(([key]) => !OF_ONE_NODE.has(key));
-    const key =
-      member.host === undefined
-        ? "metal"
-        : JSON.stringify(shape.sort(([one], [other]) => one.localeCompare(other)));
-    sets.set(key, [...(sets.get(key) ?? []), member]);
-  }
+  const sets = groupBy(workers, ({ host, settings }) => {
+    if (host === undefined) return "metal";
+    const shape = Object.entries(settings).filter(([key]) => !OF_ONE_NODE.has(key));
+    return JSON.stringify(shape.sort(([one], [other]) => one.localeCompare(other)));
+  });
   const metal = sets.get("metal") ?? [];
   const virtual = [...sets.values()]
     .filter((set) => set !== metal)

@@ -1,6 +1,6 @@
 import { parse } from "yaml";
 import { findChartNeeds } from "../doctor/chart-needs.ts";
-import { objectPath } from "../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { listMetadata } from "../../clients/kubernetes/model/read.ts";
 import { Jobs, WORKLOAD_KINDS } from "../../clients/kubernetes/model/workload.ts";
 import type { AppRun } from "./app-run.ts";
@@ -37,13 +37,7 @@ export async function retryRejectedPods({ api, name, now, signal }: AppRun): Pro
   for (const kind of [...WORKLOAD_KINDS, Jobs]) {
     for (const { metadata } of await listMetadata(api, kind, { namespace: name, signal })) {
       // If this is refused, the controller tries again by itself.
-      await api.call({
-        method: "PATCH",
-        path: objectPath(kind, metadata),
-        body,
-        contentType: "application/merge-patch+json",
-        signal,
-      });
+      await api.call(mergePatch(objectPath(kind, metadata), body, signal));
     }
   }
 }

@@ -56,7 +56,7 @@ export function describeRuns(
   { nodes, isAlive, resume }: RunContext,
 ): readonly DashboardRun[] {
   const durations = new Map<string, number>();
-  const described = splitRuns(lines).flatMap(({ lines, ...run }): DashboardRun[] => {
+  const described = splitRuns(lines).flatMap(({ lines, ...run }): DashboardRun | [] => {
     const [first] = lines;
     const last = lines.at(-1);
     if (first?.type !== "run-started" || last === undefined) return [];
@@ -66,19 +66,17 @@ export function describeRuns(
     const state = ended?.outcome ?? (isAlive(run) ? "running" : "killed");
     const next = resume ?? (REPEATABLE.has(first.verb) ? `castle ${first.verb}` : undefined);
     const warnings = lines.flatMap((line) => (line.type === "warning" ? [describeWarning(line)] : []));
-    return [
-      {
-        verb: first.verb,
-        started: first.at,
-        state,
-        ...(ended === undefined ? {} : { ended: ended.at }),
-        ...(ended?.error === undefined ? {} : { error: ended.error }),
-        ...(expected === undefined ? {} : { expected }),
-        ...(next === undefined || state === "running" || state === "done" ? {} : { resume: next }),
-        ...(warnings.length === 0 ? {} : { warnings }),
-        steps: describeSteps(lines, nodes),
-      },
-    ];
+    return {
+      verb: first.verb,
+      started: first.at,
+      state,
+      ...(ended === undefined ? {} : { ended: ended.at }),
+      ...(ended?.error === undefined ? {} : { error: ended.error }),
+      ...(expected === undefined ? {} : { expected }),
+      ...(next === undefined || state === "running" || state === "done" ? {} : { resume: next }),
+      ...(warnings.length === 0 ? {} : { warnings }),
+      steps: describeSteps(lines, nodes),
+    };
   });
   return described.toReversed();
 }

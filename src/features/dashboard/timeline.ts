@@ -1,3 +1,4 @@
+import { groupBy } from "../../support/group-by.ts";
 import { type Fact, subjectOf } from "./facts.ts";
 import { minuteOf, type Samples } from "./samples.ts";
 import { DAY_MS, MINUTE_MS } from "../../support/units.ts";
@@ -39,11 +40,7 @@ const MAX_NAMED = 5;
 
 /** Merges identical, simultaneous events of several objects. */
 function joinSimultaneous(events: readonly DashboardEvent[]): readonly DashboardEvent[] {
-  const groups = new Map<string, DashboardEvent[]>();
-  for (const event of events) {
-    const key = JSON.stringify({ ...event, object: "" });
-    groups.set(key, [...(groups.get(key) ?? []), event]);
-  }
+  const groups = groupBy(events, (event) => JSON.stringify({ ...event, object: "" }));
   return [...groups.values()].flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];

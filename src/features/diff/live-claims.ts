@@ -28,7 +28,7 @@ export async function addLiveData(
   access: ClusterAccess,
   { data, unrendered }: DiffReport,
 ) {
-  const suspects = unrendered.flatMap(({ object, place, cluster, isAffected }): readonly DataChange[] => {
+  const suspects = unrendered.flatMap(({ object, place, cluster, isAffected }): DataChange | [] => {
     const namespace = /^Namespace (.+)/.exec(object)?.[1];
     if (
       namespace === undefined ||
@@ -36,19 +36,17 @@ export async function addLiveData(
       data.some((one) => one.object === object && one.cluster === cluster)
     )
       return [];
-    return [
-      {
-        object,
-        place,
-        cluster,
-        fate: "deleted",
-        claims: [{ namespace }],
-        reason: "Kubernetes deletes its claims with it, including those that are not in the repository.",
-        steps: [
-          "Keep the Namespace in the repository until you have moved its claims, or no longer need them.",
-        ],
-      },
-    ];
+    return {
+      object,
+      place,
+      cluster,
+      fate: "deleted",
+      claims: [{ namespace }],
+      reason: "Kubernetes deletes its claims with it, including those that are not in the repository.",
+      steps: [
+        "Keep the Namespace in the repository until you have moved its claims, or no longer need them.",
+      ],
+    };
   });
   const all = await addVolumes(context, trees, access, [...data, ...suspects]);
   const listed = new Set(

@@ -12,6 +12,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { readBlobs } from "../../clients/git/blobs.ts";
 import { isFile, isUnsafePath, SUBMODULE, type TreeEntry } from "../../clients/git/tree-entry.ts";
 import { formatBytes } from "../../support/format.ts";
+import { tryCall } from "../../support/try-call.ts";
 import { type Checkout, createPartialCloneError, readGit, runGit } from "./trees-git.ts";
 
 export const MAX_FILE_BYTES = 16 * 1024 ** 2;
@@ -120,9 +121,5 @@ function sortBySize(listing: string) {
 
 /** Whether the work neither throws nor returns false. */
 function attempt(work: () => unknown): boolean {
-  try {
-    return work() !== false;
-  } catch {
-    return false;
-  }
+  return tryCall(() => work() !== false) ?? false;
 }

@@ -148,13 +148,11 @@ export function findHiddenChanges(
     const [old, next] = [before.variables?.values.get(name), after.variables?.values.get(name)];
     if (old === undefined || old.value === next?.value) return [];
     if (next === undefined ? !hasNewSource(before, after) : !old.isSecret && !next.isSecret) return [];
-    return [
-      {
-        reason: `the variable ${name} may change, and its value is secret`,
-        isDecisive:
-          DECISIVE_FIELD.test(path) ||
-          (next === undefined && after.variables?.sources.some(({ state }) => state === "absent") === true),
-      },
-    ];
+    return {
+      reason: `the variable ${name} may change, and its value is secret`,
+      isDecisive:
+        DECISIVE_FIELD.test(path) ||
+        (next === undefined && after.variables?.sources.some(({ state }) => state === "absent") === true),
+    };
   });
 }

@@ -1,5 +1,5 @@
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
+import { ignoreCode } from "../../support/errors/failure.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { runPreflight } from "./delivery/preflight.ts";
 import { adoptPushedImage, compareFiles } from "./delivery/pushed-image.ts";
@@ -59,10 +59,7 @@ async function readLiveFacts(
   digest: string | undefined,
 ): Promise<ReleaseFacts | undefined> {
   if (digest === undefined) return undefined;
-  return readReleaseFacts(delivery, { commit: "", tag: "", digest }).catch((error: unknown) => {
-    if (error instanceof CastleError && error.code === "image/not-found") return undefined;
-    throw error;
-  });
+  return readReleaseFacts(delivery, { commit: "", tag: "", digest }).catch(ignoreCode("image/not-found"));
 }
 
 /** @param current the live release, if it is that of this commit */

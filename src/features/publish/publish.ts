@@ -1,5 +1,4 @@
-import { CastleError } from "../../support/errors/castle-error.ts";
-import { ignoreFailure } from "../../support/errors/failure.ts";
+import { ignoreCode, ignoreFailure } from "../../support/errors/failure.ts";
 import type { Tip } from "../../clients/git/repository.ts";
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../clients/kubernetes/unready-pods.ts";
@@ -175,10 +174,5 @@ function describePush({ written, uploaded, mounted, present }: PushSummary): str
 /** Number of pages in the live release; undefined for images that castle did not build. */
 async function readLivePages(delivery: Delivery, { live }: PreflightResult): Promise<number | undefined> {
   if (live.digest === undefined) return undefined;
-  try {
-    return await readPageCount(delivery, live.digest);
-  } catch (error) {
-    if (error instanceof CastleError && error.code === "image/not-found") return undefined;
-    throw error;
-  }
+  return readPageCount(delivery, live.digest).catch(ignoreCode("image/not-found"));
 }

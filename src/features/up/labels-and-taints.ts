@@ -1,7 +1,7 @@
 import { runStep } from "../../support/journal/step.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { type Node, Nodes } from "../../clients/kubernetes/model/core.ts";
-import { objectPath } from "../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { unexpectedResponseError } from "../../clients/kubernetes/read-resource.ts";
 import type { ValueChange } from "../../clients/machines/plan.ts";
@@ -34,8 +34,7 @@ export async function applyLabelsAndTaints(
   const apply = async () => {
     for (const { name, patch: body } of await plan()) {
       const path = objectPath(Nodes, { name });
-      const contentType = "application/merge-patch+json";
-      const answer = await api.call({ method: "PATCH", path, body, contentType, signal });
+      const answer = await api.call(mergePatch(path, body, signal));
       if (answer.status !== 200) throw unexpectedResponseError(path, answer);
     }
   };

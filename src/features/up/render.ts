@@ -28,6 +28,7 @@ import { hasAssumedTemplates } from "../../spec/values.ts";
 import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreCode } from "../../support/errors/failure.ts";
 import { exists } from "../../support/exists.ts";
 import { ignoreInGit } from "../../support/git-ignore.ts";
 import { interruptible } from "../../support/interruptible.ts";
@@ -138,10 +139,7 @@ async function renderPlatformFiles(
 ): Promise<readonly (readonly [string, Uint8Array])[]> {
   const { castle } = context;
   if (castle.gitops === undefined) return [];
-  const platform = await infrastructure.platform().catch((error: unknown) => {
-    if (error instanceof CastleError && error.code === "lifecycle/not-raised") return undefined;
-    throw error;
-  });
+  const platform = await infrastructure.platform().catch(ignoreCode("lifecycle/not-raised"));
   if (platform === undefined) return [];
   const store = openSecretStore(context);
   const { secret } = await readGitAccess({ store }, platform);

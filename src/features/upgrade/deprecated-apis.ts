@@ -99,13 +99,11 @@ export function parseRequestedApis(metrics: string, to: number): readonly Remove
       if (removed === 0 || removed > to) return [];
       const group = labels.get("group") ?? "";
       const version = labels.get("version") ?? "";
-      return [
-        {
-          apiVersion: group === "" ? version : `${group}/${version}`,
-          resource: labels.get("resource") ?? "",
-          minor: removed,
-        },
-      ];
+      return {
+        apiVersion: group === "" ? version : `${group}/${version}`,
+        resource: labels.get("resource") ?? "",
+        minor: removed,
+      };
     },
   );
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { acmeShape, gitShape } from "../descriptor.ts";
 import { diskImageShape, systemShape } from "./settings.ts";
 
 /*
@@ -34,78 +35,51 @@ export const proxiedSiteShape = z.object({
 });
 export type ProxiedSite = Readonly<z.infer<typeof proxiedSiteShape>>;
 
-export const gitShape = z.object({
-  inside: z.string(),
-  outside: z.string(),
-  username: z.string(),
-  token: z.string(),
-  author: z.object({ username: z.string(), token: z.string() }),
-});
-export const acmeShape = z.object({
-  directory: z.string(),
-  certificate: z.string(),
-  roots: z.string(),
-  log: z.string(),
-});
+function defineOperation<Request extends z.ZodRawShape, Answer extends z.ZodRawShape>(
+  request: Request,
+  answer: Answer,
+) {
+  return { request: z.object(request), answer: z.object(answer) };
+}
 
+/** Each with the fields of its request, and those of its answer. */
 const operations = {
   /** Machines, memory (bytes: machines' cgroups less inactive file cache) and forwards of the lab. */
-  status: {
-    request: z.object({}),
-    answer: z.object({
+  status: defineOperation(
+    {},
+    {
       name: z.string(),
       pid: z.int(),
       machines: z.array(machineShape),
       memory: z.number(),
       forwards: z.array(z.object({ name: z.string(), port: z.int() })),
-    }),
-  },
+    },
+  ),
   /** The machines whose console shows a fatal error since they were last powered on. */
-  crashes: {
-    request: z.object({}),
-    answer: z.object({ machines: z.array(machineShape.extend({ error: z.string() })) }),
-  },
+  crashes: defineOperation({}, { machines: z.array(machineShape.extend({ error: z.string() })) }),
   /** Forwards a port on 127.0.0.1 to the first of the targets that accepts; the same name keeps its port. */
-  forward: {
-    request: z.object({ name: z.string(), targets: z.array(target).min(1) }),
-    answer: z.object({ host: z.string(), port: z.int() }),
-  },
+  forward: defineOperation(
+    { name: z.string(), targets: z.array(target).min(1) },
+    { host: z.string(), port: z.int() },
+  ),
   /** The URL under which pods reach a server that the host reaches under this one. */
-  relay: {
-    request: z.object({ endpoint: z.url() }),
-    answer: z.object({ endpoint: z.string() }),
-  },
+  relay: defineOperation({ endpoint: z.url() }, { endpoint: z.string() }),
   /** Serves these sites, NAME.localhost each, and no others on a port of 127.0.0.1; it keeps its port. */
-  sites: {
-    request: z.object({ sites: z.array(proxiedSiteShape).min(1) }),
-    answer: z.object({ port: z.int() }),
-  },
+  sites: defineOperation({ sites: z.array(proxiedSiteShape).min(1) }, { port: z.int() }),
   /** `off` shuts the machine down and cuts the power after 60 s; `cut` cuts it immediately. */
-  power: {
-    request: z.object({ vmid: z.int(), action: z.enum(["on", "off", "cut"]) }),
-    answer: z.object({}),
-  },
+  power: defineOperation({ vmid: z.int(), action: z.enum(["on", "off", "cut"]) }, {}),
   /** Disconnects or reconnects a machine's network. */
-  link: {
-    request: z.object({ vmid: z.int(), up: z.boolean() }),
-    answer: z.object({}),
-  },
+  link: defineOperation({ vmid: z.int(), up: z.boolean() }, {}),
   /** Whether a machine on the LAN answers ARP for an address. */
-  probe: {
-    request: z.object({ address: z.string() }),
-    answer: z.object({ present: z.boolean(), mac: z.string().optional() }),
-  },
+  probe: defineOperation({ address: z.string() }, { present: z.boolean(), mac: z.string().optional() }),
   /** Names that the LAN's DNS answers for. */
-  hosts: {
-    request: z.object({ records: z.record(z.string(), z.string()) }),
-    answer: z.object({}),
-  },
+  hosts: defineOperation({ records: z.record(z.string(), z.string()) }, {}),
   /**
    * Starts the LAN's on-demand services and returns their addresses. Running services are kept, and the next daemon
    * restarts them. `pebble` is the path of the ACME server; it defaults to the last one used.
    */
-  services: {
-    request: z.object({
+  services: defineOperation(
+    {
       git: z.boolean().optional(),
       /** `add` issues a new token for the cluster's repositories, and `drop` revokes the previous one. */
       gitToken: z.enum(["add", "drop"]).optional(),
@@ -113,44 +87,23 @@ const operations = {
       pebble: z.string().optional(),
       /** PEM: the roots of earlier labs' ACME servers, for clients that visit sites certified by them. */
       roots: z.string().optional(),
-    }),
-    answer: z.object({ git: gitShape.optional(), acme: acmeShape.optional() }),
-  },
+    },
+    { git: gitShape.optional(), acme: acmeShape.optional() },
+  ),
   /** Adds images to the lab's registry. Idempotent. */
-  images: {
-    request: z.object({ images: z.array(imageShape) }),
-    answer: z.object({}),
-  },
+  images: defineOperation({ images: z.array(imageShape) }, {}),
   /** Adds disk images for virtual machines, and replaces those with the same names. */
-  disks: {
-    request: z.object({ disks: z.array(diskImageShape) }),
-    answer: z.object({}),
-  },
+  disks: defineOperation({ disks: z.array(diskImageShape) }, {}),
   /** Adds a Talos version and its images, and makes it the default for new machines. */
-  system: {
-    request: z.object({ system: systemShape, images: z.array(imageShape) }),
-    answer: z.object({}),
-  },
+  system: defineOperation({ system: systemShape, images: z.array(imageShape) }, {}),
   /** Installs one of the lab's Talos versions alongside the running one. The machine boots it on its next start. */
-  install: {
-    request: z.object({ vmid: z.int(), version: z.string(), guestAgent: z.boolean().optional() }),
-    answer: z.object({}),
-  },
+  install: defineOperation({ vmid: z.int(), version: z.string(), guestAgent: z.boolean().optional() }, {}),
   /** Restarts a machine, forcing it off if it does not shut down within 60 s. */
-  restart: {
-    request: z.object({ vmid: z.int() }),
-    answer: z.object({}),
-  },
+  restart: defineOperation({ vmid: z.int() }, {}),
   /** Restarts a machine with its previous Talos version. */
-  rollback: {
-    request: z.object({ vmid: z.int() }),
-    answer: z.object({ version: z.string() }),
-  },
+  rollback: defineOperation({ vmid: z.int() }, { version: z.string() }),
   /** Powers off all machines, then stops the LAN's services and the daemon. The caller removes the rest. */
-  stop: {
-    request: z.object({}),
-    answer: z.object({}),
-  },
+  stop: defineOperation({}, {}),
 } as const;
 
 type Operations = typeof operations;

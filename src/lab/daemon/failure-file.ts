@@ -1,5 +1,6 @@
 import { readFile, rm } from "node:fs/promises";
 import type { CastleError } from "../../support/errors/castle-error.ts";
+import { tryCall } from "../../support/try-call.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { LabFolders } from "../folders.ts";
 import { deserializeError, serializeError } from "./serialized-error.ts";
@@ -17,9 +18,5 @@ export async function clearFailure({ failure }: LabFolders): Promise<void> {
 export async function readFailure({ failure }: LabFolders): Promise<CastleError | undefined> {
   const text = await readFile(failure, "utf8").catch(() => undefined);
   if (text === undefined) return undefined;
-  try {
-    return deserializeError(JSON.parse(text), "lab/start-failed");
-  } catch {
-    return undefined;
-  }
+  return tryCall(() => deserializeError(JSON.parse(text), "lab/start-failed"));
 }

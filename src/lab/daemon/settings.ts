@@ -2,6 +2,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { versions } from "../../support/versions.ts";
 import type { LabFolders } from "../folders.ts";
@@ -73,10 +74,7 @@ export function newToken(): LabSettings["token"] {
 
 /** @throws CastleError lab/settings-broken */
 export async function readSettings(folders: LabFolders): Promise<LabSettings | undefined> {
-  const text = await readFile(folders.settings, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
-    throw error;
-  });
+  const text = await readFile(folders.settings, "utf8").catch(ignoreMissingFile);
   if (text === undefined) return undefined;
   try {
     return settingsShape.parse(JSON.parse(text));

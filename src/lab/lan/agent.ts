@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import { chmod, mkdir, rm } from "node:fs/promises";
-import { type Server, type Socket, connect, createServer } from "node:net";
+import { type Socket, connect, createServer } from "node:net";
 import { dirname } from "node:path";
 import { z } from "zod";
 import { type AgentResponse, agentRequestShape, readLine, writeLine } from "./agent-protocol.ts";
@@ -80,7 +81,7 @@ async function serveSocket(path: string, dialTimeout: number): Promise<Closable>
   });
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await rm(path, { force: true });
-  await listen(server, path);
+  await once(server.listen(path), "listening");
   await chmod(path, 0o600);
   return {
     async close() {
@@ -158,14 +159,4 @@ function describe(error: unknown): { code: string; message: string } {
   if (!(error instanceof Error)) return { code: "EUNKNOWN", message: String(error) };
   const code = "code" in error && typeof error.code === "string" ? error.code : "EINVAL";
   return { code, message: error.message };
-}
-
-function listen(server: Server, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(path, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
 }

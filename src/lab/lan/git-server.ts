@@ -1,8 +1,9 @@
+import { once } from "node:events";
 import { exists } from "../../support/exists.ts";
 import { spawn } from "node:child_process";
 import { createHash, timingSafeEqual } from "node:crypto";
 import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
-import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
+import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { run } from "../../support/run.ts";
@@ -49,7 +50,7 @@ export async function serveGit(options: GitServerOptions): Promise<GitServer> {
   // A push may take long, and Git's clients keep a connection open between requests.
   server.requestTimeout = 0;
   server.keepAliveTimeout = 60_000;
-  await listen(server, options);
+  await once(server.listen(options.port, options.host), "listening");
   const bound = server.address();
   return {
     port: bound === null || typeof bound === "string" ? options.port : bound.port,
@@ -201,14 +202,4 @@ class Repositories {
       await rm(draft, { recursive: true, force: true });
     }
   }
-}
-
-function listen(server: Server, { host, port }: GitServerOptions): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(port, host, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
 }

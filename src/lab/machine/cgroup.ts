@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { constants, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { tryCall } from "../../support/try-call.ts";
 
 export const CGROUP_ROOT = "/sys/fs/cgroup";
 
@@ -40,12 +41,9 @@ function processesBelow(folder: string): number[] {
 
 /** None if the group is gone. */
 function readPids(folder: string): number[] {
-  try {
-    const lines = readFileSync(join(folder, "cgroup.procs"), "utf8").split("\n");
-    return lines.filter((line) => line !== "").map(Number);
-  } catch {
-    return [];
-  }
+  const text = tryCall(() => readFileSync(join(folder, "cgroup.procs"), "utf8")) ?? "";
+  const lines = text.split("\n");
+  return lines.filter((line) => line !== "").map(Number);
 }
 
 /** Creates a group that counts processor time and memory. @returns the files that a process writes its pid to */
@@ -108,10 +106,6 @@ async function removeBelow(folder: string): Promise<boolean> {
 }
 
 function subfolders(folder: string): string[] {
-  try {
-    const entries = readdirSync(folder, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
-  } catch {
-    return [];
-  }
+  const entries = tryCall(() => readdirSync(folder, { withFileTypes: true })) ?? [];
+  return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
 }

@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { copyFile, open, readFile, truncate } from "node:fs/promises";
+import { tryCall } from "../../support/try-call.ts";
 
 /** The size at which a console is rotated. A machine keeps at most twice this much. */
 const MAX_CONSOLE_BYTES = 8 * 1024 * 1024;
@@ -26,11 +27,7 @@ export async function openConsole(path: string) {
  * @returns bytes; undefined: it cannot be read, which must not end the daemon that watches all machines
  */
 export function readConsoleSize(path: string): number | undefined {
-  try {
-    return statSync(path).size;
-  } catch {
-    return undefined;
-  }
+  return tryCall(() => statSync(path).size);
 }
 
 /** Rotates the console log if it exceeds `limit` bytes. Lines written during the rotation are copied too. */

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { poll } from "../../support/poll.ts";
+import { poll, tryPoll } from "../../support/poll.ts";
 import { isAlive, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
 import { rotateConsole, consoleSinceBoot, hasBeenReady } from "./console.ts";
 import {
@@ -326,13 +326,8 @@ export class ContainerMachines implements MachineDriver {
       if ((await findInit(this.#location.lab, names)) !== undefined) return { ended: false };
       return (await findSupervisor(names)) === undefined ? { ended: true } : undefined;
     };
-    const timeoutError = new Error("the supervisor hangs");
-    try {
-      return (await poll(check, { interval: 10, timeout: 10_000, onTimeout: () => timeoutError })).ended;
-    } catch (error) {
-      if (error !== timeoutError) throw error;
-      return true;
-    }
+    // A supervisor that hangs counts as ended.
+    return (await tryPoll(check, { interval: 10, timeout: 10_000 }))?.ended ?? true;
   }
 
   async #isUp(vmid: number, names: MachineNames): Promise<boolean> {

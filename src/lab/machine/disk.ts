@@ -1,3 +1,4 @@
+import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import { exists } from "../../support/exists.ts";
 import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -47,8 +48,6 @@ async function copyImage(rootfs: string, disk: string): Promise<void> {
 export async function emptyDisk(disk: string): Promise<void> {
   const wiped = `${disk}.wiped`;
   await rm(wiped, { recursive: true, force: true });
-  await rename(disk, wiped).catch((error: unknown) => {
-    if (!(error instanceof Error && "code" in error && error.code === "ENOENT")) throw error;
-  });
+  await rename(disk, wiped).catch(ignoreMissingFile);
   await rm(wiped, { recursive: true, force: true });
 }

@@ -27,6 +27,6 @@ export class CastleError extends Error {
     this.code = code;
     this.hint = hint;
     this.details = details ?? {};
-    this.exitCode = exit ?? catalogue[code].exit;
+    this.exitCode = exit ?? catalogue[code];
   }
 }

@@ -3,17 +3,14 @@ import { commandErrors } from "./catalogue/command.ts";
 import { labErrors } from "./catalogue/lab.ts";
 import { platformErrors } from "./catalogue/platform.ts";
 import { publishErrors } from "./catalogue/publish.ts";
-import type { CatalogueEntry } from "./exit-code.ts";
 
-const entries = {
+/** The exit code of each error code. docs/errors.md explains them, and a test checks that it lists exactly these. */
+export const catalogue = {
   ...commandErrors,
   ...clusterErrors,
   ...platformErrors,
   ...publishErrors,
   ...labErrors,
-} as const satisfies Record<string, CatalogueEntry>;
+} as const satisfies Record<string, ExitCode>;
 
-export type ErrorCode = keyof typeof entries;
-
-/** All error codes. A test checks that docs/errors.md lists exactly these. */
-export const catalogue: Readonly<Record<ErrorCode, CatalogueEntry>> = entries;
+export type ErrorCode = keyof typeof catalogue;

@@ -4,9 +4,3 @@
  * 50 rollout, 60 verification.
  */
 export type ExitCode = 0 | 1 | 2 | 3 | 4 | 10 | 20 | 30 | 40 | 50 | 60 | 130;
-
-/** An error's exit code and a one-sentence description. */
-export interface CatalogueEntry {
-  readonly exit: ExitCode;
-  readonly meaning: string;
-}

@@ -1,4 +1,5 @@
 import { CastleError } from "./castle-error.ts";
+import type { ErrorCode } from "./catalogue.ts";
 
 /** Whether an error is expected, such as a rejection or a timeout. Interruptions and bugs are not. */
 export function isFailure(error: unknown): error is CastleError {
@@ -11,8 +12,19 @@ export function ignoreFailure(error: unknown): undefined {
   throw error;
 }
 
+/** Returns a handler for `.catch` that turns one error into undefined, and throws every other. */
+export function ignoreCode(code: ErrorCode): (error: unknown) => undefined {
+  return (error) => {
+    if (error instanceof CastleError && error.code === code) return undefined;
+    throw error;
+  };
+}
+
 /** For `.catch`, if the Kubernetes API may be temporarily unavailable. @throws every other error */
-export function ignoreUnreachableApi(error: unknown): undefined {
-  if (error instanceof CastleError && error.code === "kubernetes/unreachable") return undefined;
+export const ignoreUnreachableApi = ignoreCode("kubernetes/unreachable");
+
+/** For `.catch`, if a file or folder may not exist. @throws every other error */
+export function ignoreMissingFile(error: unknown): undefined {
+  if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
   throw error;
 }

@@ -1,28 +1,19 @@
-import { buildCommand, buildRouteMap } from "@stricli/core";
+import { buildRouteMap } from "@stricli/core";
 import type { CommandLine } from "../../context.ts";
-import { aliases, fileFlag, type FlagValues, outputFlag, switchFlag } from "../../flags.ts";
+import { defineCommand } from "../../define-command.ts";
+import { argument, clusterFlags, fileFlag, type FlagValues, switchFlag } from "../../flags.ts";
 
-const node = { parse: String, brief: "A machine's name or VM ID", placeholder: "NODE" } as const;
-const nodeParameter = { kind: "tuple", parameters: [node] } as const;
+const node = argument("NODE", "A machine's name or VM ID");
 
-const logFlags = {
-  ...fileFlag,
-  ...outputFlag,
-  follow: switchFlag("Print new output until interrupted"),
-} as const;
+const logFlags = { ...clusterFlags, follow: switchFlag("Print new output until interrupted") } as const;
 
 export type LogFlags = FlagValues<typeof logFlags>;
 
-export const labLogsCommand = buildCommand({
-  docs: {
-    brief: "Print a machine's console output since its last power-on",
-    fullDescription: "Also works for a machine that is off, and for a lab that is down with its disks kept.",
-  },
-  parameters: {
-    flags: logFlags,
-    aliases,
-    positional: nodeParameter,
-  },
+export const labLogsCommand = defineCommand({
+  brief: "Print a machine's console output since its last power-on",
+  fullDescription: "Also works for a machine that is off, and for a lab that is down with its disks kept.",
+  positional: [node],
+  flags: logFlags,
   loader: async () => (await import("./machines.run.ts")).printConsole,
 });
 
@@ -33,41 +24,36 @@ const execFlags = {
 
 export type ExecFlags = FlagValues<typeof execFlags>;
 
-export const labExecCommand = buildCommand({
-  docs: {
-    brief: "Run a program inside a machine: castle lab exec NODE -- CMD",
-    fullDescription:
-      "A Talos node has no shell, only its own programs. With --network, a program from this host runs in the machine's network: castle lab exec --network NODE -- ip address. castle exits with the program's exit code.",
+export const labExecCommand = defineCommand({
+  brief: "Run a program inside a machine: castle lab exec NODE -- CMD",
+  fullDescription:
+    "A Talos node has no shell, only its own programs. With --network, a program from this host runs in the machine's network: castle lab exec --network NODE -- ip address. castle exits with the program's exit code.",
+  positional: {
+    kind: "array",
+    minimum: 1,
+    parameter: argument("NODE CMD", "NODE, and the command after --"),
   },
-  parameters: {
-    flags: execFlags,
-    aliases: { f: "file" },
-    positional: {
-      kind: "array",
-      minimum: 1,
-      parameter: { parse: String, brief: "NODE, and the command after --", placeholder: "NODE CMD" },
-    },
-  },
+  flags: execFlags,
   loader: async () => (await import("./machines.run.ts")).execInMachine,
 });
 
-const power = { flags: { ...fileFlag, ...outputFlag }, aliases, positional: nodeParameter } as const;
+const power = { flags: clusterFlags, positional: [node] } as const;
 
-const powerOnCommand = buildCommand({
-  docs: { brief: "Power a machine on" },
-  parameters: power,
+const powerOnCommand = defineCommand({
+  brief: "Power a machine on",
+  ...power,
   loader: async () => (await import("./machines.run.ts")).powerOn,
 });
 
-const powerOffCommand = buildCommand({
-  docs: { brief: "Shut down a machine, and cut its power after 60 s" },
-  parameters: power,
+const powerOffCommand = defineCommand({
+  brief: "Shut down a machine, and cut its power after 60 s",
+  ...power,
   loader: async () => (await import("./machines.run.ts")).powerOff,
 });
 
-const cutPowerCommand = buildCommand({
-  docs: { brief: "Cut a machine's power immediately; its disks are kept" },
-  parameters: power,
+const cutPowerCommand = defineCommand({
+  brief: "Cut a machine's power immediately; its disks are kept",
+  ...power,
   loader: async () => (await import("./machines.run.ts")).cutPower,
 });
 

@@ -1,9 +1,8 @@
-import { buildCommand } from "@stricli/core";
-import { aliases, fileFlag, type FlagValues, outputFlag, sitePositional } from "../../flags.ts";
+import { defineCommand } from "../../define-command.ts";
+import { clusterFlags, type FlagValues, sitePositional } from "../../flags.ts";
 
 const sourceFlags = {
-  ...fileFlag,
-  ...outputFlag,
+  ...clusterFlags,
   from: {
     kind: "parsed",
     parse: String,
@@ -14,19 +13,11 @@ const sourceFlags = {
 
 export type SourceFlags = FlagValues<typeof sourceFlags>;
 
-export const labSourceCommand = buildCommand({
-  docs: {
-    brief: "Create a site's repository on the lab's Git server",
-    fullDescription:
-      "Copies the folder to the site's source folder in castle.yaml, pins the base image and Hugo in castle.lock, commits, and pushes to SITE-src on the lab's Git server, with a login that the cluster does not have. Then use it like any repository: edit, commit, push, castle publish. An existing repository keeps its content; if the lab has lost it, it is pushed again.",
-  },
-  parameters: {
-    positional: {
-      kind: "tuple",
-      parameters: [sitePositional],
-    },
-    flags: sourceFlags,
-    aliases,
-  },
+export const labSourceCommand = defineCommand({
+  brief: "Create a site's repository on the lab's Git server",
+  fullDescription:
+    "Copies the folder to the site's source folder in castle.yaml, pins the base image and Hugo in castle.lock, commits, and pushes to SITE-src on the lab's Git server, with a login that the cluster does not have. Then use it like any repository: edit, commit, push, castle publish. An existing repository keeps its content; if the lab has lost it, it is pushed again.",
+  positional: [sitePositional],
+  flags: sourceFlags,
   loader: async () => (await import("./source.run.ts")).runSource,
 });

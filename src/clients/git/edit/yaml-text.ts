@@ -9,6 +9,7 @@ import {
   parseAllDocuments,
   visit,
 } from "yaml";
+import { tryCall } from "../../../support/try-call.ts";
 
 /** A parsed file of the repository. Offsets refer to `text`, so that an edit leaves the rest of the file unchanged. */
 export interface YamlText {
@@ -23,7 +24,8 @@ export type DocumentRule = "duplicate-key" | "not-yaml" | "sops" | "template";
 
 /** Returns undefined if the file is not valid UTF-8. */
 export function parseYamlText(path: string, bytes: Uint8Array): YamlText | undefined {
-  const text = decode(bytes);
+  // Keeps a byte order mark, because removing it would shift every offset.
+  const text = tryCall(() => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes));
   if (text === undefined) return undefined;
   const lines = new LineCounter();
   // `documentRule` reports duplicate keys, so they must not be a parse error.
@@ -71,13 +73,4 @@ export function anchorOf(node: unknown): string | undefined {
 export function valueOf(document: Document.Parsed, node: unknown): Node | undefined {
   if (isAlias(node)) return node.resolve(document);
   return isScalar(node) || isCollection(node) ? node : undefined;
-}
-
-/** Keeps a byte order mark, because removing it would shift every offset. */
-function decode(bytes: Uint8Array): string | undefined {
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
 }

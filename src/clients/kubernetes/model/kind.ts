@@ -65,3 +65,8 @@ export function listPath(
 export function objectPath(kind: KindLocation, { namespace = "default", name }: ObjectKey): string {
   return `${listPath(kind, { namespace })}/${name}`;
 }
+
+/** The request for a JSON merge patch, in which null removes a field. */
+export function mergePatch(path: string, body: object, signal: AbortSignal | undefined) {
+  return { method: "PATCH", contentType: "application/merge-patch+json", path, body, signal } as const;
+}

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { ApiResponse } from "../api.ts";
 import { unexpectedResponseError } from "../read-resource.ts";
-import { listPath, type ObjectKey, objectPath, type ResourceKind } from "./kind.ts";
+import { listPath, mergePatch, type ObjectKey, objectPath, type ResourceKind } from "./kind.ts";
 import type { Api } from "./read.ts";
 /** Flux would take over, and then remove, the fields of a manager whose name starts with "castle". */
 export const VOLUME_MANAGER = "volume-binder";
@@ -34,13 +34,7 @@ export async function patchObject(
   body: object,
 ): Promise<void> {
   const path = objectPath(kind, key) + ("status" in body ? "/status" : "") + MANAGER_QUERY;
-  const response = await api.call({
-    method: "PATCH",
-    contentType: "application/merge-patch+json",
-    path,
-    body,
-    signal: key.signal,
-  });
+  const response = await api.call(mergePatch(path, body, key.signal));
   if (response.status !== 404) assertAccepted(path, response);
 }
 

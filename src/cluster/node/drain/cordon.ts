@@ -1,7 +1,7 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
-import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { find, list } from "../../../clients/kubernetes/model/read.ts";
 import { deadWebhookError } from "../../../clients/kubernetes/webhook-error.ts";
@@ -74,13 +74,8 @@ export async function patchNode(
   { annotations, spec }: NodePatch,
   signal: AbortSignal,
 ): Promise<void> {
-  const { status, body } = await api.call({
-    method: "PATCH",
-    path: objectPath(Nodes, { name }),
-    body: { metadata: { annotations }, spec },
-    contentType: "application/merge-patch+json",
-    signal,
-  });
+  const path = objectPath(Nodes, { name });
+  const { status, body } = await api.call(mergePatch(path, { metadata: { annotations }, spec }, signal));
   if (status === 200) return;
   const blocked = deadWebhookError(`Node ${name}`, String(getAt(body, "message")));
   if (blocked !== undefined) throw blocked;

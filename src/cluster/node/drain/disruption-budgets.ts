@@ -29,7 +29,7 @@ export async function findBlockingBudgets(
 ): Promise<readonly Finding[]> {
   const { budgets, nodes, pods } = await readBudgets(api, signal);
   const stranded = pods.filter((pod) => !(surge && fitsSpare(pod)) && isStranded(pod, nodes));
-  return budgets.flatMap((budget): readonly Finding[] => {
+  return budgets.flatMap((budget): Finding | [] => {
     const id = formatId(budget);
     if (!isOwn(budget) || ignored.includes(id)) return [];
     for (const node of drained) {
@@ -39,14 +39,12 @@ export async function findBlockingBudgets(
       const remedy = lost.every(fitsSpare)
         ? "castle upgrade --surge adds a temporary worker"
         : "give another node the labels of the pods' nodeSelector";
-      return [
-        {
-          severity: "critical",
-          object: `PodDisruptionBudget ${id}`,
-          message: `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node can run the ${lost.length} on ${node}`,
-          fix: `${remedy}; --ignore-budgets ${id} accepts the downtime`,
-        },
-      ];
+      return {
+        severity: "critical",
+        object: `PodDisruptionBudget ${id}`,
+        message: `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node can run the ${lost.length} on ${node}`,
+        fix: `${remedy}; --ignore-budgets ${id} accepts the downtime`,
+      };
     }
     return [];
   });

@@ -9,6 +9,7 @@ import { type Api, list, listIfServed } from "../../../clients/kubernetes/model/
 import { countPods } from "../../../clients/kubernetes/model/rollout.ts";
 import { WORKLOAD_KINDS } from "../../../clients/kubernetes/model/workload.ts";
 import type { UpgradeCheck } from "../../../spec/castle.ts";
+import { groupBy } from "../../../support/group-by.ts";
 import { listReplicas } from "../../volumes/longhorn-replicas.ts";
 import { describeCephHealth, storesCephData } from "./ceph.ts";
 import { findFailingUserChecks } from "./user-checks.ts";
@@ -49,12 +50,11 @@ async function readWorkloads(api: Api, { pods, signal }: ReadinessQuery): Promis
     listIfServed(api, PostgresClusters, { signal }),
     ...WORKLOAD_KINDS.map((kind) => list(api, kind, { signal })),
   ]);
-  const byOwner = new Map<string, Pod[]>();
-  for (const pod of pods.filter((one) => !isTerminating(one))) {
+  const running = pods.filter((one) => !isTerminating(one));
+  const byOwner = groupBy(running, (pod) => {
     const owner = findOwner(pod);
-    const id = `${owner?.kind} ${pod.metadata.namespace}/${owner?.name}`;
-    byOwner.set(id, [...(byOwner.get(id) ?? []), pod]);
-  }
+    return `${owner?.kind} ${pod.metadata.namespace}/${owner?.name}`;
+  });
   return [
     ...lists.flat().map((object) => ({ object, ...countPods(object), unit: "pods" })),
     ...databases.map((object) => ({

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 import { decodeSecret, Namespaces, Secrets } from "../../../clients/kubernetes/model/core.ts";
-import { listPath, objectPath, type ObjectOf } from "../../../clients/kubernetes/model/kind.ts";
+import { listPath, mergePatch, objectPath, type ObjectOf } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, tryFind } from "../../../clients/kubernetes/model/read.ts";
 import { certificatesIn } from "../../../spec/certificate.ts";
 import { Secret } from "../../../support/secret.ts";
@@ -119,13 +119,9 @@ export async function adoptClusterCertificates(
       const place = locateSecret(name);
       const { annotations = {} } = parseTlsSecret(await tryFind(api, Secrets, { ...place, signal })) ?? {};
       if (annotations[DIRECTORY_ANNOTATION] !== issuer.directory || ISSUER_ANNOTATION in annotations) return;
-      await api.call({
-        method: "PATCH",
-        path: `${objectPath(Secrets, place)}?fieldManager=castle`,
-        contentType: "application/merge-patch+json",
-        body: { metadata: { annotations: issuerAnnotations(issuer.name), labels: CERTIFICATE_LABELS } },
-        signal,
-      });
+      const path = `${objectPath(Secrets, place)}?fieldManager=castle`;
+      const body = { metadata: { annotations: issuerAnnotations(issuer.name), labels: CERTIFICATE_LABELS } };
+      await api.call(mergePatch(path, body, signal));
     }),
   );
 }

@@ -1,5 +1,5 @@
 import { ClusterIssuers, Orders } from "../../../clients/kubernetes/model/cert-manager.ts";
-import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { type Api, find, listIfServed } from "../../../clients/kubernetes/model/read.ts";
 
@@ -25,13 +25,9 @@ export class IdleOrders {
       if (status.state !== "" || this.#woken.has(metadata.uid) || kind !== "ClusterIssuer") continue;
       if (!isReady(await find(this.#api, ClusterIssuers, { name, signal }))) continue;
       this.#woken.add(metadata.uid);
-      await this.#api.call({
-        method: "PATCH",
-        path: `${objectPath(Orders, metadata)}?fieldManager=castle`,
-        contentType: "application/merge-patch+json",
-        body: { metadata: { annotations: { "castle.dev/issuer": "ready" } } },
-        signal,
-      });
+      const path = `${objectPath(Orders, metadata)}?fieldManager=castle`;
+      const body = { metadata: { annotations: { "castle.dev/issuer": "ready" } } };
+      await this.#api.call(mergePatch(path, body, signal));
     }
   }
 }

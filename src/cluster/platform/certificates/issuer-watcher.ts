@@ -1,6 +1,6 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ClusterIssuers } from "../../../clients/kubernetes/model/cert-manager.ts";
-import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { findCondition } from "../../../clients/kubernetes/model/meta.ts";
 import { type Api, find } from "../../../clients/kubernetes/model/read.ts";
 
@@ -49,13 +49,9 @@ export class IssuerWatcher {
         details: { issuer: name },
       });
     }
-    const { status } = await this.#api.call({
-      method: "PATCH",
-      path: `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`,
-      contentType: "application/merge-patch+json",
-      body: { metadata: { resourceVersion }, status: { conditions: [] } },
-      signal,
-    });
+    const path = `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`;
+    const body = { metadata: { resourceVersion }, status: { conditions: [] } };
+    const { status } = await this.#api.call(mergePatch(path, body, signal));
     this.#hasRetried = status === 200;
   }
 }

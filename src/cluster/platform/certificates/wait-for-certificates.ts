@@ -1,7 +1,7 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { type Observation, waitForFlux } from "../../../clients/flux/wait.ts";
 import { Certificates } from "../../../clients/kubernetes/model/cert-manager.ts";
-import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, find } from "../../../clients/kubernetes/model/read.ts";
 import { CERT_MANAGER, siteIssuer } from "../../../manifests/platform/issuers.ts";
 import { ingressAddress } from "../../../manifests/platform/pool.ts";
@@ -104,13 +104,8 @@ export async function orderAgain(
     message: "retrying the order",
     lastTransitionTime: new Date().toISOString().replace(/\.\d+/, ""),
   };
-  await api.call({
-    method: "PATCH",
-    path: `${objectPath(Certificates, { namespace, name })}/status?fieldManager=castle`,
-    contentType: "application/merge-patch+json",
-    body: { status: { conditions: [...others, issuing] } },
-    signal,
-  });
+  const path = `${objectPath(Certificates, { namespace, name })}/status?fieldManager=castle`;
+  await api.call(mergePatch(path, { status: { conditions: [...others, issuing] } }, signal));
 }
 
 /** The errors that CAs return for a name that does not resolve. */

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { applyObjects, PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
 import { type KubernetesObject, objectName } from "../../../clients/kubernetes/object.ts";
@@ -9,7 +8,7 @@ import { Resources } from "../../../clients/kubernetes/resources.ts";
 import { isRoot } from "../../../manifests/platform/flux-sync.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { isFallback } from "../../../manifests/platform/flux-kept.ts";
-import { ignoreFailure } from "../../../support/errors/failure.ts";
+import { ignoreCode, ignoreFailure } from "../../../support/errors/failure.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
@@ -156,13 +155,10 @@ async function readObject(
   object: KubernetesObject,
   signal: AbortSignal,
 ): Promise<unknown> {
-  try {
-    const { status, body } = await api.call({ path: await resources.path(object, signal), signal });
-    return status === 200 ? body : undefined;
-  } catch (error) {
-    if (error instanceof CastleError && error.code === "kubernetes/unknown-kind") return undefined;
-    throw error;
-  }
+  const path = await resources.path(object, signal).catch(ignoreCode("kubernetes/unknown-kind"));
+  if (path === undefined) return undefined;
+  const { status, body } = await api.call({ path, signal });
+  return status === 200 ? body : undefined;
 }
 
 /** Where Flux reads from: the address of a GitRepository, the folder of a Kustomization. */

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { GitRepositories, Kustomizations } from "../../../clients/flux/model.ts";
 import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { Deployments } from "../../../clients/kubernetes/model/workload.ts";
 import { changeIfExists, readResource } from "../../../clients/kubernetes/read-resource.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
@@ -20,7 +20,6 @@ type WaitRun = Pick<CastleRun, "signal" | "timeout">;
 
 const KEY = { namespace: FLUX_NAMESPACE, name: SYNC_NAME };
 const ROOT = objectPath(Kustomizations, KEY);
-const MERGE = { method: "PATCH", contentType: "application/merge-patch+json" } as const;
 const versionShape = z.object({
   metadata: z.object({ resourceVersion: z.string(), finalizers: z.array(z.string()).optional() }),
 });
@@ -42,15 +41,10 @@ export async function takeOverRoot(
   // An apply cannot remove the default settings of a rolling update, which castle's strategy forbids.
   for (const { metadata } of flux.filter((one) => one.kind === "Deployment" && isCoreController(one))) {
     const body = { spec: { strategy: { type: "Recreate", rollingUpdate: null } } };
-    await changeIfExists(api, { ...MERGE, path: objectPath(Deployments, metadata), body, signal });
+    await changeIfExists(api, mergePatch(objectPath(Deployments, metadata), body, signal));
   }
   await suspendRoot(run, api);
-  await changeIfExists(api, {
-    ...MERGE,
-    path: `${ROOT}/status`,
-    body: { status: { inventory: null } },
-    signal,
-  });
+  await changeIfExists(api, mergePatch(`${ROOT}/status`, { status: { inventory: null } }, signal));
   for (const kind of [GitRepositories, Kustomizations]) {
     const wanted = flux.find((one) => one.kind === kind.kind && one.metadata.name === SYNC_NAME);
     const path = objectPath(kind, KEY);
@@ -67,7 +61,7 @@ function isCoreController({ metadata }: Manifest): boolean {
 
 /** A reconciliation in progress would write the inventory again. It has ended once Flux handles the next request. */
 async function suspendRoot({ signal, timeout }: WaitRun, api: KubernetesApi): Promise<void> {
-  await changeIfExists(api, { ...MERGE, path: ROOT, body: { spec: { suspend: true } }, signal });
+  await changeIfExists(api, mergePatch(ROOT, { spec: { suspend: true } }, signal));
   const request = await reconcileNow(api, "Kustomization", [SYNC_NAME], signal);
   const isStopped = async () => {
     const root = await find(api, Kustomizations, { ...KEY, signal });

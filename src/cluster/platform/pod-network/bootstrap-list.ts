@@ -9,6 +9,7 @@ import type { Bootstrap, BootstrapChart, BootstrapManifest } from "../../../spec
 import { find, listMetadata } from "../../../clients/kubernetes/model/read.ts";
 import { objectName } from "../../../clients/kubernetes/object.ts";
 import type { Metadata } from "../../../clients/kubernetes/model/meta.ts";
+import { groupBy } from "../../../support/group-by.ts";
 import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
@@ -76,8 +77,7 @@ export async function planBootstrapList({ castle, signal }: PlanRun, api: Kubern
   const entries = castle.bootstrap ?? [];
   const objects = entries.flatMap(({ manifests }) => manifests);
   // A later entry may override an object of an earlier one.
-  const versions = new Map<string, readonly BootstrapManifest[]>();
-  for (const one of objects) versions.set(nameObject(one), [...(versions.get(nameObject(one)) ?? []), one]);
+  const versions = groupBy(objects, nameObject);
   const open = [...versions].flatMap(([name, all]) => (isOpen(name, all) ? all.slice(-1) : []));
   const found = await readObjects(api, open, signal);
   for (const [index, name] of open.map(nameObject).entries()) {

@@ -1,6 +1,5 @@
 import { readFile, stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { PARALLEL_CALLS } from "../../../clients/kubernetes/apply.ts";
 import { readRevision } from "../../../clients/kubernetes/helm.ts";
@@ -14,6 +13,7 @@ import { Resources } from "../../../clients/kubernetes/resources.ts";
 import { buildCiliumValues } from "../../../manifests/platform/cilium-values.ts";
 import { CILIUM_RELEASE } from "../../../manifests/platform/cilium.ts";
 import type { Bootstrap, BootstrapChart, BootstrapManifest, Castle } from "../../../spec/castle.ts";
+import { ignoreCode } from "../../../support/errors/failure.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { sortKeys } from "../../../support/sort-keys.ts";
@@ -159,10 +159,7 @@ export function readObjects(
   });
 }
 
-export function ignoreUnknownKind(error: unknown): undefined {
-  if (error instanceof CastleError && error.code === "kubernetes/unknown-kind") return undefined;
-  throw error;
-}
+export const ignoreUnknownKind = ignoreCode("kubernetes/unknown-kind");
 
 /** Argo CD renders charts without Helm's annotation, so the name counts too. */
 async function listWorkloads(

@@ -1,3 +1,4 @@
+import { groupBy } from "../../../support/group-by.ts";
 import { formatObject } from "../owner.ts";
 import { findLastExit, findWaitCause, listWaiting } from "../../../clients/kubernetes/container-state.ts";
 import type { ObjectOf } from "../../../clients/kubernetes/model/kind.ts";
@@ -66,9 +67,8 @@ export function checkWorkloads(
   context: CheckContext,
 ): Map<string, Check> {
   const checks = new Map<string, Check>();
-  const groups = new Map<string, Pod[]>();
-  for (const pod of pods.filter((one) => !isTerminating(one) && !hasFinished(one)))
-    groups.set(nameOwner(pod), [...(groups.get(nameOwner(pod)) ?? []), pod]);
+  const running = pods.filter((one) => !isTerminating(one) && !hasFinished(one));
+  const groups = groupBy(running, nameOwner);
   for (const workload of workloads) {
     const name = nameObject(workload);
     checks.set(name, checkFailingPods(groups.get(name) ?? [], context) ?? checkRollout(workload));

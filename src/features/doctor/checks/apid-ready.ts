@@ -4,18 +4,15 @@ export const apidReady: Check = {
   id: "apid-ready",
   title: "The machine API responds on every node",
   judge: ({ nodes }) =>
-    nodes.flatMap(({ node, unreachable }) =>
-      unreachable === undefined
-        ? []
-        : [
-            {
-              severity: "critical" as const,
-              object: node.name,
-              message: `its machine API does not respond: ${unreachable}`,
-              fix: node.metal
-                ? "switch the machine on, or check its screen and its network cable"
-                : "castle status shows whether its machine is on",
-            },
-          ],
-    ),
+    nodes.flatMap(({ node, unreachable }) => {
+      if (unreachable === undefined) return [];
+      return {
+        severity: "critical" as const,
+        object: node.name,
+        message: `its machine API does not respond: ${unreachable}`,
+        fix: node.metal
+          ? "switch the machine on, or check its screen and its network cable"
+          : "castle status shows whether its machine is on",
+      };
+    }),
 };

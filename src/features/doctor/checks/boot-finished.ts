@@ -10,13 +10,11 @@ export const bootFinished: Check = {
     reachableNodes(examination).flatMap(({ node, state, services }) => {
       const { stage, ready } = state;
       if (stage === "running" && ready) return [];
-      return [
-        {
-          severity: stage === "running" ? ("warning" as const) : ("critical" as const),
-          object: node.name,
-          message: describeStage(state, services),
-          fix: `castle events; castle talosctl -- -n ${node.address} dmesg`,
-        },
-      ];
+      return {
+        severity: stage === "running" ? ("warning" as const) : ("critical" as const),
+        object: node.name,
+        message: describeStage(state, services),
+        fix: `castle events; castle talosctl -- -n ${node.address} dmesg`,
+      };
     }),
 };

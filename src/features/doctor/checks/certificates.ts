@@ -8,16 +8,14 @@ export const certificates: Check = {
     held.flatMap(({ object, ...life }) => {
       const ends = describeExpiry(life, at);
       if (ends === undefined) return [];
-      return [
-        {
-          severity: life.until <= at ? ("critical" as const) : ("warning" as const),
-          object,
-          message: ends,
-          // cert-manager should already have renewed a site's certificate.
-          fix: object.startsWith("TLS of ")
-            ? "castle certs shows why it has not been renewed"
-            : "castle up issues new certificates",
-        },
-      ];
+      return {
+        severity: life.until <= at ? ("critical" as const) : ("warning" as const),
+        object,
+        message: ends,
+        // cert-manager should already have renewed a site's certificate.
+        fix: object.startsWith("TLS of ")
+          ? "castle certs shows why it has not been renewed"
+          : "castle up issues new certificates",
+      };
     }),
 };

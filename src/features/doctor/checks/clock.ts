@@ -12,18 +12,15 @@ export const clock: Check = {
   title: "Node clocks are synchronized",
   requires: "nodes",
   judge: (examination) => [
-    ...reachableNodes(examination).flatMap(({ node, clock: state }): Finding[] =>
-      state === "not synchronized"
-        ? [
-            {
-              severity: "warning",
-              object: node.name,
-              message: "its clock is not synchronized",
-              fix: FIX,
-            },
-          ]
-        : [],
-    ),
+    ...reachableNodes(examination).flatMap(({ node, clock: state }): Finding | [] => {
+      if (state !== "not synchronized") return [];
+      return {
+        severity: "warning",
+        object: node.name,
+        message: "its clock is not synchronized",
+        fix: FIX,
+      };
+    }),
     ...reachableNodes(examination).flatMap(({ node, skew }): Finding[] => {
       const message = describeSkew(skew);
       return message === undefined ? [] : [{ severity: "critical", object: node.name, message, fix: FIX }];
@@ -39,17 +36,15 @@ function findClocksAhead(examination: Parameters<Check["judge"]>[0]): Finding[] 
   const reported = new Set(
     reachableNodes(examination).flatMap(({ node, skew }) => (skew === undefined ? [] : [node.name])),
   );
-  return cluster.nodes.flatMap(({ name, renewed }): Finding[] => {
+  return cluster.nodes.flatMap(({ name, renewed }): Finding | [] => {
     if (reported.has(name)) return [];
     const skew = (renewed?.getTime() ?? 0) - at.getTime();
     if (skew <= MAX_SKEW_MS) return [];
-    return [
-      {
-        severity: "critical",
-        object: name,
-        message: `its clock is ${Math.round(skew / 1000)} s ahead of this machine's`,
-        fix: FIX,
-      },
-    ];
+    return {
+      severity: "critical",
+      object: name,
+      message: `its clock is ${Math.round(skew / 1000)} s ahead of this machine's`,
+      fix: FIX,
+    };
   });
 }

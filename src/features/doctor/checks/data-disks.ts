@@ -12,22 +12,20 @@ export const dataDisks: Check = {
   appliesTo: (castle) => listStorageNodes(castle).length > 0,
   judge: (examination) => {
     const nodes = reachableNodes(examination).filter(({ node }) => node.storage !== undefined);
-    const findings = nodes.flatMap(({ node: { name: object }, dataDisk }): readonly Finding[] => {
+    const findings = nodes.flatMap(({ node: { name: object }, dataDisk }): Finding | [] => {
       if (dataDisk === undefined) return [];
       if (dataDisk === "not mounted") {
-        return [{ severity: "critical", object, message: "its data disk is not mounted", fix: "castle up" }];
+        return { severity: "critical", object, message: "its data disk is not mounted", fix: "castle up" };
       }
       const { size, free } = dataDisk;
       const used = 1 - free / size;
       if (used < DATA_DISK_LIMITS.warning) return [];
-      return [
-        {
-          severity: used < DATA_DISK_LIMITS.critical ? "warning" : "critical",
-          object,
-          message: `its data disk is ${Math.round(100 * used)}% full: ${formatBytes(free)} of ${formatBytes(size)} are free`,
-          fix: "castle volumes shows what uses it; or increase storage.size in castle.yaml, then: castle up",
-        },
-      ];
+      return {
+        severity: used < DATA_DISK_LIMITS.critical ? "warning" : "critical",
+        object,
+        message: `its data disk is ${Math.round(100 * used)}% full: ${formatBytes(free)} of ${formatBytes(size)} are free`,
+        fix: "castle volumes shows what uses it; or increase storage.size in castle.yaml, then: castle up",
+      };
     });
     const unread = nodes.find(({ dataDisk }) => dataDisk === undefined);
     if (findings.length > 0 || unread === undefined) return findings;

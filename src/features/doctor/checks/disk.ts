@@ -10,16 +10,13 @@ export const disk: Check = {
   title: "Every node meets the Talos disk requirement",
   requires: "nodes",
   judge: (examination) =>
-    reachableNodes(examination).flatMap(({ node, disk: found }) =>
-      found === undefined || found >= MIN_DISK_MIB
-        ? []
-        : [
-            {
-              severity: "warning" as const,
-              object: node.name,
-              message: `its EPHEMERAL volume has ${found} MiB, but Talos requires ${MIN_DISK_MIB}`,
-              fix: "give it a larger disk in castle.yaml, then: castle up",
-            },
-          ],
-    ),
+    reachableNodes(examination).flatMap(({ node, disk: found }) => {
+      if (found === undefined || found >= MIN_DISK_MIB) return [];
+      return {
+        severity: "warning" as const,
+        object: node.name,
+        message: `its EPHEMERAL volume has ${found} MiB, but Talos requires ${MIN_DISK_MIB}`,
+        fix: "give it a larger disk in castle.yaml, then: castle up",
+      };
+    }),
 };

@@ -9,16 +9,14 @@ export const kubeletHealthy: Check = {
     reachableNodes(examination).flatMap(({ node, services }) => {
       const kubelet = services.find(({ id }) => id === "kubelet");
       if (kubelet?.state === "Running" && kubelet.health === "healthy") return [];
-      return [
-        {
-          severity: "critical" as const,
-          object: node.name,
-          message:
-            kubelet === undefined
-              ? "its kubelet was never started"
-              : `its kubelet is ${kubelet.state}, ${kubelet.health}: ${kubelet.message}`,
-          fix: `castle talosctl -- -n ${node.address} logs kubelet`,
-        },
-      ];
+      return {
+        severity: "critical" as const,
+        object: node.name,
+        message:
+          kubelet === undefined
+            ? "its kubelet was never started"
+            : `its kubelet is ${kubelet.state}, ${kubelet.health}: ${kubelet.message}`,
+        fix: `castle talosctl -- -n ${node.address} logs kubelet`,
+      };
     }),
 };

@@ -9,16 +9,13 @@ export const memory: Check = {
   title: "Every node meets the Talos memory requirement",
   requires: "nodes",
   judge: (examination) =>
-    reachableNodes(examination).flatMap(({ node, memory: found }) =>
-      found === undefined || found >= MIN_MEMORY_MIB[node.role]
-        ? []
-        : [
-            {
-              severity: "warning" as const,
-              object: node.name,
-              message: `it has ${found} MiB of memory, but Talos requires ${MIN_MEMORY_MIB[node.role]}`,
-              fix: "give it more memory in castle.yaml, then: castle up",
-            },
-          ],
-    ),
+    reachableNodes(examination).flatMap(({ node, memory: found }) => {
+      if (found === undefined || found >= MIN_MEMORY_MIB[node.role]) return [];
+      return {
+        severity: "warning" as const,
+        object: node.name,
+        message: `it has ${found} MiB of memory, but Talos requires ${MIN_MEMORY_MIB[node.role]}`,
+        fix: "give it more memory in castle.yaml, then: castle up",
+      };
+    }),
 };

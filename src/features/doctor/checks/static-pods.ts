@@ -13,14 +13,12 @@ export const staticPods: Check = {
         const hangs = component === "kube-apiserver" && examination.hangingApiServers.includes(node.name);
         const message = describeFailure(pod, hangs);
         if (message === undefined) return [];
-        return [
-          {
-            severity: "critical" as const,
-            object: staticPodName(node, component),
-            message,
-            fix: `castle talosctl -- -n ${node.address} containers -k`,
-          },
-        ];
+        return {
+          severity: "critical" as const,
+          object: staticPodName(node, component),
+          message,
+          fix: `castle talosctl -- -n ${node.address} containers -k`,
+        };
       }),
     ),
 };

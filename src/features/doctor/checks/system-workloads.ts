@@ -44,19 +44,17 @@ export const systemWorkloads: Check = {
         { severity: "critical", object: POD_NETWORK, message: "no CNI is running", fix: INSTALL_NETWORK },
       ];
     }
-    return listSystemWorkloads(network, cluster).flatMap((workload): Finding[] => {
+    return listSystemWorkloads(network, cluster).flatMap((workload): Finding | [] => {
       const { kind, namespace, name, ready, wanted } = workload;
       // The Cilium chart requests two operators, but each node can run only one.
       const possible = name === CILIUM_OPERATOR ? Math.min(wanted, cluster.nodes.length) : wanted;
       if (ready > 0 && ready >= possible) return [];
-      return [
-        {
-          severity: ready === 0 ? "critical" : "warning",
-          object: nameWorkload(workload),
-          message: describeReadiness(workload),
-          fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
-        },
-      ];
+      return {
+        severity: ready === 0 ? "critical" : "warning",
+        object: nameWorkload(workload),
+        message: describeReadiness(workload),
+        fix: `castle kubectl -- -n ${namespace} describe ${kind.toLowerCase()} ${name}`,
+      };
     });
   },
 };

@@ -20,20 +20,18 @@ export const certificateExpiry: Rule = {
       const shown = uses.filter(
         ({ namespace, secret }) => namespace === manifest.namespace && secret === manifest.name,
       );
-      return [
-        {
-          severity: until <= at ? ("critical" as const) : ("warning" as const),
-          object,
-          message: ends,
-          evidence: [
-            `${object}: valid from ${from.toISOString()} to ${until.toISOString()}`,
-            ...shown.map(({ manifest: by, host }) => `${objectName(by)} serves it for ${host}`),
-          ],
-          fix: "renew it; cert-manager renews its certificates after two thirds of their lifetime, or if the Secret is deleted",
-          command: kubectlCommand(input, `-n ${manifest.namespace} delete secret ${manifest.name}`),
-          symptoms: shown.map(({ host }) => `TLS of ${host}`),
-        },
-      ];
+      return {
+        severity: until <= at ? ("critical" as const) : ("warning" as const),
+        object,
+        message: ends,
+        evidence: [
+          `${object}: valid from ${from.toISOString()} to ${until.toISOString()}`,
+          ...shown.map(({ manifest: by, host }) => `${objectName(by)} serves it for ${host}`),
+        ],
+        fix: "renew it; cert-manager renews its certificates after two thirds of their lifetime, or if the Secret is deleted",
+        command: kubectlCommand(input, `-n ${manifest.namespace} delete secret ${manifest.name}`),
+        symptoms: shown.map(({ host }) => `TLS of ${host}`),
+      };
     });
   },
 };

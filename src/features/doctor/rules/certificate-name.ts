@@ -15,19 +15,17 @@ export const certificateName: Rule = {
       );
       if (found === undefined || found.certificate.checkHost(host) !== undefined) return [];
       const names = (found.certificate.subjectAltName ?? found.certificate.subject).replaceAll("DNS:", "");
-      return [
-        {
-          severity: "critical" as const,
-          object: found.object,
-          message: `${host} serves it, but it is for ${names}`,
-          evidence: [
-            `${objectName(manifest)}: host ${host}, secretName ${secret}`,
-            `${found.object}: valid for ${names}, issued by ${found.certificate.issuer.replaceAll("\n", ", ")}`,
-          ],
-          fix: `get a certificate for ${host}; cert-manager requests one if the Secret is deleted`,
-          command: kubectlCommand(input, `-n ${namespace} delete secret ${secret}`),
-        },
-      ];
+      return {
+        severity: "critical" as const,
+        object: found.object,
+        message: `${host} serves it, but it is for ${names}`,
+        evidence: [
+          `${objectName(manifest)}: host ${host}, secretName ${secret}`,
+          `${found.object}: valid for ${names}, issued by ${found.certificate.issuer.replaceAll("\n", ", ")}`,
+        ],
+        fix: `get a certificate for ${host}; cert-manager requests one if the Secret is deleted`,
+        command: kubectlCommand(input, `-n ${namespace} delete secret ${secret}`),
+      };
     });
   },
 };

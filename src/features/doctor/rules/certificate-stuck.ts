@@ -21,32 +21,30 @@ export const certificateStuck: Rule = {
       challenges: bodies("Challenge"),
       issuers: bodies("ClusterIssuer", "Issuer"),
     });
-    return certificates.flatMap((certificate): FindingBody[] => {
+    return certificates.flatMap((certificate): FindingBody | [] => {
       const { state, error, message, nextTry, namespace, name, hosts, secret } = certificate;
       if (state === "valid") return [];
       const why = hosts.flatMap((host) => explainChallenge(input, host));
-      return [
-        {
-          severity: "critical",
-          object: `Certificate ${namespace}/${name}`,
-          message: `${hosts.join(", ")} is ${state}: ${why[0] ?? error ?? message ?? "cert-manager gives no reason"}`,
-          evidence: [
-            ...(error === undefined ? [] : [`last order: ${error}`]),
-            ...(message === undefined ? [] : [`cert-manager: ${message}`]),
-            ...(nextTry === undefined ? [] : [`next attempt ${nextTry}`]),
-            ...why,
-          ],
-          fix:
-            why.length === 0
-              ? "check what cert-manager is waiting for; an HTTP challenge must reach the ingress on port 80 of that host"
-              : "correct the cause; cert-manager retries automatically",
-          command: kubectlCommand(input, `-n ${namespace} describe certificate ${name}`),
-          symptoms: [
-            ...hosts.flatMap((host) => [`https://${host}/`, `TLS of ${host}`]),
-            `Secret ${namespace}/${secret}`,
-          ],
-        },
-      ];
+      return {
+        severity: "critical",
+        object: `Certificate ${namespace}/${name}`,
+        message: `${hosts.join(", ")} is ${state}: ${why[0] ?? error ?? message ?? "cert-manager gives no reason"}`,
+        evidence: [
+          ...(error === undefined ? [] : [`last order: ${error}`]),
+          ...(message === undefined ? [] : [`cert-manager: ${message}`]),
+          ...(nextTry === undefined ? [] : [`next attempt ${nextTry}`]),
+          ...why,
+        ],
+        fix:
+          why.length === 0
+            ? "check what cert-manager is waiting for; an HTTP challenge must reach the ingress on port 80 of that host"
+            : "correct the cause; cert-manager retries automatically",
+        command: kubectlCommand(input, `-n ${namespace} describe certificate ${name}`),
+        symptoms: [
+          ...hosts.flatMap((host) => [`https://${host}/`, `TLS of ${host}`]),
+          `Secret ${namespace}/${secret}`,
+        ],
+      };
     });
   },
 };

@@ -28,21 +28,19 @@ export const entryPointPort: Rule = {
   diagnose: (input) => [
     ...podTemplates(input.manifests).flatMap((pod) =>
       pod.spec.containers.flatMap((container) =>
-        container.args.flatMap((argument): FindingBody[] => {
+        container.args.flatMap((argument): FindingBody | [] => {
           const found = /^--entry[pP]oints\.([^.]+)\.address=[^:]*:(\d+)/.exec(argument);
           const port = Number(found?.[2]);
           const reason = found === null ? undefined : explainRefusedPort(input, pod, container, port);
           if (reason === undefined) return [];
           const { kind, namespace, name, origin } = pod.manifest;
-          return [
-            {
-              ...lowPortFinding(`${kind} ${namespace}/${name}`, found?.[1] ?? "", port, [
-                `${origin}: ${argument}`,
-                reason,
-              ]),
-              command: editCommand(input, pod.manifest),
-            },
-          ];
+          return {
+            ...lowPortFinding(`${kind} ${namespace}/${name}`, found?.[1] ?? "", port, [
+              `${origin}: ${argument}`,
+              reason,
+            ]),
+            command: editCommand(input, pod.manifest),
+          };
         }),
       ),
     ),

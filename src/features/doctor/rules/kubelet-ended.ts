@@ -8,20 +8,18 @@ export const kubeletEnded: Rule = {
   title: "The kubelet has stopped and does not restart",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
-    return reachableNodes(examination).flatMap(({ node, services }): FindingBody[] => {
+    return reachableNodes(examination).flatMap(({ node, services }): FindingBody | [] => {
       const kubelet = services.find(({ id }) => id === "kubelet");
       if (kubelet === undefined || !hasEnded(kubelet)) return [];
-      return [
-        {
-          severity: "critical",
-          object: node.name,
-          message: "its kubelet has stopped, so its pods are unmanaged and the node is considered down",
-          evidence: [`${node.name}: service kubelet ${kubelet.state}: ${kubelet.message}`],
-          fix: "start the kubelet; castle up also does this",
-          command: `castle talosctl -- -n ${node.address} service kubelet start`,
-          symptoms: [...staticPodNames(node), ...listAffectedWorkloads(examination, node.name)],
-        },
-      ];
+      return {
+        severity: "critical",
+        object: node.name,
+        message: "its kubelet has stopped, so its pods are unmanaged and the node is considered down",
+        evidence: [`${node.name}: service kubelet ${kubelet.state}: ${kubelet.message}`],
+        fix: "start the kubelet; castle up also does this",
+        command: `castle talosctl -- -n ${node.address} service kubelet start`,
+        symptoms: [...staticPodNames(node), ...listAffectedWorkloads(examination, node.name)],
+      };
     });
   },
 };

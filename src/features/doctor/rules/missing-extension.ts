@@ -18,22 +18,20 @@ export const missingExtension: Rule = {
     const listed = specs
       .flatMap(({ body }) => listStrings(body))
       .flatMap(({ path, text }) => (path.endsWith(".extensions") ? [text] : []));
-    return listChartReleases(input).flatMap(({ chart, values, object, origin }): FindingBody[] => {
+    return listChartReleases(input).flatMap(({ chart, values, object, origin }): FindingBody | [] => {
       const missing = (findChartNeeds(chart, values)?.extensions ?? []).filter(
         (name) => !listed.some((one) => one === name || name.endsWith(`/${one}`)),
       );
       if (missing.length === 0) return [];
-      return [
-        {
-          // The chart may be meant for another cluster.
-          severity: "warning",
-          object,
-          message: `it needs ${missing.join(" and ")} on the nodes`,
-          evidence: [`${origin}: chart ${chart}`, `${spec}: no extensions list has ${missing.join(" or ")}`],
-          fix: "add them to talos.extensions, then run castle upgrade",
-          command: openCommand(spec),
-        },
-      ];
+      return {
+        // The chart may be meant for another cluster.
+        severity: "warning",
+        object,
+        message: `it needs ${missing.join(" and ")} on the nodes`,
+        evidence: [`${origin}: chart ${chart}`, `${spec}: no extensions list has ${missing.join(" or ")}`],
+        fix: "add them to talos.extensions, then run castle upgrade",
+        command: openCommand(spec),
+      };
     });
   }),
 };

@@ -88,21 +88,19 @@ function checkCreated(inventory: Inventory, objects: readonly Manifest[]): reado
   const uses = objects
     .filter((one) => !isSuspended(one))
     .flatMap((manifest) => listUsedNamespaces(manifest).map((name) => ({ manifest, name })));
-  return uses.flatMap(({ manifest, name }): FindingBody[] => {
+  return uses.flatMap(({ manifest, name }): FindingBody | [] => {
     if (known.has(name)) return [];
     known.add(name);
     if (mayExist(inventory, { kind: "Namespace", name })) return [];
     // Argo CD applies a chart's output itself, so the chart can contain its own Namespace.
     if (findFluxApp(inventory, manifest) === undefined && listCharts(inventory, name).length > 0) return [];
-    return [
-      {
-        // It may have been created by hand.
-        severity: "warning",
-        message: `no manifest creates namespace ${name}, so it must already exist in the cluster`,
-        ...locate(manifest, `uses namespace ${name}`),
-        fix: "add a Namespace manifest, or correct the namespace",
-      },
-    ];
+    return {
+      // It may have been created by hand.
+      severity: "warning",
+      message: `no manifest creates namespace ${name}, so it must already exist in the cluster`,
+      ...locate(manifest, `uses namespace ${name}`),
+      fix: "add a Namespace manifest, or correct the namespace",
+    };
   });
 }
 

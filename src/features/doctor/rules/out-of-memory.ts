@@ -14,25 +14,23 @@ export const outOfMemory: Rule = {
   title: "A container runs out of memory",
   requiredKinds: ["Pod"],
   diagnose: (input) =>
-    listLiveContainers(input.manifests).flatMap(({ pod, container }): FindingBody[] => {
+    listLiveContainers(input.manifests).flatMap(({ pod, container }): FindingBody | [] => {
       const kill = describeKill(input, pod, container);
       if (kill === undefined) return [];
       const { name, title, ready, memoryLimit } = container;
       const object = objectName(pod.workload);
-      return [
-        {
-          severity: ready ? "warning" : "critical",
-          object,
-          cause: `${object} ${name}`,
-          message: `${title} ran out of memory ${memoryLimit === undefined ? "on its node" : `with a limit of ${memoryLimit}`}`,
-          evidence: [`${objectName(pod.manifest)} on ${pod.node}: ${kill}`],
-          fix:
-            memoryLimit === undefined
-              ? "set resources.requests.memory to what it needs, or give the node more memory"
-              : "increase resources.limits.memory, or configure the program to use less",
-          command: editCommand(input, pod.workload),
-        },
-      ];
+      return {
+        severity: ready ? "warning" : "critical",
+        object,
+        cause: `${object} ${name}`,
+        message: `${title} ran out of memory ${memoryLimit === undefined ? "on its node" : `with a limit of ${memoryLimit}`}`,
+        evidence: [`${objectName(pod.manifest)} on ${pod.node}: ${kill}`],
+        fix:
+          memoryLimit === undefined
+            ? "set resources.requests.memory to what it needs, or give the node more memory"
+            : "increase resources.limits.memory, or configure the program to use less",
+        command: editCommand(input, pod.workload),
+      };
     }),
 };
 

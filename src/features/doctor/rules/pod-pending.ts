@@ -20,25 +20,23 @@ export const podPending: Rule = {
     const { at, manifests } = input;
     // Spread replicas are expected to be pending while a node is down.
     if (at === undefined || selectObjects(manifests, Nodes).some(isNodeAway)) return [];
-    return listLivePods(manifests).flatMap(({ manifest, workload, conditions, claims }): FindingBody[] => {
+    return listLivePods(manifests).flatMap(({ manifest, workload, conditions, claims }): FindingBody | [] => {
       const refusal = findRefusal(conditions);
       if (refusal === undefined || measureAge(input, refusal.condition.lastTransitionTime) < SETTLE_MS)
         return [];
       const { message, condition } = refusal;
       const fix = MISSING_CLAIM.test(message) ? "create the claim, or correct claimName" : refusal.fix;
       const object = objectName(workload);
-      return [
-        {
-          severity: "warning",
-          object,
-          cause: object,
-          ...(UNBOUND.test(message) ? { explainedBy: claims, isOnlySymptom: true } : {}),
-          message: `one of its pods cannot be scheduled: ${message}`,
-          evidence: [`${objectName(manifest)}: ${condition.message ?? ""}`],
-          ...(fix === undefined ? {} : { fix }),
-          command: editCommand(input, workload),
-        },
-      ];
+      return {
+        severity: "warning",
+        object,
+        cause: object,
+        ...(UNBOUND.test(message) ? { explainedBy: claims, isOnlySymptom: true } : {}),
+        message: `one of its pods cannot be scheduled: ${message}`,
+        evidence: [`${objectName(manifest)}: ${condition.message ?? ""}`],
+        ...(fix === undefined ? {} : { fix }),
+        command: editCommand(input, workload),
+      };
     });
   },
 };

@@ -38,28 +38,26 @@ export const podSecurity: Rule = {
     const findWarnings = indexWarnings(input.manifests);
     return input.manifests
       .filter(({ kind }) => WORKLOADS.has(kind))
-      .flatMap((workload): FindingBody[] => {
+      .flatMap((workload): FindingBody | [] => {
         const [, level, violations] =
           DENIED.exec(findCreateError(input, workload, findWarnings(workload)) ?? "") ?? [];
         if (violations === undefined) return [];
-        return [
-          {
-            severity: "critical",
-            object: objectName(workload),
-            cause: `${workload.namespace} ${violations}`,
-            message: `its pods are rejected by Pod Security "${level}" in namespace ${workload.namespace}`,
-            evidence: violations.split(/(?<=\)), /),
-            fix: POD_SECURITY_FIX,
-            command: editCommand(input, workload),
-          },
-        ];
+        return {
+          severity: "critical",
+          object: objectName(workload),
+          cause: `${workload.namespace} ${violations}`,
+          message: `its pods are rejected by Pod Security "${level}" in namespace ${workload.namespace}`,
+          evidence: violations.split(/(?<=\)), /),
+          fix: POD_SECURITY_FIX,
+          command: editCommand(input, workload),
+        };
       });
   },
 };
 
 function diagnoseTemplates(input: DoctorInput): readonly FindingBody[] {
   const findPolicy = indexPolicies(input);
-  return podTemplates(input.manifests).flatMap(({ manifest }): FindingBody[] => {
+  return podTemplates(input.manifests).flatMap(({ manifest }): FindingBody | [] => {
     const policy = findPolicy(readNamespace(manifest), manifest.appliedBy);
     if (policy === undefined) return [];
     // The existing object may have the settings that restricted requires.
@@ -69,21 +67,19 @@ function diagnoseTemplates(input: DoctorInput): readonly FindingBody[] {
     const violations = findViolations(kind === "Pod" ? body : selectMap(body, path), { ...policy, level });
     if (violations.length === 0) return [];
     const isIdle = isSuspended(manifest) || selectValues(body, "spec.replicas").includes(0);
-    return [
-      {
-        severity: policy.isCertain && !isIdle ? "critical" : "warning",
-        message: `its pods are rejected by Pod Security "${policy.level}" in namespace ${namespace}`,
-        ...locate(manifest, `violates ${policy.level}`, [...violations, policy.evidence]),
-        fix: POD_SECURITY_FIX,
-      },
-    ];
+    return {
+      severity: policy.isCertain && !isIdle ? "critical" : "warning",
+      message: `its pods are rejected by Pod Security "${policy.level}" in namespace ${namespace}`,
+      ...locate(manifest, `violates ${policy.level}`, [...violations, policy.evidence]),
+      fix: POD_SECURITY_FIX,
+    };
   });
 }
 
 function diagnoseCharts(input: DoctorInput): readonly FindingBody[] {
   const findPolicy = indexPolicies(input);
   return listChartReleases(input).flatMap(
-    ({ chart, namespace, values, manifest, object, origin }): FindingBody[] => {
+    ({ chart, namespace, values, manifest, object, origin }): FindingBody | [] => {
       const needs = findChartNeeds(chart, values);
       const policy = needs && findPolicy(namespace, manifest?.appliedBy);
       if (needs === undefined || policy === undefined) return [];
@@ -94,16 +90,14 @@ function diagnoseCharts(input: DoctorInput): readonly FindingBody[] {
         policy.isCertain && needs.switch === undefined && !(manifest && isSuspended(manifest));
       const alternative =
         needs.switch === undefined ? "" : `, or set the chart's value ${needs.switch} to false`;
-      return [
-        {
-          severity: isCertain ? "critical" : "warning",
-          object,
-          message: `the chart needs Pod Security "privileged", but namespace ${namespace} enforces "${policy.level}"`,
-          evidence: [`${origin}: chart ${chart}: ${needs.reason}`, policy.evidence],
-          fix: `label namespace ${namespace} with pod-security.kubernetes.io/enforce: privileged${alternative}`,
-          command: openCommand(policy.origin ?? origin),
-        },
-      ];
+      return {
+        severity: isCertain ? "critical" : "warning",
+        object,
+        message: `the chart needs Pod Security "privileged", but namespace ${namespace} enforces "${policy.level}"`,
+        evidence: [`${origin}: chart ${chart}: ${needs.reason}`, policy.evidence],
+        fix: `label namespace ${namespace} with pod-security.kubernetes.io/enforce: privileged${alternative}`,
+        command: openCommand(policy.origin ?? origin),
+      };
     },
   );
 }

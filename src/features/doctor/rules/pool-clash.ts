@@ -83,25 +83,23 @@ function findForeignHolders(
     castle.network.vip,
     castle.network.gateway,
   ]);
-  return [...(lan.holders?.keys() ?? [])].flatMap((address): FindingBody[] => {
+  return [...(lan.holders?.keys() ?? [])].flatMap((address): FindingBody | [] => {
     const [mac, ...others] = findHolders(input, address) ?? [];
     // Multiple holders are reported by `address-conflict`.
     if (mac === undefined || others.length > 0 || assigned.has(address) || known.has(address)) return [];
     if (!poolContains(pool, address)) return [];
-    return [
-      {
-        severity: "critical",
-        object: address,
-        message: `it is unassigned in ${pool.object}, but ${describeMac(examination, mac)} uses it`,
-        evidence: [
-          `${pool.object}: ${pool.text}`,
-          `no Service of type LoadBalancer has ${address}`,
-          `ARP: who has ${address}? ${describeMac(examination, mac)}`,
-        ],
-        fix: "give that machine another address, or remove this one from the pool",
-        command: editCommand(input, pool.manifest),
-      },
-    ];
+    return {
+      severity: "critical",
+      object: address,
+      message: `it is unassigned in ${pool.object}, but ${describeMac(examination, mac)} uses it`,
+      evidence: [
+        `${pool.object}: ${pool.text}`,
+        `no Service of type LoadBalancer has ${address}`,
+        `ARP: who has ${address}? ${describeMac(examination, mac)}`,
+      ],
+      fix: "give that machine another address, or remove this one from the pool",
+      command: editCommand(input, pool.manifest),
+    };
   });
 }
 

@@ -15,22 +15,20 @@ export const privilegedPort: Rule = {
         return [...ports].flatMap((port) => {
           const reason = explainRefusedPort(input, pod, container, port);
           if (reason === undefined) return [];
-          return [
-            {
-              severity: "critical" as const,
-              object: objectName(pod.manifest),
-              message: `container ${container.name} does not run as root and cannot bind port ${port}`,
-              evidence: [
-                `${pod.manifest.origin}: container ${container.name}, containerPort ${port}`,
-                `${pod.manifest.origin}: runAsNonRoot or a runAsUser other than 0, without NET_BIND_SERVICE`,
-                reason,
-              ],
-              command: editCommand(input, pod.manifest),
-              fix: pod.spec.hostNetwork
-                ? `listen on ${port + 8000}, or remove hostNetwork, so that the pod can bind port ${port} in its own network`
-                : `listen on ${port + 8000} and make that the targetPort of Service port ${port}`,
-            },
-          ];
+          return {
+            severity: "critical" as const,
+            object: objectName(pod.manifest),
+            message: `container ${container.name} does not run as root and cannot bind port ${port}`,
+            evidence: [
+              `${pod.manifest.origin}: container ${container.name}, containerPort ${port}`,
+              `${pod.manifest.origin}: runAsNonRoot or a runAsUser other than 0, without NET_BIND_SERVICE`,
+              reason,
+            ],
+            command: editCommand(input, pod.manifest),
+            fix: pod.spec.hostNetwork
+              ? `listen on ${port + 8000}, or remove hostNetwork, so that the pod can bind port ${port} in its own network`
+              : `listen on ${port + 8000} and make that the targetPort of Service port ${port}`,
+          };
         });
       }),
     ),

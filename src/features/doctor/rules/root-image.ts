@@ -12,20 +12,18 @@ export const rootImage: Rule = {
   title: "A container sets runAsNonRoot, but its image runs as root",
   requiredKinds: ["Pod", "Deployment", "DaemonSet", "StatefulSet"],
   diagnose: (input) =>
-    listLiveContainers(input.manifests).flatMap(({ pod, container }): FindingBody[] => {
+    listLiveContainers(input.manifests).flatMap(({ pod, container }): FindingBody | [] => {
       const message = container.state.waiting?.message ?? "";
       if (!REFUSED.test(message)) return [];
       const object = objectName(pod.workload);
-      return [
-        {
-          severity: "critical",
-          object,
-          cause: object,
-          message: `${container.title} cannot start: runAsNonRoot is set, but its image has no numeric non-root user`,
-          evidence: [`${objectName(pod.manifest)}, image ${container.image}: ${message}`],
-          fix: "set runAsUser to the ID of the image's user, or use an image whose USER is a number other than 0",
-          command: editCommand(input, pod.workload),
-        },
-      ];
+      return {
+        severity: "critical",
+        object,
+        cause: object,
+        message: `${container.title} cannot start: runAsNonRoot is set, but its image has no numeric non-root user`,
+        evidence: [`${objectName(pod.manifest)}, image ${container.image}: ${message}`],
+        fix: "set runAsUser to the ID of the image's user, or use an image whose USER is a number other than 0",
+        command: editCommand(input, pod.workload),
+      };
     }),
 };

@@ -126,19 +126,17 @@ function diagnoseMissingGrants(input: DoctorInput, { manifest }: GatewayRoute): 
   const targets = new Map(
     backendsOf(manifest).map((one) => [`${one.namespace}/${one.service}`, one] as const),
   );
-  return [...targets].flatMap(([name, { service, namespace: other }]): FindingBody[] => {
+  return [...targets].flatMap(([name, { service, namespace: other }]): FindingBody | [] => {
     if (other === namespace || isVariable(`${namespace}/${name}`)) return [];
     if (isGranted(known, manifest, { namespace: other, name: service })) return [];
     if (findUnseenObjects(input, other).length > 0) return [];
-    return [
-      {
-        severity: input.at === undefined ? "warning" : "critical",
-        object: objectName(manifest),
-        message: `it routes to Service ${name}, but no ReferenceGrant in namespace ${other} allows that`,
-        evidence: [`${manifest.origin}: backendRefs: Service ${name}`],
-        fix: `add a ReferenceGrant in namespace ${other} from ${manifest.kind} in namespace ${namespace} to Service ${service}`,
-        command: editCommand(input, manifest),
-      },
-    ];
+    return {
+      severity: input.at === undefined ? "warning" : "critical",
+      object: objectName(manifest),
+      message: `it routes to Service ${name}, but no ReferenceGrant in namespace ${other} allows that`,
+      evidence: [`${manifest.origin}: backendRefs: Service ${name}`],
+      fix: `add a ReferenceGrant in namespace ${other} from ${manifest.kind} in namespace ${namespace} to Service ${service}`,
+      command: editCommand(input, manifest),
+    };
   });
 }

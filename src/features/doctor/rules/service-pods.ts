@@ -15,7 +15,7 @@ export const servicePods: Rule = {
   diagnose: (input) => {
     const templates = podTemplates(input.manifests);
     const elsewhere = podTemplates(input.elsewhere ?? []);
-    return services(input.manifests).flatMap((service): FindingBody[] => {
+    return services(input.manifests).flatMap((service): FindingBody | [] => {
       const { manifest, selector, addresses, type } = service;
       if (type === "ExternalName" || Object.keys(selector).length === 0) return [];
       if (endpointsOf(service, input.manifests).length > 0) return [];
@@ -24,24 +24,22 @@ export const servicePods: Rule = {
       // Objects outside the files may create the pods, so report only if a workload nearly matches.
       if (input.at === undefined && (nearMatch === undefined || !isProved(input, service, nearMatch)))
         return [];
-      return [
-        {
-          severity: "critical",
-          object: objectName(manifest),
-          message: "its selector matches no pod",
-          evidence: [
-            `${input.at === undefined ? `${manifest.origin}: ` : `${objectName(manifest)}: `}selector ${formatLabels(selector)}`,
-            ...(nearMatch === undefined
-              ? [`no workload in ${manifest.namespace} creates matching pods`]
-              : [
-                  `${input.at === undefined ? `${nearMatch.manifest.origin}: ` : ""}${objectName(nearMatch.manifest)}: ${formatLabels(nearMatch.labels)}`,
-                ]),
-          ],
-          fix: "make the selector match the pod labels",
-          command: editCommand(input, manifest),
-          symptoms: addresses.flatMap((address) => service.ports.map(({ port }) => `${address}:${port}`)),
-        },
-      ];
+      return {
+        severity: "critical",
+        object: objectName(manifest),
+        message: "its selector matches no pod",
+        evidence: [
+          `${input.at === undefined ? `${manifest.origin}: ` : `${objectName(manifest)}: `}selector ${formatLabels(selector)}`,
+          ...(nearMatch === undefined
+            ? [`no workload in ${manifest.namespace} creates matching pods`]
+            : [
+                `${input.at === undefined ? `${nearMatch.manifest.origin}: ` : ""}${objectName(nearMatch.manifest)}: ${formatLabels(nearMatch.labels)}`,
+              ]),
+        ],
+        fix: "make the selector match the pod labels",
+        command: editCommand(input, manifest),
+        symptoms: addresses.flatMap((address) => service.ports.map(({ port }) => `${address}:${port}`)),
+      };
     });
   },
 };

@@ -19,7 +19,7 @@ export const siteName: Rule = {
   diagnose: ({ examination }) => {
     if (examination === undefined || examination.lan.unreachable !== undefined) return [];
     const { castle, lan } = examination;
-    return lan.names.flatMap((name): FindingBody[] => {
+    return lan.names.flatMap((name): FindingBody | [] => {
       const wrong = describeWrongTarget(castle, name);
       if (wrong === undefined) return [];
       const ingress = ingressAddress(castle) ?? "";
@@ -27,19 +27,17 @@ export const siteName: Rule = {
         hasPublicAuthority(castle) && !isProvedByDns(castle, name.host)
           ? " in your own network; in public DNS, the certificate authority needs your router's public address"
           : "";
-      return [
-        {
-          severity: "critical",
-          object: name.host,
-          message: wrong,
-          evidence: [
-            `name server ${name.server}: ${name.host} ${name.addresses.length === 0 ? "does not resolve" : `is ${name.addresses.join(", ")}`}`,
-            `the ingress is at ${ingress}`,
-          ],
-          fix: `add an A record: ${name.host} → ${ingress}${outside}`,
-          command: hasLabServices(castle) ? "castle up" : `at your name server: ${name.host}. A ${ingress}`,
-        },
-      ];
+      return {
+        severity: "critical",
+        object: name.host,
+        message: wrong,
+        evidence: [
+          `name server ${name.server}: ${name.host} ${name.addresses.length === 0 ? "does not resolve" : `is ${name.addresses.join(", ")}`}`,
+          `the ingress is at ${ingress}`,
+        ],
+        fix: `add an A record: ${name.host} → ${ingress}${outside}`,
+        command: hasLabServices(castle) ? "castle up" : `at your name server: ${name.host}. A ${ingress}`,
+      };
     });
   },
 };

@@ -30,16 +30,14 @@ export const staticTag: Rule = {
         if (image.includes("@") || isVariable(image)) return [];
         const [, repository, tag] = /^(.*?)(?::([^/:]+))?$/.exec(image) ?? [];
         if (tag !== undefined && !isMovingTag(tag, repository)) return [];
-        return [
-          {
-            severity: "warning" as const,
-            object: objectName(manifest),
-            message: `container ${name} uses ${image}, ${tag === undefined ? "which defaults to the mutable tag latest" : "a mutable tag"}`,
-            evidence: [`${manifest.origin}: image ${image}`],
-            command: editCommand(input, manifest),
-            fix: FIX,
-          },
-        ];
+        return {
+          severity: "warning" as const,
+          object: objectName(manifest),
+          message: `container ${name} uses ${image}, ${tag === undefined ? "which defaults to the mutable tag latest" : "a mutable tag"}`,
+          evidence: [`${manifest.origin}: image ${image}`],
+          command: editCommand(input, manifest),
+          fix: FIX,
+        };
       }),
     );
     return [...inPods, ...collectHelmValues(input).flatMap(diagnoseValues)];
@@ -64,16 +62,14 @@ function diagnoseValues({ values, origin, command }: HelmValues): FindingBody[] 
     if (typeof digest === "string" && digest !== "") return [];
     const name = [registry, repository].filter((part) => typeof part === "string" && part !== "").join("/");
     if (!isMovingTag(tag, name)) return [];
-    return [
-      {
-        severity: "warning" as const,
-        object: `Helm values, ${path}`,
-        message: `the tag ${tag}${name === "" ? "" : ` of ${name}`} is mutable`,
-        evidence: [`${origin}: ${path}.tag ${tag}`],
-        command,
-        fix: FIX,
-      },
-    ];
+    return {
+      severity: "warning" as const,
+      object: `Helm values, ${path}`,
+      message: `the tag ${tag}${name === "" ? "" : ` of ${name}`} is mutable`,
+      evidence: [`${origin}: ${path}.tag ${tag}`],
+      command,
+      fix: FIX,
+    };
   });
 }
 

@@ -8,23 +8,21 @@ export const timeSkew: Rule = {
   title: "A node's clock is wrong",
   diagnose: ({ examination }) => {
     if (examination === undefined) return [];
-    return reachableNodes(examination).flatMap(({ node, skew = 0, clock }): FindingBody[] => {
+    return reachableNodes(examination).flatMap(({ node, skew = 0, clock }): FindingBody | [] => {
       const message = describeSkew(skew);
       if (message === undefined) return [];
-      return [
-        {
-          severity: "critical",
-          object: node.name,
-          message,
-          evidence: [
-            `boot time and uptime of ${node.name}: ${new Date(examination.at.getTime() + skew).toISOString()}`,
-            `this machine: ${examination.at.toISOString()}`,
-            `time sync in Talos: ${clock}`,
-          ],
-          fix: "check the time servers in network.ntp in castle.yaml",
-          command: "castle up",
-        },
-      ];
+      return {
+        severity: "critical",
+        object: node.name,
+        message,
+        evidence: [
+          `boot time and uptime of ${node.name}: ${new Date(examination.at.getTime() + skew).toISOString()}`,
+          `this machine: ${examination.at.toISOString()}`,
+          `time sync in Talos: ${clock}`,
+        ],
+        fix: "check the time servers in network.ntp in castle.yaml",
+        command: "castle up",
+      };
     });
   },
 };

@@ -41,7 +41,7 @@ export const unboundClaim: Rule = {
     if (input.at === undefined) return [];
     const classes = input.manifests.filter(({ kind }) => kind === "StorageClass");
     const findWarnings = indexWarnings(input.manifests);
-    return selectObjects(input.manifests, PersistentVolumeClaims).flatMap((claim): FindingBody[] => {
+    return selectObjects(input.manifests, PersistentVolumeClaims).flatMap((claim): FindingBody | [] => {
       if (claim.status.phase !== "Pending" || isTerminating(claim)) return [];
       if (measureAge(input, claim.metadata.creationTimestamp) < SETTLE_MS) return [];
       const { manifest } = claim;
@@ -51,21 +51,19 @@ export const unboundClaim: Rule = {
       const [warning] = findWarnings(manifest);
       const explanation = explainClaim(input, { ...claim, pods, warning }, classes);
       if (explanation === undefined) return [];
-      return [
-        {
-          severity: pods.length > 0 ? "critical" : "warning",
-          object,
-          cause: explanation.why,
-          message: `it stays Pending: ${explanation.why}`,
-          evidence: [
-            `StorageClasses: ${classes.map((one) => one.name).join(", ") || "none"}`,
-            ...(warning === undefined ? [] : [`${warning.reason}: ${warning.message}`]),
-          ],
-          fix: explanation.fix,
-          command: kubectlCommand(input, `-n ${namespace} describe pvc ${name}`),
-          symptoms: pods.map(({ workload }) => objectName(workload)),
-        },
-      ];
+      return {
+        severity: pods.length > 0 ? "critical" : "warning",
+        object,
+        cause: explanation.why,
+        message: `it stays Pending: ${explanation.why}`,
+        evidence: [
+          `StorageClasses: ${classes.map((one) => one.name).join(", ") || "none"}`,
+          ...(warning === undefined ? [] : [`${warning.reason}: ${warning.message}`]),
+        ],
+        fix: explanation.fix,
+        command: kubectlCommand(input, `-n ${namespace} describe pvc ${name}`),
+        symptoms: pods.map(({ workload }) => objectName(workload)),
+      };
     });
   },
 };

@@ -20,20 +20,18 @@ export const versionSkew: Rule = {
     return [
       ...input.manifests.flatMap((manifest) => diagnoseNode(manifest, server)),
       ...podTemplates(input.manifests).flatMap(({ manifest, spec }) =>
-        spec.containers.flatMap(({ image }): FindingBody[] => {
+        spec.containers.flatMap(({ image }): FindingBody | [] => {
           const version = /\/kube-proxy:(v[\d.]+)/.exec(image)?.[1];
           const wrong = version === undefined ? undefined : describeSkew(version, server);
           if (wrong === undefined) return [];
-          return [
-            {
-              severity: "warning",
-              object: objectName(manifest),
-              message: `kube-proxy ${version} ${wrong} the API server's ${server}`,
-              evidence: [`API server: ${server}`, `image ${image}`],
-              fix: `run both at version ${server}`,
-              command: editCommand(input, manifest),
-            },
-          ];
+          return {
+            severity: "warning",
+            object: objectName(manifest),
+            message: `kube-proxy ${version} ${wrong} the API server's ${server}`,
+            evidence: [`API server: ${server}`, `image ${image}`],
+            fix: `run both at version ${server}`,
+            command: editCommand(input, manifest),
+          };
         }),
       ),
     ];

@@ -219,11 +219,6 @@ function fluxError(message: string, hint: string): CastleError {
   return new CastleError("publish/flux", { message, hint });
 }
 
-/**
- * Gives the different URLs of one repository the same form: git@host:path, ssh://git@host/path, https://host/path.git
- * and file://.
- */
-
 /** Length of the Kustomization's path if it contains the file, else -1. */
 function folderDepth({ spec: { path } }: Kustomization, file: string): number {
   const folder = path.replace(/^(?:\.\/)+/, "").replace(/\/+$/, "");

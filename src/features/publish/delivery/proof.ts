@@ -6,6 +6,7 @@ import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { type Pod, Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { isApiServerError, unexpectedResponseError } from "../../../clients/kubernetes/read-resource.ts";
+import { parseJson } from "../../../support/json.ts";
 import { poll } from "../../../support/poll.ts";
 import type { ReleaseFile } from "../release.ts";
 import { queryCluster } from "./cluster-poll.ts";
@@ -206,7 +207,7 @@ function gunzip({ bytes }: HttpResponse, subject: string, { path }: ReleaseFile)
 function createPodRequester(api: KubernetesApi, root: string): HttpRequester {
   return async (path, signal) => {
     const { status, headers, bytes } = await api.fetch({ path: `${root}${path}`, signal });
-    const body = status < 400 ? undefined : parseBody(bytes);
+    const body = status < 400 ? undefined : parseJson(bytes.toString("utf8"));
     // The response is an error of the API server, not of the pod.
     if (isApiServerError({ status, body })) throw unexpectedResponseError(root, { status, body });
     return {
@@ -218,14 +219,6 @@ function createPodRequester(api: KubernetesApi, root: string): HttpRequester {
       },
     };
   };
-}
-
-function parseBody(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(bytes.toString("utf8"));
-  } catch {
-    return undefined;
-  }
 }
 
 function wrongBytesError(message: string, subject: string): CastleError {

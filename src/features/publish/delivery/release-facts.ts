@@ -1,6 +1,7 @@
 import { text } from "node:stream/consumers";
 import { z } from "zod";
 import { parseManifest } from "../../../clients/registry/layout-image.ts";
+import { tryCall } from "../../../support/try-call.ts";
 import { parseSbomFiles } from "../pack/sbom.ts";
 import { type PackedRelease, releaseAnnotations, type ReleaseFile } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
@@ -62,11 +63,7 @@ function parsePageCount(annotations: Readonly<Record<string, string>>): number |
 
 /** A multi-platform index has no config. */
 function configOf(bytes: Uint8Array): readonly string[] {
-  try {
-    return [parseManifest(bytes).config.digest];
-  } catch {
-    return [];
-  }
+  return tryCall(() => [parseManifest(bytes).config.digest]) ?? [];
 }
 
 async function readFileList(

@@ -7,7 +7,7 @@ import {
   ROOT_CA,
 } from "../../../clients/kubernetes/api-clients.ts";
 import { ConfigMaps, Namespaces } from "../../../clients/kubernetes/model/core.ts";
-import { objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { formatId, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { type Api, find, list } from "../../../clients/kubernetes/model/read.ts";
 import { assessRollout, isRolledOut } from "../../../clients/kubernetes/model/rollout.ts";
@@ -165,14 +165,7 @@ async function restartWorkloads(
   };
   for (const client of clients) {
     const path = `${objectPath(client.resource, client)}?fieldManager=${FIELD_MANAGER}`;
-    const call = {
-      method: "PATCH",
-      path,
-      contentType: "application/merge-patch+json",
-      body,
-      signal,
-    } as const;
-    await withApiRetry(run, () => changeIfExists(api, call));
+    await withApiRetry(run, () => changeIfExists(api, mergePatch(path, body, signal)));
   }
   const waiting = [...clients];
   await waitUntilRotated(run, "kubernetes", async () => {

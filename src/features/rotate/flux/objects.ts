@@ -5,7 +5,7 @@ import { assessAttempt } from "../../../clients/flux/readiness.ts";
 import { isHandled, requestReconcile } from "../../../clients/flux/request.ts";
 import { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { decodeSecret, Secrets } from "../../../clients/kubernetes/model/core.ts";
-import { objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { formatId, type Metadata } from "../../../clients/kubernetes/model/meta.ts";
 import { find, listIfServed } from "../../../clients/kubernetes/model/read.ts";
 import { changeIfExists } from "../../../clients/kubernetes/read-resource.ts";
@@ -119,12 +119,5 @@ export async function retireCredentials(
 async function mergeIntoSecret(run: FluxRun, metadata: Metadata, body: object): Promise<void> {
   // Flux removes the fields of every manager whose name starts with "castle".
   const path = `${objectPath(Secrets, metadata)}?fieldManager=rotated-by-castle`;
-  const call = {
-    method: "PATCH",
-    path,
-    body,
-    contentType: "application/merge-patch+json",
-    signal: run.signal,
-  } as const;
-  await withApiRetry(run, () => changeIfExists(run.api, call));
+  await withApiRetry(run, () => changeIfExists(run.api, mergePatch(path, body, run.signal)));
 }

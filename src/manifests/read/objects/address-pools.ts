@@ -18,17 +18,15 @@ export interface AddressPool {
 }
 
 export function addressPools(manifests: readonly Manifest[]): readonly AddressPool[] {
-  return manifests.flatMap((manifest): AddressPool[] => {
+  return manifests.flatMap((manifest): AddressPool | [] => {
     if (manifest.kind !== "IPAddressPool") return [];
     const addresses = Pool.safeParse(manifest.body).data?.spec.addresses ?? [];
-    return [
-      {
-        manifest,
-        object: objectName(manifest),
-        ranges: addresses.flatMap((text) => rangeOf(text) ?? []),
-        text: addresses.join(", "),
-      },
-    ];
+    return {
+      manifest,
+      object: objectName(manifest),
+      ranges: addresses.flatMap((text) => rangeOf(text) ?? []),
+      text: addresses.join(", "),
+    };
   });
 }
 

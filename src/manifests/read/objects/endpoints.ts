@@ -33,19 +33,16 @@ export function endpointsOf(
         typeof port === "number" ? [[name ?? "", port] as const] : [],
       ),
     );
-    return found.endpoints.flatMap(({ addresses, conditions, nodeName, targetRef }) =>
-      targetRef?.kind === "Pod"
-        ? [
-            {
-              pod: `${targetRef.namespace ?? slice.namespace}/${targetRef.name}`,
-              node: nodeName,
-              address: addresses[0] ?? "",
-              ready: conditions.ready,
-              slice: objectName(slice),
-              ports,
-            },
-          ]
-        : [],
-    );
+    return found.endpoints.flatMap(({ addresses, conditions, nodeName, targetRef }) => {
+      if (targetRef?.kind !== "Pod") return [];
+      return {
+        pod: `${targetRef.namespace ?? slice.namespace}/${targetRef.name}`,
+        node: nodeName,
+        address: addresses[0] ?? "",
+        ready: conditions.ready,
+        slice: objectName(slice),
+        ports,
+      };
+    });
   });
 }

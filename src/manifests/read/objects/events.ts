@@ -1,5 +1,6 @@
 import { type Event, Events } from "../../../clients/kubernetes/model/core.ts";
 import { objectShape } from "../../../clients/kubernetes/model/meta.ts";
+import { groupBy } from "../../../support/group-by.ts";
 import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
@@ -8,12 +9,9 @@ export function indexWarnings(manifests: readonly Manifest[]): (object: Manifest
   const events = selectObjects(manifests, Events).toSorted((one, other) =>
     (other.lastTimestamp ?? "").localeCompare(one.lastTimestamp ?? ""),
   );
-  const byObject = new Map<string, Event[]>();
-  for (const event of events) {
-    const { involvedObject } = event;
-    const name = objectName({ ...involvedObject, namespace: involvedObject.namespace || "default" });
-    byObject.set(name, [...(byObject.get(name) ?? []), event]);
-  }
+  const byObject = groupBy(events, ({ involvedObject }) =>
+    objectName({ ...involvedObject, namespace: involvedObject.namespace || "default" }),
+  );
   return (object) =>
     (byObject.get(objectName(object)) ?? []).filter(
       ({ involvedObject: { uid } }) =>

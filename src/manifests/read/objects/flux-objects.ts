@@ -31,7 +31,7 @@ export interface FluxObject {
 }
 
 export function fluxObjects(manifests: readonly Manifest[], kind: FluxKind): readonly FluxObject[] {
-  return manifests.flatMap((manifest): FluxObject[] => {
+  return manifests.flatMap((manifest): FluxObject | [] => {
     // A kustomization.yaml has the same kind.
     if (manifest.kind !== kind || !manifest.apiVersion.includes(".toolkit.fluxcd.io/")) return [];
     // A file may have variables or mistakes in other fields, and only its suspension is judged.
@@ -44,31 +44,29 @@ export function fluxObjects(manifests: readonly Manifest[], kind: FluxKind): rea
     const verdict = assessFluxObject(found);
     const deployed = status.history.find((one) => one.status === "deployed");
     const reference = spec.sourceRef ?? spec.chartRef;
-    return [
-      {
-        manifest,
-        object: objectName(manifest),
-        suspended: spec.suspend,
-        created: metadata.creationTimestamp,
-        seen: (status.observedGeneration ?? -1) >= 0 || status.conditions.length > 0,
-        verdict,
-        since: findCondition(found, "Ready")?.lastTransitionTime,
-        releaseError: findReleaseError(found, verdict),
-        revision: status.artifact?.revision ?? status.lastAppliedRevision ?? deployed?.chartVersion,
-        branch: spec.ref?.branch,
-        source:
-          reference === undefined
-            ? status.helmChart && `HelmChart ${status.helmChart}`
-            : objectName({
-                kind: reference.kind ?? "GitRepository",
-                namespace: reference.namespace ?? manifest.namespace,
-                name: reference.name,
-              }),
-        dependencies: spec.dependsOn.map(({ name, namespace = manifest.namespace }) =>
-          objectName({ kind, namespace, name }),
-        ),
-      },
-    ];
+    return {
+      manifest,
+      object: objectName(manifest),
+      suspended: spec.suspend,
+      created: metadata.creationTimestamp,
+      seen: (status.observedGeneration ?? -1) >= 0 || status.conditions.length > 0,
+      verdict,
+      since: findCondition(found, "Ready")?.lastTransitionTime,
+      releaseError: findReleaseError(found, verdict),
+      revision: status.artifact?.revision ?? status.lastAppliedRevision ?? deployed?.chartVersion,
+      branch: spec.ref?.branch,
+      source:
+        reference === undefined
+          ? status.helmChart && `HelmChart ${status.helmChart}`
+          : objectName({
+              kind: reference.kind ?? "GitRepository",
+              namespace: reference.namespace ?? manifest.namespace,
+              name: reference.name,
+            }),
+      dependencies: spec.dependsOn.map(({ name, namespace = manifest.namespace }) =>
+        objectName({ kind, namespace, name }),
+      ),
+    };
   });
 }
 

@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { Secrets } from "../../../clients/kubernetes/model/core.ts";
 import { Ingresses, IngressRoutes } from "../../../clients/kubernetes/model/network.ts";
+import { tryCall } from "../../../support/try-call.ts";
 import { parseObject, selectObjects } from "./live-objects.ts";
 import type { Manifest } from "./manifest.ts";
 import { objectName } from "./manifest.ts";
@@ -22,11 +23,7 @@ export function tlsSecrets(manifests: readonly Manifest[]): readonly TlsSecret[]
 }
 
 function read(base64: string): X509Certificate | undefined {
-  try {
-    return new X509Certificate(Buffer.from(base64, "base64"));
-  } catch {
-    return undefined;
-  }
+  return tryCall(() => new X509Certificate(Buffer.from(base64, "base64")));
 }
 
 /** A host that serves a Secret's certificate. */

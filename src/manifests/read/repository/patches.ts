@@ -1,5 +1,6 @@
 import { immutableJSONPatch } from "immutable-json-patch";
 import { z } from "zod";
+import { tryCall } from "../../../support/try-call.ts";
 import {
   type BuiltObject,
   type Fields,
@@ -31,11 +32,7 @@ export function selects(selector: unknown, object: BuiltObject): boolean {
 
 function matches(pattern: string | undefined, value = ""): boolean {
   if (pattern === undefined || pattern === "" || pattern === value) return true;
-  try {
-    return new RegExp(`^(?:${pattern})$`).test(value);
-  } catch {
-    return false;
-  }
+  return tryCall(() => new RegExp(`^(?:${pattern})$`).test(value)) ?? false;
 }
 
 /** Label selectors: a=b, a!=b, a in (b, c), a notin (b), a, !a. */

@@ -77,21 +77,19 @@ export class ChartReader extends Kustomize {
   /** Outside a whole repository, a parent that was not read may add the missing values. */
   diagnose({ manifests, unseen, isLeftOver }: Cluster): readonly RuleFinding[] {
     if (isLeftOver === true || this.#files.given !== this.#files.root) return [];
-    return unseen.flatMap(({ source, origin, reason = "" }): RuleFinding[] => {
+    return unseen.flatMap(({ source, origin, reason = "" }): RuleFinding | [] => {
       if (!this.#rejections.has(reason)) return [];
       const release = manifests.find((one) => one.origin === origin);
       if (release !== undefined && isSuspended(release)) return [];
-      return [
-        {
-          disease: "helm-release",
-          severity: "warning",
-          object: release === undefined ? source : objectName(release),
-          message: "the chart cannot be rendered",
-          evidence: [`${origin}: ${reason}`],
-          fix: "correct the release's values, or the chart's version",
-          command: openCommand(origin),
-        },
-      ];
+      return {
+        disease: "helm-release",
+        severity: "warning",
+        object: release === undefined ? source : objectName(release),
+        message: "the chart cannot be rendered",
+        evidence: [`${origin}: ${reason}`],
+        fix: "correct the release's values, or the chart's version",
+        command: openCommand(origin),
+      };
     });
   }
 

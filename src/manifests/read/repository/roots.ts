@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { groupBy } from "../../../support/group-by.ts";
 import { isArgoApp } from "./argo.ts";
 import { type BuiltObject, nameOf } from "./objects.ts";
 import { isBelow } from "./source-files.ts";
@@ -44,17 +45,8 @@ export function findRoots(
       return isArgoApp(object) && reach.size > 1 ? [{ object, isLeftOver: true }] : [];
     });
   // The roots of one folder share a cluster. If two have the same name, each file is a cluster.
-  return groupBy(roots, dirname).flatMap((group) => {
+  return [...groupBy(roots, ({ object }) => dirname(object.file)).values()].flatMap((group) => {
     const names = new Set(group.map(({ object }) => `${asText(object.body["kind"])} ${nameOf(object)}`));
-    return names.size === group.length ? [group] : groupBy(group, (file) => file);
+    return names.size === group.length ? [group] : [...groupBy(group, ({ object }) => object.file).values()];
   });
-}
-
-function groupBy(roots: readonly Root[], keyOf: (file: string) => string): readonly (readonly Root[])[] {
-  const groups = new Map<string, Root[]>();
-  for (const root of roots) {
-    const key = keyOf(root.object.file);
-    groups.set(key, [...(groups.get(key) ?? []), root]);
-  }
-  return [...groups.values()];
 }

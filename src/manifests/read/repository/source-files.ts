@@ -10,6 +10,7 @@ import {
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { nearest } from "../../../spec/nearest.ts";
 import { memoize } from "../../../support/memoize.ts";
+import { tryCall } from "../../../support/try-call.ts";
 import { itemsOf } from "../objects/manifest.ts";
 import { decodeText } from "../objects/text.ts";
 import {
@@ -151,11 +152,7 @@ export class SourceFiles {
   }
 
   textOrEmpty(file: string): string {
-    try {
-      return this.isFile(file) ? this.text(file) : "";
-    } catch {
-      return "";
-    }
+    return tryCall(() => (this.isFile(file) ? this.text(file) : "")) ?? "";
   }
 
   /** The maps in a YAML file. Their bodies are shared, so copy them before any change. */

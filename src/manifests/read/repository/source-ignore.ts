@@ -1,4 +1,5 @@
 import { join, relative } from "node:path";
+import { tryCall } from "../../../support/try-call.ts";
 import type { SourceFiles } from "./source-files.ts";
 
 /** Supports `*` within a folder, `**` across folders, `{a,b}`, `[a-z]` and `?`. An invalid pattern matches nothing. */
@@ -15,11 +16,7 @@ export function globToRegExp(pattern: string): RegExp {
     }[sign];
     return known ?? (sign.length > 1 ? sign : `\\${sign}`);
   });
-  try {
-    return new RegExp(`^(?:${source})$`);
-  } catch {
-    return /(?!)/;
-  }
+  return tryCall(() => new RegExp(`^(?:${source})$`)) ?? /(?!)/;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import { tryCall } from "../../../support/try-call.ts";
 
 /** A format that the API server requires of a scalar; most are from k8s.io/apimachinery/pkg/util/validation. */
 export interface Format {
@@ -94,11 +95,9 @@ function isCidr(text: string): boolean {
 }
 
 function isTimeZone(timeZone: string): boolean {
-  try {
-    return new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone !== "";
-  } catch {
-    return false;
-  }
+  return (
+    tryCall(() => new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone !== "") ?? false
+  );
 }
 
 const CRON_RANGES = [between(0, 59), between(0, 23), between(1, 31), between(1, 12), between(0, 6)];

@@ -168,12 +168,10 @@ function checkSelector(spec: unknown): readonly Violation[] {
     if (typeof value !== "string" || value === actual) return [];
     if ([key, value, actual, ...Object.keys(labels)].some(isUnresolved)) return [];
     const found = typeof actual === "string" ? `${key}=${actual}` : "no such label";
-    return [
-      {
-        path: joinPath("selector.matchLabels", key),
-        message: `selects ${key}=${value}, but the pod template has ${found}`,
-      },
-    ];
+    return {
+      path: joinPath("selector.matchLabels", key),
+      message: `selects ${key}=${value}, but the pod template has ${found}`,
+    };
   });
 }
 

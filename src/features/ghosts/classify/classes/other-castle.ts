@@ -7,7 +7,7 @@ import type { Evidence } from "../../documents.ts";
 export function findForeignDisks(membership: MembershipReport): Ghost[] {
   // If no node trusts this cluster's credentials, the credentials are the ones that belong to another cluster.
   const ours = membership.nodes.some(({ answer }) => answer === "trusted");
-  return membership.nodes.flatMap((node): Ghost[] => {
+  return membership.nodes.flatMap((node): Ghost | [] => {
     const fact = ours ? findForeignEvidence(node, listEtcdMembers(membership)) : undefined;
     if (fact === undefined) return [];
     const expected = findExpectedByName(membership, node.name);
@@ -16,29 +16,27 @@ export function findForeignDisks(membership: MembershipReport): Ghost[] {
     const was =
       members.find(({ name }) => name === node.name) ??
       members.find(({ peers }) => expected !== undefined && peers.includes(expected.address));
-    return [
-      {
-        class: "G8",
-        title: "A machine has a disk from another cluster",
-        subject: node.name,
-        state: { kind: "ghost" },
-        evidence: [
-          fact,
-          {
-            source: "spec",
-            fact: `${node.name} is ${expected?.role ?? "unknown"} on ${expected?.address ?? "?"}`,
-          },
-          { source: "hypervisor", fact: `its machine is ${node.machine}` },
-          ...(was === undefined
-            ? []
-            : [{ source: "etcd" as const, fact: `${formatMember(was)}, whose data is gone` }]),
-        ],
-        cures: [
-          ...(was === undefined ? [] : [{ kind: "remove-member" as const, member: was.id }]),
-          { kind: "reprovision", node: node.name },
-        ],
-      },
-    ];
+    return {
+      class: "G8",
+      title: "A machine has a disk from another cluster",
+      subject: node.name,
+      state: { kind: "ghost" },
+      evidence: [
+        fact,
+        {
+          source: "spec",
+          fact: `${node.name} is ${expected?.role ?? "unknown"} on ${expected?.address ?? "?"}`,
+        },
+        { source: "hypervisor", fact: `its machine is ${node.machine}` },
+        ...(was === undefined
+          ? []
+          : [{ source: "etcd" as const, fact: `${formatMember(was)}, whose data is gone` }]),
+      ],
+      cures: [
+        ...(was === undefined ? [] : [{ kind: "remove-member" as const, member: was.id }]),
+        { kind: "reprovision", node: node.name },
+      ],
+    };
   });
 }
 

@@ -14,7 +14,7 @@ export const SAME_NAME_TIMEOUT_S = 60;
 
 /** G1: a machine came back with an empty disk under its old name; etcd still lists its old member. */
 export function findSameName(membership: MembershipReport): Ghost[] {
-  return listEtcdMembers(membership).flatMap((member): Ghost[] => {
+  return listEtcdMembers(membership).flatMap((member): Ghost | [] => {
     const expected = findExpectedByName(membership, member.name);
     const node = expected && findNodeReport(membership, expected.name);
     if (expected === undefined || !member.peers.includes(expected.address)) return [];
@@ -24,21 +24,19 @@ export function findSameName(membership: MembershipReport): Ghost[] {
     if (node.hostname !== undefined && node.hostname !== member.name) return [];
     const seconds = node.etcd.seconds ?? 0;
     const waiting = seconds < SAME_NAME_TIMEOUT_S;
-    return [
-      {
-        class: "G1",
-        title: "A node with an empty disk joins under the name of its own old member",
-        subject: expected.name,
-        state: waiting ? { kind: "joining", seconds, ghostAt: SAME_NAME_TIMEOUT_S } : { kind: "ghost" },
-        evidence: [
-          { source: "spec", fact: `${expected.name} is a control plane on ${expected.address}` },
-          { source: "etcd", fact: formatMember(member) },
-          { source: "machine", fact: `${expected.name}: ${formatEtcdService(node.etcd)}` },
-        ],
-        cures: waiting
-          ? [{ kind: "wait", seconds: SAME_NAME_TIMEOUT_S }]
-          : [{ kind: "remove-member", member: member.id }],
-      },
-    ];
+    return {
+      class: "G1",
+      title: "A node with an empty disk joins under the name of its own old member",
+      subject: expected.name,
+      state: waiting ? { kind: "joining", seconds, ghostAt: SAME_NAME_TIMEOUT_S } : { kind: "ghost" },
+      evidence: [
+        { source: "spec", fact: `${expected.name} is a control plane on ${expected.address}` },
+        { source: "etcd", fact: formatMember(member) },
+        { source: "machine", fact: `${expected.name}: ${formatEtcdService(node.etcd)}` },
+      ],
+      cures: waiting
+        ? [{ kind: "wait", seconds: SAME_NAME_TIMEOUT_S }]
+        : [{ kind: "remove-member", member: member.id }],
+    };
   });
 }

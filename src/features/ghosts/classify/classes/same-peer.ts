@@ -17,7 +17,7 @@ const UNSTARTED_TIMEOUT_S = 30;
  * with the node's own name, so this state never resolves on its own.
  */
 export function findSamePeer(membership: MembershipReport): Ghost[] {
-  return listEtcdMembers(membership).flatMap((member): Ghost[] => {
+  return listEtcdMembers(membership).flatMap((member): Ghost | [] => {
     const expected = findExpectedByAddress(membership, member.peers);
     const unstarted = member.name === "";
     if (expected === undefined || (unstarted && member.learner)) return [];
@@ -27,21 +27,17 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
     if (member.name === caller || node?.etcd?.member === member.id) return [];
     // This member's machine now has a disk from another cluster, which is a separate class.
     if (node?.answer === "foreign") return [];
-    return [
-      {
-        class: "G2",
-        title: "A member with a different name uses the address of a node in castle.yaml",
-        subject: unstarted ? member.id : member.name,
-        ...(unstarted
-          ? joiningState(member)
-          : { state: { kind: "ghost" }, cures: [removeMemberCure(member)] }),
-        evidence: [
-          { source: "etcd", fact: formatMember(member) },
-          ownership(expected, caller),
-          ...service(node),
-        ],
-      },
-    ];
+    return {
+      class: "G2",
+      title: "A member with a different name uses the address of a node in castle.yaml",
+      subject: unstarted ? member.id : member.name,
+      ...(unstarted ? joiningState(member) : { state: { kind: "ghost" }, cures: [removeMemberCure(member)] }),
+      evidence: [
+        { source: "etcd", fact: formatMember(member) },
+        ownership(expected, caller),
+        ...service(node),
+      ],
+    };
   });
 }
 

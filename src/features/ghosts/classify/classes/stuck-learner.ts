@@ -14,7 +14,7 @@ export const UNSTARTED_TIMEOUT_S = 30;
 
 /** G4: a learner that was added and never started. etcd allows one learner at a time, so it blocks every join. */
 export function findStuckLearners(membership: MembershipReport): Ghost[] {
-  return listEtcdMembers(membership).flatMap((member): Ghost[] => {
+  return listEtcdMembers(membership).flatMap((member): Ghost | [] => {
     if (!member.learner || member.name !== "") return [];
     const expected = findExpectedByAddress(membership, member.peers);
     const node = expected && findNodeReport(membership, expected.name);
@@ -28,17 +28,15 @@ export function findStuckLearners(membership: MembershipReport): Ghost[] {
       expected !== undefined && node?.etcd !== undefined
         ? [{ source: "machine", fact: `${expected.name}: ${formatEtcdService(node.etcd)}` }]
         : [];
-    return [
-      {
-        class: "G4",
-        title: "A learner that never started blocks other members from joining",
-        subject: expected?.name ?? member.id,
-        state: waiting ? { kind: "joining", seconds, ghostAt: UNSTARTED_TIMEOUT_S } : { kind: "ghost" },
-        evidence: [{ source: "etcd", fact: formatMember(member) }, owner, ...service],
-        cures: waiting
-          ? [{ kind: "wait", seconds: UNSTARTED_TIMEOUT_S }]
-          : [{ kind: "remove-member", member: member.id }],
-      },
-    ];
+    return {
+      class: "G4",
+      title: "A learner that never started blocks other members from joining",
+      subject: expected?.name ?? member.id,
+      state: waiting ? { kind: "joining", seconds, ghostAt: UNSTARTED_TIMEOUT_S } : { kind: "ghost" },
+      evidence: [{ source: "etcd", fact: formatMember(member) }, owner, ...service],
+      cures: waiting
+        ? [{ kind: "wait", seconds: UNSTARTED_TIMEOUT_S }]
+        : [{ kind: "remove-member", member: member.id }],
+    };
   });
 }

@@ -9,25 +9,23 @@ import {
 
 /** G3: a member whose name and address are both missing from the spec. It only reduces fault tolerance. */
 export function findUnknownMembers(membership: MembershipReport): Ghost[] {
-  return listEtcdMembers(membership).flatMap((member): Ghost[] => {
+  return listEtcdMembers(membership).flatMap((member): Ghost | [] => {
     const known =
       findExpectedByName(membership, member.name) !== undefined ||
       findExpectedByAddress(membership, member.peers) !== undefined;
     // A learner without a name has its own class.
     if (known || (member.name === "" && member.learner)) return [];
-    return [
-      {
-        class: "G3",
-        title: "A member is not listed in castle.yaml",
-        subject: member.name === "" ? member.id : member.name,
-        state: { kind: "ghost" },
-        evidence: [
-          { source: "etcd", fact: formatMember(member) },
-          { source: "spec", fact: describeMismatch(member) },
-        ],
-        cures: [{ kind: "remove-member", member: member.id }],
-      },
-    ];
+    return {
+      class: "G3",
+      title: "A member is not listed in castle.yaml",
+      subject: member.name === "" ? member.id : member.name,
+      state: { kind: "ghost" },
+      evidence: [
+        { source: "etcd", fact: formatMember(member) },
+        { source: "spec", fact: describeMismatch(member) },
+      ],
+      cures: [{ kind: "remove-member", member: member.id }],
+    };
   });
 }
 

@@ -55,24 +55,22 @@ function findContradicted(membership: MembershipReport, old: readonly NodeReport
 /** A node that runs as one voter and is also listed as a second one. */
 function findDuplicated(membership: MembershipReport): Ghost[] {
   const members = listEtcdMembers(membership);
-  return members.flatMap((member): Ghost[] => {
+  return members.flatMap((member): Ghost | [] => {
     const expected = findExpectedByName(membership, member.name);
     if (expected === undefined || !member.peers.includes(expected.address)) return [];
     const own = findNodeReport(membership, expected.name)?.etcd?.member;
     const runs = members.find(({ id }) => id === own);
     if (runs === undefined || runs.id === member.id) return [];
-    return [
-      {
-        class: "G6",
-        title: TITLE,
-        subject: member.id,
-        state: { kind: "ghost" },
-        evidence: [
-          { source: "etcd", fact: formatMember(member) },
-          { source: "machine", fact: `${expected.name} runs as ${formatMember(runs)}` },
-        ],
-        cures: [{ kind: "remove-member", member: member.id }],
-      },
-    ];
+    return {
+      class: "G6",
+      title: TITLE,
+      subject: member.id,
+      state: { kind: "ghost" },
+      evidence: [
+        { source: "etcd", fact: formatMember(member) },
+        { source: "machine", fact: `${expected.name} runs as ${formatMember(runs)}` },
+      ],
+      cures: [{ kind: "remove-member", member: member.id }],
+    };
   });
 }
