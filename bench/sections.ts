@@ -8,6 +8,7 @@ import { ghostsSection } from "./ghosts.ts";
 import { helpSection } from "./help.ts";
 import { movesSection } from "./moves.ts";
 import { reconcileSection } from "./reconcile.ts";
+import { recoverySection } from "./recovery.ts";
 import { releaseSection } from "./release.ts";
 import { riseSection } from "./rise.ts";
 import { platformSection } from "./platform.ts";
@@ -40,4 +41,5 @@ export const sections: readonly Section[] = [
   dashboardSection,
   upgradeSection,
   volumesSection,
+  recoverySection,
 ];

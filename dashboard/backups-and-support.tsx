@@ -29,7 +29,7 @@ export function BackupsAndSupport({ backups, support, now }: BackupsAndSupportPr
 
 function Backups({ backups, now }: Pick<BackupsAndSupportProps, "backups" | "now">) {
   if ("silent" in backups) return <p>Backups: {backups.silent}</p>;
-  const { newest, proved, place, late, limits = [] } = backups;
+  const { newest, proved, place, late, drill, limits = [] } = backups;
   if (newest === undefined) {
     return (
       <p class="line">
@@ -44,6 +44,11 @@ function Backups({ backups, now }: Pick<BackupsAndSupportProps, "backups" | "now
         {formatSeconds(secondsSince(newest, now))} old;{" "}
         {proved ? "a backup has been verified" : "no backup has been verified"}
       </p>
+      {drill !== undefined && (
+        <p class="line">
+          <Mark mood={drill.passed ? "good" : "bad"} /> {drill.summary}
+        </p>
+      )}
       {limits.map((limit) => (
         <p key={limit} class="line">
           <Mark mood="warning" /> {limit.replace(/^./, (first) => first.toUpperCase())}

@@ -31,6 +31,9 @@ const FOR_NODE = {
   target: "node20.19",
   minifyWhitespace: true,
   minifySyntax: true,
+  // ssh2 works without its native addons, and needs its folder only for a Windows program.
+  external: ["cpu-features", "*.node"],
+  define: { __dirname: '"."' },
   // CommonJS packages need `require` to load built-in modules.
   banner: {
     js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',

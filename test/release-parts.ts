@@ -81,15 +81,19 @@ export const releaseParts: readonly ReleasePart[] = [
       tools: [CHROMIUM],
     },
   ),
-  defineJourney("data", ["backup", "claims", "restore", "replace", "rebuild", "twin", "total-loss"], {
-    cluster: "t-data",
-    folders: [
-      "cluster/backup",
-      ...["backup", "rehearsal", "reset", "restore", "volumes"].map((name) => `features/${name}`),
-    ],
-    sets: STORAGE,
-    parts: ["local-path-provisioner", "restic", "talosctl"],
-  }),
+  defineJourney(
+    "data",
+    ["backup", "claims", "restore", "replace", "rebuild", "twin", "drill", "total-loss", "other-hardware"],
+    {
+      cluster: "t-data",
+      folders: [
+        "cluster/backup",
+        ...["backup", "rehearsal", "reset", "restore", "volumes"].map((name) => `features/${name}`),
+      ],
+      sets: STORAGE,
+      parts: ["local-path-provisioner", "restic", "talosctl"],
+    },
+  ),
   defineJourney("adopted", ["adopt", "backup", "extension", "replace", "leave"], {
     cluster: "t-adopt",
     folders: ["features/adopt"],

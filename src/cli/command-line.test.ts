@@ -141,7 +141,7 @@ test("with CASTLE_DRY_RUN, every command runs dry, is refused, or only reads", (
     return refusal !== undefined || words.includes("--dry-run") ? [] : argv.join(" ");
   });
   expect(unaffected.join(", ")).toBe(
-    "status, app list, open, releases, validate, plan, diff, secrets list, secrets history, certs, backup list, volumes list, dashboard, health, doctor, events, lab status, lab logs, parts list, parts verify, completion",
+    "status, app list, open, releases, validate, plan, diff, secrets list, secrets history, certs, backup list, backup files, volumes list, dashboard, health, doctor, events, lab status, lab logs, parts list, parts verify, completion",
   );
   expect(addEnvironmentFlags(app.root, ["rollback"], { CASTLE_DRY_RUN: "0" }).refusal).toBeUndefined();
 });

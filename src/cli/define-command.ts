@@ -15,7 +15,10 @@ const ALIASES = { f: "file", o: "output", y: "yes" };
 type Positional<Args> = Unwrap<TypedPositionalParameters<Args, CommandLine>>;
 type Unwrap<Parameters> = Parameters extends { parameters: infer List } ? List : Parameters;
 
-type Definition<Flags extends object, Args> = TypedCommandFlagParameters<Flags, CommandLine> & {
+type Definition<
+  Flags extends Readonly<Partial<Record<keyof Flags, unknown>>>,
+  Args,
+> = TypedCommandFlagParameters<Flags, CommandLine> & {
   readonly brief: string;
   readonly fullDescription?: string;
 } & ([] extends Args
@@ -23,7 +26,10 @@ type Definition<Flags extends object, Args> = TypedCommandFlagParameters<Flags, 
     : { readonly positional: Positional<Args> });
 
 /** Builds a command whose flags and arguments are checked against its handler. It gets -f, -o, and -y by default. */
-export function defineCommand<const Flags extends object, const Args extends BaseArgs = []>(
+export function defineCommand<
+  const Flags extends Readonly<Partial<Record<keyof Flags, unknown>>>,
+  const Args extends BaseArgs = [],
+>(
   definition: NoInfer<Definition<Flags, Args>> & {
     readonly loader: () => Promise<CommandFunction<Flags, Args, CommandLine>>;
   },
@@ -32,6 +38,7 @@ export function defineCommand<const Flags extends object, const Args extends Bas
   const aliases =
     definition.aliases ??
     Object.fromEntries(Object.entries(ALIASES).filter(([, name]) => name in (flags ?? {})));
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- stricli's conditional types do not resolve for a type parameter
   return buildCommand({
     docs: { brief, fullDescription },
     parameters: {

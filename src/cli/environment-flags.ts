@@ -15,7 +15,7 @@ const DRY_RUN = "CASTLE_DRY_RUN";
 const OFF = /^(|0|false|no)$/i;
 /** Commands that change neither a cluster nor the user's files. */
 const READ_ONLY =
-  /^castle (status|open|releases|validate|plan|diff|certs|dashboard|health|doctor|events|completion|\w+ (list|history|status|logs|verify))$/;
+  /^castle (status|open|releases|validate|plan|diff|certs|dashboard|health|doctor|events|completion|\w+ (list|files|history|status|logs|verify))$/;
 
 export interface ExtendedWords {
   readonly words: string[];

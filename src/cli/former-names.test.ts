@@ -158,5 +158,13 @@ test.each(hiddenFlags)("%s %s is compared above, and is not in help or completio
 test("help and completion show one name for each command", async () => {
   expect((await castle({ cwd }, "--help")).stdout).not.toMatch(/^ +(apps|backups) /m);
   expect(await complete("")).not.toMatch(/^(apps|backups)\t/m);
-  expect((await complete("backup", "")).match(/^\w+/gm)).toEqual(["list", "verify", "prune", "pin", "unpin"]);
+  expect((await complete("backup", "")).match(/^\w+/gm)).toEqual([
+    "list",
+    "verify",
+    "files",
+    "extract",
+    "prune",
+    "pin",
+    "unpin",
+  ]);
 });

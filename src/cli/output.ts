@@ -22,6 +22,8 @@ export interface ResultOf<K extends DocumentKind> {
   readonly text: string;
   /** The text of a dry run already shows the plan in another form. */
   readonly omitsPlan?: boolean;
+  /** It has file names, so "castle up.txt" must not get `-f FILE` as a command would. */
+  readonly isVerbatim?: boolean;
   /** 0 by default. */
   readonly exit?: ExitCode;
   /** Set by `createResult`, so that no command can skip its check. */
@@ -114,10 +116,11 @@ function openProgress(
 }
 
 function printResult<K extends DocumentKind>(
-  context: CommandLine,
+  given: CommandLine,
   output: OutputFormat,
-  { kind, data, text, exit = 0 }: ResultOf<K>,
+  { kind, data, text, exit = 0, isVerbatim = false }: ResultOf<K>,
 ): void {
+  const context = isVerbatim ? { ...given, addFileFlag: String } : given;
   emitDocument(context, output, kind, data);
   if (output === "text" && text !== "") {
     context.process.stdout.write(context.addFileFlag(text.endsWith("\n") ? text : `${text}\n`));
@@ -153,7 +156,12 @@ function emitDocument<K extends DocumentKind>(
   if (output !== "json") return;
   const addFileFlag = (_: string, value: unknown) =>
     typeof value === "string" ? context.addFileFlag(value) : value;
-  context.process.stdout.write(`${JSON.stringify(document, addFileFlag, 2)}\n`);
+  // JSON allows these control characters in a string, but a terminal obeys them.
+  const json = JSON.stringify(document, addFileFlag, 2).replaceAll(
+    /[\u007F-\u009F\p{Bidi_Control}]/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  context.process.stdout.write(`${json}\n`);
 }
 
 function toCastleError(thrown: unknown, signal: AbortSignal): CastleError {

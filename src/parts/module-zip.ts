@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { unzipSync } from "fflate";
 import { CastleError } from "../support/errors/castle-error.ts";
 import { sha256 } from "../support/sha256.ts";
 import { tryCall } from "../support/try-call.ts";

@@ -130,7 +130,7 @@ type SecretStore =
 export type UpgradeCheck = { readonly url: string } | { readonly command: string };
 
 interface BackupSettings {
-  /** A folder, relative to the spec, or s3://BUCKET/PREFIX; absent: NAME.backups. */
+  /** A folder, relative to the spec, or an s3:// or sftp:// address; absent: NAME.backups. */
   readonly to?: string;
   /** Five cron fields or a macro such as `@daily`, in UTC; `to` is then S3. */
   readonly schedule?: string;

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { path, pool, role, valueFields, warningsWithIds } from "../support/documents.ts";
 
 export const specDocuments = {
-  SpecWritten: z.object({ file: path }).describe("castle init"),
+  SpecWritten: z.object({ file: path }).describe("castle init, and castle restore --config-only"),
   Validation: z
     .object({
       castle: z.string().optional().describe("Absent if the file has only gitops and sites"),

@@ -2,7 +2,10 @@ import { z } from "zod";
 import { monitorSetting } from "./schema-alerts.ts";
 import { section, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
 
-const placeExpected = "a folder or s3://BUCKET/PREFIX";
+const placeExpected = "a folder, s3://BUCKET/PREFIX, or sftp://USER@HOST/PATH";
+
+export const SFTP_ADDRESS =
+  /^sftp:\/\/(?<user>[\w.-]+)@(?<host>[\w.-]+|\[[\da-fA-F:]+\])(?::(?<port>[1-9]\d{0,4}))?(?<path>\/.*)?$/;
 
 const claims = z
   .array(
@@ -16,10 +19,10 @@ const claims = z
 
 export const backupSection = section({
   to: text(/^(?:s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](?:\/\S*)?|(?!s3:)\S.*)$/, placeExpected).describe(
-    "Where castle backup writes its files: a folder, relative to castle.yaml or starting with `~/`, or s3://BUCKET/PREFIX. Default: NAME.backups.",
+    "Where castle backup writes its files: a folder, relative to castle.yaml or starting with `~/`, s3://BUCKET/PREFIX, or sftp://USER@HOST/PATH. Default: NAME.backups.",
   ),
   schedule: text(/\S/, 'a cron schedule in quotes, such as "0 3 * * *"').describe(
-    'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3. Default: never.',
+    'When the cluster backs itself up, as a cron schedule in UTC such as `"0 3 * * *"`; needs S3 or SFTP. Default: never.',
   ),
   keep: wholeNumber(1, 10_000, "the number of backups to keep").describe(
     "The number of newest backups to keep. Default: all.",

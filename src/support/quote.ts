@@ -65,6 +65,14 @@ export function quoteForShell(word: string): string {
   return /^[\w./@%+=:,-]+$/.test(word) ? word : quoteAlways(word);
 }
 
+/** A word that bash and zsh read as this name, and that neither a terminal nor a CI system obeys: $'a\x0ab'. */
+export function quoteFileName(name: string): string {
+  const escaped = name.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|#(?=#)|[\\']/gu, (character) =>
+    Buffer.from(character).toString("hex").replaceAll(/../g, String.raw`\x$&`),
+  );
+  return /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|##/u.test(name) ? `$'${escaped}'` : quoteForShell(name);
+}
+
 /** Also for a word that the shell would take for syntax at the start of a command, such as `A=b` or `if`. */
 export function quoteAlways(word: string): string {
   return `'${word.replaceAll("'", String.raw`'\''`)}'`;

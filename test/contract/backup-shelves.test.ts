@@ -8,9 +8,12 @@ import { createFolderStorage } from "../../src/cluster/backup/files/storage/fold
 import { parseS3Address, createS3Storage } from "../../src/cluster/backup/files/storage/s3/s3.ts";
 import type { BackupStorage } from "../../src/cluster/backup/files/storage/storage.ts";
 import { Secret } from "../../src/support/secret.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+import { type SftpServer, startSftpServer } from "../fixtures/sftp-server.ts";
 import { KEY, S3Server } from "./backup/s3-server.ts";
 
 let s3: S3Server;
+let nas: SftpServer | undefined;
 let folder = "";
 beforeAll(async () => {
   s3 = await S3Server.start();
@@ -18,6 +21,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await s3.stop();
+  await nas?.stop();
   await rm(folder, { recursive: true });
 });
 
@@ -36,15 +40,21 @@ function bucket(address: string, change: { secret?: string; endpoint?: string } 
   });
 }
 
+async function openNas(): Promise<BackupStorage> {
+  nas = await startSftpServer();
+  return nas.openStorage("castles & more/fortress/");
+}
+
 const name = (day: number) => backupFileName({ castle: "fortress", taken: new Date(Date.UTC(2026, 5, day)) });
 const proof = { sha256: "ab", at: "2026-06-09T00:00:00.000Z", objects: 3 };
 
-describe.each([
+describe.each<readonly [string, () => BackupStorage | Promise<BackupStorage>]>([
   ["a folder", () => createFolderStorage(join(folder, "made", "on demand"))],
   ["a bucket", () => bucket("s3://backups/castles & more/fortress/")],
+  ...(canRunLab ? [["an SFTP server", openNas] as const] : []),
 ])("%s", (_, open) => {
   it("stores backups, lists them newest first, and removes them", async () => {
-    const shelf = open();
+    const shelf = await open();
     expect(await readBackups(shelf, "fortress")).toEqual([]);
     expect(await shelf.read(name(1))).toBeUndefined();
     for (const day of [2, 1, 3, 4]) await shelf.write(name(day), Buffer.alloc(day * 1000, day));

@@ -189,9 +189,9 @@ describe("the rotation of the S3 key", { timeout: 120_000 }, () => {
       s3.keys.add(next);
       env["AWS_ACCESS_KEY_ID"] = next;
       return {
-        killed: async () => expect([old, next]).toContain(cluster.readSettings().s3.accessKey),
+        killed: async () => expect([old, next]).toContain(cluster.readSettings().s3?.accessKey),
         finished: async () => {
-          expect(cluster.readSettings().s3.accessKey).toBe(next);
+          expect(cluster.readSettings().s3?.accessKey).toBe(next);
           expect((await open()).secrets.get("backup-credentials")?.reveal()).toContain(`"${next}"`);
           expect((await cluster.plan("s3")).notes[0]).toContain("still accepts");
           s3.keys.delete(old);
@@ -207,7 +207,7 @@ describe("the rotation of the S3 key", { timeout: 120_000 }, () => {
     await expect(cluster.rotate("s3")).rejects.toMatchObject({ code: "command/usage" });
     cluster.env["AWS_ACCESS_KEY_ID"] = "MISTYPED";
     await expect(cluster.rotate("s3")).rejects.toMatchObject({ code: "backup/place" });
-    expect(cluster.readSettings().s3.accessKey).toBe(KEY.access);
+    expect(cluster.readSettings().s3?.accessKey).toBe(KEY.access);
   });
 
   it("names the missing scheme of an endpoint", async () => {

@@ -1,4 +1,4 @@
-import { isVerified, type Verification } from "../../features/backup/verify/verify-backup.ts";
+import { isVerified, summarizeDrill, type Verification } from "../../features/backup/verify/verify-backup.ts";
 import {
   type BackupClaim,
   describeLack,
@@ -7,14 +7,16 @@ import {
 } from "../../cluster/backup/files/claims.ts";
 import type { BackupVolumes } from "../../cluster/backup/files/contents.ts";
 import { describeSize, type StoredCopy } from "../../cluster/backup/files/copies.ts";
-import type { StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
+import { describeDrill, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { describeMissing, summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import { formatTable } from "../table.ts";
 
 export function toVerificationData(verification: Verification) {
-  const { level, volumes, claims } = verification;
+  const { applications, volumes, claims } = verification;
+  const proved = isVerified(verification);
+  const level = proved && applications !== undefined ? ("apps" as const) : verification.level;
   const excluded = claims.filter(({ state }) => state !== "backed-up").map(({ claim }) => claim);
-  const common = { proved: isVerified(verification), level, volumes, excluded };
+  const common = { proved, level, volumes, excluded, applications };
   if (verification.level === "data") {
     const { reason } = verification;
     return {
@@ -47,7 +49,21 @@ export function toVerificationData(verification: Verification) {
 /** The limit for text output; -o json lists all differences. */
 const MAX_SHOWN_DIFFERENCES = 20;
 
-export function formatVerification(verification: Verification): readonly string[] {
+const OUTCOMES = { empty: "started without data", failed: "did not start", untested: "was not tested" };
+
+export function formatDrill({ applications }: Verification): readonly string[] {
+  if (applications === undefined) return [];
+  const drill = summarizeDrill(applications);
+  const lines = applications.flatMap(({ name, outcome, fails, reason }) =>
+    outcome === "started" ? [] : `  ${fails ? "✗" : "!"} ${name} ${OUTCOMES[outcome]}: ${reason}`,
+  );
+  return [`${describeDrill(drill)}${drill.passed ? "" : "; the drill failed"}`, ...lines];
+}
+
+export function formatVerification({
+  applications: _drilled,
+  ...verification
+}: Verification): readonly string[] {
   const lines = isVerified(verification) ? formatSuccess(verification) : formatFailure(verification);
   if (verification.level === "data")
     return [...lines, `No cluster was started from the backup. ${verification.reason}`];
@@ -110,7 +126,9 @@ export function formatClaims(
   ];
 }
 
-export function formatProofCell({ proof }: StoredBackup): string {
+export function formatProofCell({ name, proof }: StoredBackup): string {
+  if (proof?.drill?.backup === name)
+    return `${proof.at} (${proof.drill.passed ? "applications" : "drill failed"})`;
   return proof === undefined ? "not verified" : `${proof.at}${proof.level === "data" ? " (data only)" : ""}`;
 }
 

@@ -1,4 +1,5 @@
 import { listClaims } from "../../cluster/backup/files/claims.ts";
+import { findLevel } from "../../cluster/backup/files/stored-backups.ts";
 import { summarizeVolumes } from "../../cluster/backup/volumes/write-backup.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
@@ -20,6 +21,7 @@ import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
 import {
   formatClaims,
+  formatDrill,
   formatKept,
   formatProofCell,
   formatVerification,
@@ -30,13 +32,14 @@ import {
 
 interface BackupFlags extends BackupOptions, VerifyOptions, FileFlags, OutputFlags {}
 
-interface CreateFlags extends BackupFlags {
+interface CreateFlags extends Omit<BackupFlags, "planDrill"> {
   readonly prove: boolean;
   readonly verify?: string;
 }
 
-interface VerifyFlags extends BackupFlags {
+interface VerifyFlags extends Omit<BackupFlags, "planDrill"> {
   readonly new: boolean;
+  readonly apps: boolean;
   readonly from?: string;
 }
 
@@ -62,8 +65,9 @@ export const verifyCastleBackup = createCommand(async (context, flags: VerifyFla
     });
   }
   const castleContext = await loadCastle(context, flags.file);
-  if (flags.new) return createBackup(castleContext, flags, { verifies: true });
-  return verifyExisting(castleContext, flags, backup ?? "newest", flags.from ?? flags.to);
+  const { planDrill } = flags.apps ? await import("../../features/rehearsal/drill.ts") : {};
+  if (flags.new) return createBackup(castleContext, { ...flags, planDrill }, { verifies: true });
+  return verifyExisting(castleContext, { ...flags, planDrill }, backup ?? "newest", flags.from ?? flags.to);
 });
 
 type Result = ResultOf<"CastleBackup">;
@@ -120,7 +124,12 @@ function addVerification({ data, text }: Pick<Result, "data" | "text">, verifica
   return createResult({
     kind: "CastleBackup",
     data: { ...data, objects, claims, proof: toVerificationData(verification) },
-    text: [text, ...formatClaims(claims), ...formatVerification(verification)].join("\n"),
+    text: [
+      ...formatDrill(verification),
+      text,
+      ...formatClaims(claims),
+      ...formatVerification(verification),
+    ].join("\n"),
     exit: isVerified(verification) ? 0 : 3,
   });
 }
@@ -185,7 +194,7 @@ export const showBackups = createCommand(async (context, { file, from }: Backups
         taken: taken.toISOString(),
         bytes,
         ...(origin && { origin: { cluster: origin.cluster, hypervisor: origin.hypervisor } }),
-        ...(proof === undefined ? {} : { proved: proof.at, level: proof.level ?? "cluster" }),
+        ...(proof === undefined ? {} : { proved: proof.at, level: findLevel({ name, proof }) }),
         ...(volumes === undefined ? {} : { volumes }),
         ...(origin?.isPinned && { pinned: true }),
         ...(missingCopies.length > 0 && { missingSnapshots: missingCopies.map(({ claim }) => claim) }),

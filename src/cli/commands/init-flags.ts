@@ -2,13 +2,29 @@ import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import type { EndpointTrust } from "../../clients/machines/providers.ts";
+import type { EndpointTrust, ProxmoxOptions } from "../../clients/machines/providers.ts";
 import { type Cidr, isUsable, parseCidr } from "../../spec/address.ts";
 import { certificatesIn } from "../../spec/certificate.ts";
 import { endpointPattern } from "../../spec/schema-hypervisor.ts";
-import type { InitFlags } from "./init.ts";
+import type { EndpointFlags } from "./init.ts";
 
 const MAX_CA_BYTES = 64 * 1024;
+
+export async function readProxmoxOptions(
+  cwd: string,
+  flags: EndpointFlags,
+): Promise<ProxmoxOptions | undefined> {
+  const { endpoint, bridge } = flags;
+  if (endpoint === undefined && [flags.ca, flags.insecure, flags.bridge, flags.gateway].some(Boolean)) {
+    throw new CastleError("command/usage", {
+      message: "--ca, --insecure, --bridge and --gateway need --endpoint",
+      hint: "add --endpoint with the address of a Proxmox host",
+    });
+  }
+  if (endpoint === undefined) return undefined;
+  const gateway = flags.gateway === undefined ? undefined : parseGateway(flags.gateway);
+  return { endpoint: parseEndpoint(endpoint), trust: await readTrust(cwd, flags), bridge, gateway };
+}
 
 /**
  * Accepts a host, or a URL from a browser or from Terraform's configuration, and always uses HTTPS. The default port is
@@ -36,7 +52,7 @@ export function parseGateway(typed: string): Cidr {
 
 export async function readTrust(
   cwd: string,
-  { ca, insecure }: Pick<InitFlags, "ca" | "insecure">,
+  { ca, insecure }: Pick<EndpointFlags, "ca" | "insecure">,
 ): Promise<EndpointTrust> {
   if (ca === undefined) return { kind: insecure ? "insecure" : "system" };
   if (insecure) {

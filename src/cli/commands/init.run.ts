@@ -1,8 +1,7 @@
-import { init, type ProxmoxOptions } from "../../features/init/init.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
+import { init } from "../../features/init/init.ts";
 import { createResult } from "../create-result.ts";
 import { createCommand } from "../output.ts";
-import { parseEndpoint, parseGateway, readTrust } from "./init-flags.ts";
+import { readProxmoxOptions } from "./init-flags.ts";
 import type { InitFlags } from "./init.ts";
 
 /** @throws CastleError spec/exists, spec/invalid, command/usage, infra/… */
@@ -19,16 +18,3 @@ export const writeSpec = createCommand(async (context, flags: InitFlags) => {
     ].join("\n"),
   });
 });
-
-async function readProxmoxOptions(cwd: string, flags: InitFlags): Promise<ProxmoxOptions | undefined> {
-  const { endpoint, bridge } = flags;
-  if (endpoint === undefined && [flags.ca, flags.insecure, flags.bridge, flags.gateway].some(Boolean)) {
-    throw new CastleError("command/usage", {
-      message: "--ca, --insecure, --bridge and --gateway need --endpoint",
-      hint: "add --endpoint with the address of a Proxmox host",
-    });
-  }
-  if (endpoint === undefined) return undefined;
-  const gateway = flags.gateway === undefined ? undefined : parseGateway(flags.gateway);
-  return { endpoint: parseEndpoint(endpoint), trust: await readTrust(cwd, flags), bridge, gateway };
-}

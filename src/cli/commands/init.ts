@@ -1,10 +1,7 @@
 import { defineCommand } from "../define-command.ts";
 import { clusterFlags, type FlagValues, switchFlag, textFlag } from "../flags.ts";
 
-const initFlags = {
-  ...clusterFlags,
-  name: { kind: "parsed", parse: String, brief: "The cluster's name", default: "fortress" },
-  proxmox: switchFlag("Target Proxmox hosts instead of the lab"),
+export const endpointFlags = {
   endpoint: textFlag("URL", "The Proxmox API to read, such as pve1.lan or https://pve1.lan:8006"),
   ca: textFlag("FILE", "The endpoint's certificate authority: a copy of /etc/pve/pve-root-ca.pem"),
   insecure: switchFlag("Do not verify the endpoint's certificate"),
@@ -15,6 +12,14 @@ const initFlags = {
   ),
 } as const;
 
+const initFlags = {
+  ...clusterFlags,
+  name: { kind: "parsed", parse: String, brief: "The cluster's name", default: "fortress" },
+  proxmox: switchFlag("Target Proxmox hosts instead of the lab"),
+  ...endpointFlags,
+} as const;
+
+export type EndpointFlags = FlagValues<typeof endpointFlags>;
 export type InitFlags = FlagValues<typeof initFlags>;
 
 export const initCommand = defineCommand({

@@ -1,6 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatEmptyClaims } from "../../features/restore/empty-claims.ts";
-import { type RestoreRequest, runRestore } from "../../features/restore/run-restore.ts";
+import { type RestoreRequest, restoreConfig, runRestore } from "../../features/restore/run-restore.ts";
 import type { VolumesToRestore } from "../../features/restore/restore-disks.ts";
 import { formatElapsed } from "../../support/format.ts";
 import type { VolumeRestore } from "../../cluster/backup/volumes/restore-plan.ts";
@@ -8,8 +8,12 @@ import { createResult } from "../create-result.ts";
 import type { OutputFlags } from "../flags.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
 import { createCommand, formatWarnings } from "../output.ts";
+import { readProxmoxOptions } from "./init-flags.ts";
+import type { EndpointFlags } from "./init.ts";
 
-interface RestoreFlags extends OutputFlags, RestoreRequest {}
+interface RestoreFlags extends OutputFlags, Omit<RestoreRequest, "proxmox">, EndpointFlags {
+  readonly configOnly: boolean;
+}
 
 /** @throws CastleError backup/… before anything is touched; lifecycle/…, talos/… */
 export const restoreCastle = createCommand(async (context, flags: RestoreFlags, name: string) => {
@@ -18,11 +22,19 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     throw new CastleError("command/usage", {
       message: "Specify either --overwrite-volumes or --skip-volumes",
     });
+  const request = { ...flags, proxmox: await readProxmoxOptions(context.cwd, flags) };
+  if (flags.configOnly) {
+    const { spec, files, repeat } = await restoreConfig(context, name, request);
+    const written = `${flags.dryRun ? "Would write" : "Wrote"} ${files.join(", ") || "nothing, because all files exist"}.`;
+    const file = flags.file === "castle.yaml" ? "" : ` -f ${flags.file}`;
+    const next = `Edit ${flags.file} for the hardware that you have. Next, instead of castle up: castle restore ${repeat}${file}`;
+    return createResult({ kind: "SpecWritten", data: { file: spec.path }, text: `${written}\n${next}` });
+  }
   const { report, warnings } = collectWarnings(context.report);
   const { castle, location, source, files, changes, loss, emptyClaims, result } = await runRestore(
     { ...context, report },
     name,
-    flags,
+    request,
   );
   const { taken, etcd } = source.contents.manifest;
   const common = {

@@ -47,7 +47,7 @@ const getCommand = defineCommand({
 
 const historyFlags = {
   ...clusterFlags,
-  from: textFlag("PLACE", "Another backup location to read: a folder, or s3://BUCKET/PREFIX"),
+  from: textFlag("PLACE", "Another backup location to read: a folder, or an s3:// or sftp:// address"),
 } as const;
 
 const historyCommand = defineCommand({

@@ -28,7 +28,10 @@ export const resticCommand = defineCommand({
     "Runs restic with the repository and its key in the environment and the arguments after --, and exits with its exit code. Does not need a running cluster.",
   ...parameters,
   flags: {
-    from: textFlag("PLACE", "A folder or s3://BUCKET/PREFIX, instead of the location in castle.yaml"),
+    from: textFlag(
+      "PLACE",
+      "A folder, or an s3:// or sftp:// address, instead of the location in castle.yaml",
+    ),
     ...fileFlag,
   },
   loader: async () => (await import("./volumes-restic.run.ts")).runRestic,

@@ -1,7 +1,6 @@
 import { versionPattern } from "../../spec/versions.ts";
 import { defineCommand } from "../define-command.ts";
 import {
-  aliases,
   clusterFlags,
   dryRunFlag,
   type FlagValues,

@@ -1,13 +1,14 @@
 import { findRestic } from "../../cluster/context/programs.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
-import { readResticEnvironment } from "../../features/volumes/restic-environment.ts";
+import { withResticEnvironment } from "../../features/volumes/restic-environment.ts";
 import type { FileFlags } from "../flags.ts";
 import { createCommand } from "../output.ts";
 import { runTool } from "./tools.run.ts";
 
 export const runRestic = createCommand(
   async (context, { file, from }: FileFlags & { readonly from?: string }, ...args: readonly string[]) => {
-    const env = await readResticEnvironment(await loadCastle(context, file), from);
-    return runTool(context, await findRestic(context), args, env);
+    return withResticEnvironment(await loadCastle(context, file), from, async (env, flags) =>
+      runTool(context, await findRestic(context), [...flags, ...args], env),
+    );
   },
 );

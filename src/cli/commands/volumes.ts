@@ -53,7 +53,7 @@ const restoreCommand = defineCommand({
   flags: {
     from: textFlag(
       "BACKUP",
-      "A name from castle backup list, a file or s3://BUCKET/KEY (default: the newest with this volume)",
+      "A name from castle backup list, or a file or its address (default: the newest with this volume)",
     ),
     as: textFlag("[NAMESPACE/]CLAIM", "Restore to this claim, which is created if it does not exist"),
     class: textFlag("CLASS", "Restore to a new volume of this storage class, and keep the former volume"),

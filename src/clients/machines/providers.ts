@@ -5,6 +5,7 @@ import { addNewDisks, type PlanSummary, summarizeCreation } from "./plan.ts";
 import type { MachineProvider, SelectProvider } from "./provider.ts";
 import type { ProxmoxConnection } from "./proxmox/connection.ts";
 import type { DraftOptions } from "./proxmox/fit/draft-spec.ts";
+import type { RefitOptions } from "./proxmox/fit/refit-spec.ts";
 import type { ApiAccess } from "./proxmox/proxmox-client.ts";
 import type { prefetchProvider } from "./proxmox/provider-install.ts";
 import { listImages } from "./proxmox/image.ts";
@@ -49,9 +50,17 @@ export async function prefetchTerraform(...args: Parameters<typeof prefetchProvi
   await (await import("./proxmox/provider-install.ts")).prefetchProvider(...args);
 }
 
+/** The Proxmox hosts that a spec is written for. */
+export type ProxmoxOptions = Pick<ApiAccess, "endpoint" | "trust"> & Pick<DraftOptions, "bridge" | "gateway">;
+
 /** Reads a Proxmox cluster, and returns a spec that fits it. */
 export async function draftSpec(access: ApiAccess, options: DraftOptions) {
   return (await import("./proxmox/fit/draft-spec.ts")).draftProxmoxSpec(access, options);
+}
+
+/** Reads a Proxmox cluster, and adapts a spec from other hardware to it. */
+export async function refitSpec(access: ApiAccess, options: RefitOptions): Promise<string> {
+  return (await import("./proxmox/fit/refit-spec.ts")).refitProxmoxSpec(access, options);
 }
 
 /** Finds the machines of a running cluster on Proxmox. */

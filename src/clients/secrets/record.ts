@@ -17,6 +17,7 @@ export interface ReadingRun {
 /** An unreadable one stops commands, so `castle secrets rollback` can also clear it. */
 const REQUIRED_RECORDS: ReadonlySet<string> = new Set<SecretName>([
   "backup-settings",
+  "backup-ssh",
   "begun-restore",
   "ca-rotation",
   "external-volumes",

@@ -43,6 +43,7 @@ const SINGLE_NAMES = [
   "backup-credentials",
   "backup-settings",
   "backup-recipients",
+  "backup-ssh",
   "generation",
   "external-volumes",
   "saved-claims",

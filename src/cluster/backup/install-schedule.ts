@@ -25,7 +25,12 @@ import { createSnapshotCredentials } from "../../clients/talos/etcd-credentials.
 import { loadAgent } from "../volumes/agent-bundle.ts";
 import { isPaused } from "./volumes/paused-workloads.ts";
 import { buildMetrics, buildSchedule } from "./volumes/schedule/manifests.ts";
-import { FILES, type S3Access, type ScheduleSettings } from "./volumes/schedule/settings.ts";
+import {
+  FILES,
+  type ScheduleAccess,
+  type ScheduleSettings,
+  settingsShape,
+} from "./volumes/schedule/settings.ts";
 import { CRON_JOB_PATH, SCHEDULE_NAME } from "./volumes/schedule/status.ts";
 import { NAMESPACE_OBJECT } from "../volumes/storage-class.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
@@ -39,7 +44,7 @@ interface ScheduleInputs {
   /** The text of castle.yaml. */
   readonly spec: string;
   readonly recipient: string;
-  readonly access: S3Access;
+  readonly access: ScheduleAccess;
   readonly volumesKey: Secret | undefined;
 }
 
@@ -104,20 +109,21 @@ async function readAnnotations(api: KubernetesApi, signal: AbortSignal) {
   return (await find(api, Secrets, { ...SCHEDULE_SECRET, signal }))?.metadata.annotations;
 }
 
-/** The settings that the schedule would get from castle.yaml and this S3 key. */
+/** The settings that the schedule would get from castle.yaml and this key. */
 export async function planProtection(
   { castle, infrastructure }: Pick<CastleRun, "castle" | "infrastructure">,
-  { endpoint, region, accessKey, secretKey }: S3Access,
+  access: ScheduleAccess,
 ): Promise<Omit<Protection, "recipient">> {
   const { to: place = "", keep: count, keepDays: days } = castle.backup ?? {};
   const alerts = (["ping", "metrics"] as const).flatMap((key) =>
     castle.backup?.[key] ? `backup.${key}` : [],
   );
+  const reached = { ...access, endpoint: await reachFromPods(infrastructure, access.endpoint) };
   return {
     place,
     selection: castle.backup?.volumes,
     ...(alerts.length > 0 && { alerts }),
-    s3: { endpoint: await reachFromPods(infrastructure, endpoint), region, accessKey, secretKey },
+    ...("privateKey" in reached ? { sftp: reached } : { s3: settingsShape.shape.s3.parse(reached) }),
     retention: { ...(count === undefined ? {} : { count }), ...(days === undefined ? {} : { days }) },
   };
 }
@@ -177,7 +183,7 @@ async function buildSecret(
   const contents = Object.entries({
     [FILES.settings]: JSON.stringify(settings),
     [FILES.talos]: JSON.stringify({ ...talos, key: talos.key.reveal() }),
-    [FILES.authority]: access.authority ?? "",
+    [FILES.authority]: ("authority" in access && access.authority) || "",
     [FILES.configuration]: await sealForSchedule(
       { spec, files: new Map(files), secrets: new Map(secrets) },
       recipient,

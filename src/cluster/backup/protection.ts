@@ -11,7 +11,7 @@ import type { SecretStore } from "../../clients/secrets/store.ts";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
-import { FILES, type S3Access, settingsShape } from "./volumes/schedule/settings.ts";
+import { FILES, type ScheduleAccess, settingsShape } from "./volumes/schedule/settings.ts";
 import { SCHEDULE_NAME } from "./volumes/schedule/status.ts";
 import { readIntactRecord, readReplaceableRecord } from "../../clients/secrets/record.ts";
 
@@ -20,6 +20,7 @@ export const SCHEDULE_SECRET = { namespace: STORAGE_NAMESPACE, name: SCHEDULE_NA
 const protectionShape = settingsShape.pick({
   place: true,
   s3: true,
+  sftp: true,
   retention: true,
   selection: true,
   alerts: true,
@@ -53,7 +54,7 @@ export function readSavedProtection(store: Pick<SecretStore, "get">): Promise<Pr
 export function saveProtection(
   store: Pick<SecretStore, "put">,
   protection?: Protection,
-  access?: S3Access,
+  access?: ScheduleAccess,
 ): Promise<void> {
   return store.put({
     "backup-credentials": new Secret(JSON.stringify(access ?? {})),
@@ -101,7 +102,9 @@ export function describeWeakening(
   before: Protection,
   after: Omit<Protection, "recipient">,
 ): readonly string[] {
-  const [from, to] = [before, after].map(({ place, s3 }) => `${place} at ${s3.endpoint}`);
+  const [from, to] = [before, after].map(({ place, s3 }) =>
+    s3 === undefined ? place : `${place} at ${s3.endpoint}`,
+  );
   const isShorter = (key: "count" | "days") => (after.retention[key] ?? 0) < (before.retention[key] ?? 0);
   const { include = [], exclude = [] } = after.selection ?? {};
   const dropped = [
@@ -113,16 +116,22 @@ export function describeWeakening(
     stopped.length > 0 && `stop the alerts of ${stopped.join(" and ")}`,
     dropped.length > 0 && `no longer select ${dropped.join(", ")} for scheduled backups`,
     from !== to && `send scheduled backups to ${to} instead of ${from}`,
-    (before.s3.accessKey !== after.s3.accessKey || before.s3.secretKey !== after.s3.secretKey) &&
-      `give the cluster the S3 key ${abbreviate(after)} instead of ${abbreviate(before)}`,
+    describeNewKey(before, after),
     !keepsAll(after.retention) &&
       (keepsAll(before.retention) || isShorter("count") || isShorter("days")) &&
       `keep ${describeRetention(after)} instead of ${describeRetention(before)}`,
   ].filter((change) => change !== false);
 }
 
-function abbreviate({ s3 }: { readonly s3: Pick<S3Access, "accessKey"> }): string {
-  return `…${s3.accessKey.slice(-4)}`;
+function describeNewKey({ s3, sftp }: Protection, after: Pick<Protection, "s3" | "sftp">): string | false {
+  if (s3 && after.s3 && (s3.accessKey !== after.s3.accessKey || s3.secretKey !== after.s3.secretKey))
+    return `give the cluster the S3 key …${after.s3.accessKey.slice(-4)} instead of …${s3.accessKey.slice(-4)}`;
+  if (sftp === undefined || after.sftp === undefined) return false;
+  if (sftp.privateKey !== after.sftp.privateKey) return "give the cluster another SSH key";
+  const isChanged = ([server, key]: [string, string]) => (sftp.hostKeys[server] ?? key) !== key;
+  return (
+    Object.entries(after.sftp.hostKeys).some(isChanged) && "let scheduled backups trust another SSH host key"
+  );
 }
 
 function describeRetention({ retention: { count, days } }: Pick<Protection, "retention">): string {

@@ -2,6 +2,8 @@ import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { createS3Storage, parseS3Address } from "./files/storage/s3/s3.ts";
+import { parseSftpAddress } from "./files/storage/sftp/address.ts";
+import { createSftpStorage } from "./files/storage/sftp/sftp.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
@@ -127,7 +129,20 @@ async function readSnapshot({ folder, signal }: ScheduledRun, { controlPlanes, m
   }
 }
 
-async function openStorage({ folder, now, signal }: ScheduledRun, { place, s3 }: ScheduleSettings) {
+export async function openStorage(
+  { folder, now, signal }: Pick<ScheduledRun, "folder" | "now" | "signal">,
+  { place, s3, sftp }: Pick<ScheduleSettings, "place" | "s3" | "sftp">,
+) {
+  if (sftp !== undefined) {
+    // Pods in a lab reach the server at another address.
+    const { host, port } = parseSftpAddress(sftp.endpoint);
+    const login = async () => ({
+      privateKey: new Secret(sftp.privateKey),
+      hostKeys: Object.values(sftp.hostKeys),
+    });
+    return createSftpStorage({ address: { ...parseSftpAddress(place), host, port }, login, signal });
+  }
+  if (s3 === undefined) throw new Error("expected the key of an S3 or SFTP server");
   const { endpoint, region, accessKey, secretKey } = s3;
   const authority = join(folder, FILES.authority);
   return createS3Storage({

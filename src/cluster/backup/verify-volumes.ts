@@ -9,7 +9,8 @@ import { runStep } from "../../support/journal/step.ts";
 import { formatBytes } from "../../support/format.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
-import { damagedRepositoryError, resticEnvironment, type VolumeRepository } from "./volumes/repository.ts";
+import { type ResticAccess, revealVariables, withResticAccess } from "./volumes/local-restic.ts";
+import { damagedRepositoryError, type VolumeRepository } from "./volumes/repository.ts";
 import { watchOutput } from "./volumes/restic.ts";
 import { buildRestoreArguments } from "./volumes/restore-source.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
@@ -127,28 +128,33 @@ function reportProgress(
  * @param volume the one that is read; undefined for work on the repository
  * @returns the JSON values that restic printed
  */
-export async function runLocalRestic(
+export function runLocalRestic(
   run: LocalRestic,
   volume: HeldVolume | undefined,
   args: readonly string[],
   onStdout?: (chunk: Buffer) => void,
 ): Promise<readonly unknown[]> {
-  const { repository, restic, env, signal } = run;
+  return withResticAccess(run.repository, (access) =>
+    spawnRestic({ ...run, access }, volume, args, onStdout),
+  );
+}
+
+async function spawnRestic(
+  run: LocalRestic & { readonly access: ResticAccess },
+  volume: HeldVolume | undefined,
+  args: readonly string[],
+  onStdout?: (chunk: Buffer) => void,
+): Promise<readonly unknown[]> {
+  const { repository, restic, env, access, signal } = run;
   const onProgress = (done: number) => volume && reportProgress(run, volume, done);
   const failure = new AbortController();
   const output = watchOutput({ repository, onProgress }, failure);
-  const variables = [
-    // The user's own settings may name another repository or password.
-    ...Object.entries(env).filter(([name]) => !name.startsWith("RESTIC_")),
-    ...Object.entries(resticEnvironment(repository)).map(([name, value]) => [
-      name,
-      typeof value === "string" ? value : value.reveal(),
-    ]),
-  ];
+  // The user's own settings may name another repository or password.
+  const inherited = Object.entries(env).filter(([name]) => !name.startsWith("RESTIC_"));
   // A cache could hide damage.
-  const flags = ["--json", "--no-cache", "--stuck-request-timeout=1m"];
+  const flags = ["--json", "--no-cache", "--stuck-request-timeout=1m", ...access.flags];
   const child = spawn(restic, [...args, ...flags], {
-    env: { ...Object.fromEntries(variables), RESTIC_PROGRESS_FPS: "2" },
+    env: { ...Object.fromEntries(inherited), ...revealVariables(access), RESTIC_PROGRESS_FPS: "2" },
     stdio: ["ignore", "pipe", "pipe"],
   });
   child.stdout.on("data", onStdout ?? output.write);

@@ -4,17 +4,17 @@ import { completeBackups } from "../backup/files/complete-backups.ts";
 import type { BackupContents } from "../backup/files/contents.ts";
 import { listCopies, noteRestore } from "../backup/files/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../backup/files/origin.ts";
-import { openStoredBackup, readOrigin } from "../backup/files/rotated-secrets.ts";
+import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
 import { isDescribed, readBackups, type StoredBackup } from "../backup/files/stored-backups.ts";
 import {
   addStoredAccess,
   type BackupLocation,
+  decryptBackup,
   findBackupFile,
   listWithinTimeout,
   openBackupStorage,
-  readBackup,
   selectBackups,
 } from "../context/backups.ts";
 import type { CastleContext } from "../context/context.ts";
@@ -178,11 +178,7 @@ async function openCopies(
   const kept = listed.copies.find((copy) => copy.backup === name);
   const isDeleted = kept !== undefined && listed.backups.every((one) => one.name !== name);
   const file = { storage, name: isDeleted ? newest : name };
-  const contents = await openStoredBackup(
-    file,
-    await readBackup(file),
-    await loadUserIdentity(context, file.name),
-  );
+  const contents = await decryptBackup(context, file);
   const { volumes, claims } = contents.manifest;
   const { taken } = isDeleted ? kept : contents.manifest;
   const origin = kept?.origin ?? readOrigin(contents);

@@ -21,8 +21,8 @@ afterAll(() => void server.close());
 
 const endpoint = `http://127.0.0.1:${z.object({ port: z.int() }).parse(server.address()).port}`;
 const stored = { endpoint, region: "here", accessKey: "stored", secretKey: "old" };
-const emptyStore = { get: () => Promise.resolve(undefined) };
-const store = { get: () => Promise.resolve(new Secret(JSON.stringify(stored))) };
+const emptyStore = memoryStore();
+const store = { ...emptyStore, get: () => Promise.resolve(new Secret(JSON.stringify(stored))) };
 
 function createContext(env: CastleContext["env"]): CastleContext {
   return {

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { completeBackups } from "../backup/files/complete-backups.ts";
+import { parseSftpAddress } from "../backup/files/storage/sftp/address.ts";
 import { readPartlyDescribed } from "../backup/files/stored-backups.ts";
 import { addAccess, LOOK_DEADLINE_MS, openBackupStorage } from "../context/backups.ts";
 import type { CastleContext, SpecFile } from "../context/context.ts";
@@ -36,7 +37,7 @@ import { hasLabServices } from "../../spec/lab.ts";
 import type { Secret } from "../../support/secret.ts";
 import { backsUpVolumes } from "../backup/volumes/claims/copies.ts";
 import { ensureVolumesKey } from "../backup/volumes/repository.ts";
-import { readStoredAccess, type S3Access } from "../backup/volumes/schedule/settings.ts";
+import { readStoredAccess, type S3Access, type ScheduleAccess } from "../backup/volumes/schedule/settings.ts";
 import { isIdentityLasting, resolveRecipients } from "../context/recipients.ts";
 
 type ScheduleRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal" | "confirm">;
@@ -47,14 +48,15 @@ const STALE_HINT =
   "the schedule was not changed; if this checkout is out of date, update it and run castle up";
 
 /** @throws CastleError backup/schedule */
-export async function checkScheduleAccess(context: CastleContext): Promise<S3Access | undefined> {
+export async function checkScheduleAccess(context: CastleContext): Promise<ScheduleAccess | undefined> {
   if (context.castle.backup?.schedule === undefined) return undefined;
   return resolveAccess(context, openSecretStore(context, context.report));
 }
 
 /** For a dry run, which does not try a key, because that writes to the bucket. @throws CastleError backup/schedule */
 export async function assertScheduleHasKey(context: CastleContext): Promise<void> {
-  if (!context.env["AWS_ACCESS_KEY_ID"]) await checkScheduleAccess(context);
+  if (context.castle.backup?.to?.startsWith("s3://") && !context.env["AWS_ACCESS_KEY_ID"])
+    await checkScheduleAccess(context);
 }
 
 /**
@@ -64,7 +66,7 @@ export async function assertScheduleHasKey(context: CastleContext): Promise<void
 export async function updateScheduleAfter(
   context: CastleContext,
   run: CastleRun,
-  required?: { readonly access: S3Access | undefined },
+  required?: { readonly access: ScheduleAccess | undefined },
 ): Promise<void> {
   if (!hasEffect(run.effects ?? [], "reconcile", "upgrade", "repair-members", "rotate")) return;
   const update = updateSchedule(context, run, required?.access);
@@ -76,7 +78,10 @@ export async function updateScheduleAfter(
  * down, because the change of the nodes may be the fix.
  * @throws CastleError lifecycle/needs-yes
  */
-export async function confirmScheduleEarly(run: ScheduleRun, access: S3Access | undefined): Promise<void> {
+export async function confirmScheduleEarly(
+  run: ScheduleRun,
+  access: ScheduleAccess | undefined,
+): Promise<void> {
   if (!(await knowsSchedule(run))) return;
   const before = await queryRunningCluster(run, (api, signal) => readProtection(run.store, api, signal));
   await confirmWeakening(run, before, access);
@@ -90,7 +95,7 @@ async function knowsSchedule({ castle, store }: ScheduleRun): Promise<boolean> {
 async function updateSchedule(
   context: CastleContext,
   run: CastleRun,
-  checked: S3Access | undefined,
+  checked: ScheduleAccess | undefined,
 ): Promise<void> {
   const {
     castle: { name, backup },
@@ -139,7 +144,11 @@ function warnIfUnwatched({ castle, report }: CastleRun): void {
   if (found !== undefined) report({ type: "warning", message: found.message, hint: found.hint });
 }
 
-async function describeBackups(context: CastleContext, access: S3Access, identity: Secret): Promise<void> {
+async function describeBackups(
+  context: CastleContext,
+  access: ScheduleAccess,
+  identity: Secret,
+): Promise<void> {
   const storage = openBackupStorage(addAccess(context, access));
   const quick = openBackupStorage(addAccess(context, access), undefined, LOOK_DEADLINE_MS);
   await completeBackups(storage, await readPartlyDescribed(quick, context.castle.name), {
@@ -157,7 +166,7 @@ async function describeBackups(context: CastleContext, access: S3Access, identit
 async function confirmWeakening(
   run: ScheduleRun,
   before: Protection | undefined,
-  access: S3Access | undefined,
+  access: ScheduleAccess | undefined,
 ): Promise<void> {
   if (before === undefined) return;
   if (access === undefined)
@@ -172,7 +181,11 @@ async function confirmWeakening(
   if ((await describeChanges(run, before, stored)) !== "") await requireAgreement(run, what, STALE_HINT);
 }
 
-async function describeChanges(run: ScheduleRun, before: Protection, access: S3Access): Promise<string> {
+async function describeChanges(
+  run: ScheduleRun,
+  before: Protection,
+  access: ScheduleAccess,
+): Promise<string> {
   return describeWeakening(before, await planProtection(run, access)).join(", and ");
 }
 
@@ -183,8 +196,8 @@ async function describeChanges(run: ScheduleRun, before: Protection, access: S3A
 async function agreeOnAccess(
   run: CastleRun,
   before: Protection | undefined,
-  access: S3Access,
-): Promise<S3Access> {
+  access: ScheduleAccess,
+): Promise<ScheduleAccess> {
   if (before === undefined) return access;
   await confirmWeakening(run, before, access);
   const what = await describeChanges(run, before, access);
@@ -231,21 +244,33 @@ async function readAgain(context: CastleContext): Promise<SpecFile> {
 
 /**
  * The key in the environment if it can write to the bucket, otherwise the stored one: a shell may have a key for something else.
+ * For SFTP, castle's own key if the server accepts it.
  * @throws CastleError backup/schedule
  */
 export async function resolveAccess(
   context: CastleContext,
-  store: Pick<SecretStore, "get">,
-): Promise<S3Access> {
-  const stored = await readStoredAccess(store);
-  if (stored !== undefined && (context.env["AWS_ACCESS_KEY_ID"] ?? "") === "") return stored;
+  store: Pick<SecretStore, "get" | "put">,
+): Promise<ScheduleAccess> {
+  const { to = "" } = context.castle.backup ?? {};
+  const address = to.startsWith("sftp://") ? parseSftpAddress(to) : undefined;
+  const found = await readStoredAccess(store);
+  const s3 = address === undefined && found !== undefined && "accessKey" in found ? found : undefined;
+  if (s3 !== undefined && (context.env["AWS_ACCESS_KEY_ID"] ?? "") === "") return s3;
+  const stored = found?.endpoint === address?.endpoint ? found : s3;
   try {
-    return await readGivenAccess(context, stored);
+    if (address === undefined) return await readGivenAccess(context, s3);
+    assertPodsReach(context, address.endpoint, "use an address that the nodes can reach in backup.to");
+    return await (await import("../context/sftp-login.ts")).setUpSftp(context, store, address);
   } catch (cause) {
     if (!isFailure(cause)) throw cause;
     if (stored === undefined)
       throw scheduleError(`backup.schedule cannot be set up. ${cause.message}`, cause.hint);
-    context.report({ type: "warning", message: `${cause.message}. Scheduled backups keep their stored key` });
+    const message = `${cause.message}. Scheduled backups keep their stored key`;
+    context.report({
+      type: "warning",
+      message,
+      ...(address && cause.hint !== undefined && { hint: cause.hint }),
+    });
     return stored;
   }
 }
@@ -258,7 +283,7 @@ export async function readGivenAccess(
   const timeout = AbortSignal.timeout(S3_TIMEOUT_MS);
   const signal = AbortSignal.any([context.signal, timeout]);
   const storage = openBackupStorage({ ...context, signal }, undefined, S3_TIMEOUT_MS);
-  if (!("s3" in storage.location)) throw new Error("the spec allows a schedule only with S3");
+  if (!("s3" in storage.location)) throw new Error("expected an S3 location");
   const { endpoint, credentials, authorityFile } = storage.location.s3;
   const { region, accessKey, secretKey, sessionToken } = credentials;
   if (sessionToken !== undefined) {
@@ -267,12 +292,7 @@ export async function readGivenAccess(
       "export a permanent key for this bucket, and unset AWS_SESSION_TOKEN",
     );
   }
-  if (
-    !hasLabServices(context.castle) &&
-    /^https?:\/\/(?:localhost|127\.[\d.]+|\[::1\])(?:[:/]|$)/.test(endpoint)
-  ) {
-    throw scheduleError(`The cluster cannot reach ${endpoint}`);
-  }
+  assertPodsReach(context, endpoint);
   const test = async () => {
     await storage.list();
     if (
@@ -295,6 +315,11 @@ export async function readGivenAccess(
   const isPrivate = authorityFile !== undefined && endpoint.startsWith("https:");
   const authority = isPrivate ? await readFile(authorityFile, "utf8").catch(() => undefined) : undefined;
   return { endpoint, region, accessKey, secretKey: secretKey.reveal(), authority };
+}
+
+function assertPodsReach({ castle }: CastleContext, endpoint: string, hint?: string): void {
+  if (!hasLabServices(castle) && /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(new URL(endpoint).hostname))
+    throw scheduleError(`The cluster cannot reach ${endpoint}`, hint);
 }
 
 function scheduleError(

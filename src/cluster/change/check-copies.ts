@@ -5,7 +5,7 @@ import { isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { run } from "../../support/run.ts";
 import type { Copy } from "../backup/volumes/claims/volume-content.ts";
-import { localResticEnvironment } from "../backup/volumes/repository.ts";
+import { withResticAccess } from "../backup/volumes/local-restic.ts";
 import { verifyVolumes, type VolumesVerification } from "../backup/verify-volumes.ts";
 import type { Decision } from "./decide-restores.ts";
 
@@ -52,13 +52,18 @@ async function findDamaged(
 ): Promise<VolumesVerification["failed"]> {
   const { report, signal } = context;
   const restic = await findRestic(context);
-  const options = { env: localResticEnvironment(repository), timeout: CHECK_TIMEOUT_MS, accept: [1], signal };
+  const options = { timeout: CHECK_TIMEOUT_MS, accept: [1], signal };
   const { incomplete } = await runStep(
     report,
     { id: "check-repository", title: "Backups of the volumes checked" },
-    async () => ({
-      incomplete: (await run(restic, ["check", "--no-lock", "--quiet"], options)).exitCode !== 0,
-    }),
+    () =>
+      withResticAccess(repository, async ({ env, flags }) => {
+        const { exitCode } = await run(restic, ["check", "--no-lock", "--quiet", ...flags], {
+          ...options,
+          env,
+        });
+        return { incomplete: exitCode !== 0 };
+      }),
   );
   if (!incomplete) return [];
   // The check reads no files, but also fails during a prune, and for damage to other snapshots.

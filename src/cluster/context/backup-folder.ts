@@ -3,24 +3,23 @@ import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { withoutCredentials } from "../../spec/problem.ts";
+import { SFTP_ADDRESS } from "../../spec/schema-backup.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 
 const HOME = /^~(?=\/|$)/;
-const MOUNT = "mount the share and give its folder, such as /mnt/nas/backups, or use s3://BUCKET/PREFIX";
+const MOUNT =
+  "mount the share and give its folder, such as /mnt/nas/backups, or use sftp://USER@HOST/PATH or s3://BUCKET/PREFIX";
 
 /** Locations that would be taken for a folder in the checkout, what they are, and what works instead. */
 const MISTAKES = [
   [/^s3:(?!\/\/)/i, "is not a valid S3 location", "write s3://BUCKET/PREFIX"],
   [/^S3:/, "is not a valid S3 location", "write s3:// in lowercase"],
+  [/^sftp:/i, "is not a valid SFTP location", "write sftp://USER@HOST[:PORT]/PATH, without a password"],
   [/^\$[{A-Za-z_]/, "has a variable, which castle does not expand", "write ~/FOLDER, or the full path"],
   [/^~[^/]/, "starts with ~NAME, which castle does not expand", "write ~/FOLDER, or the full path"],
   // A time, as in before-2026-01-04T10:00, is not a host.
-  [
-    /^(?:\\\\|\/\/[^/]|(?!s3:|[^/:]*(?<![\d.:])\d\d:\d\d)[^/]+:)/,
-    "is a network address, not a folder",
-    MOUNT,
-  ],
+  [/^(?:\\\\|\/\/[^/]|(?![^/:]*(?<![\d.:])\d\d:\d\d)[^/]+:)/, "is a network address, not a folder", MOUNT],
 ] as const;
 
 interface BackupFolder {
@@ -30,11 +29,16 @@ interface BackupFolder {
   readonly problem?: { readonly message: string; readonly hint: string };
   /** No backup may be written there. A folder that has some stays in use, so that none is lost or missed. */
   readonly isRefused?: boolean;
+  /** It is an S3 or SFTP server, so `path` means nothing. */
+  readonly isRemote?: boolean;
 }
 
-/** The folder for a location other than S3. @param base the start of a relative path */
+/** The folder for a location. @param base the start of a relative path */
 export function locateFolder({ env }: Pick<HostContext, "env">, place: string, base: string): BackupFolder {
   const path = resolve(base, place);
+  // castle 0.5.0 took an SFTP address for a folder too.
+  if (place.startsWith("s3://") || (SFTP_ADDRESS.test(place) && !hasBackups(path)))
+    return { path, isRemote: true };
   const home = HOME.test(place) ? resolve(env["HOME"] || homedir(), `.${place.slice(1)}`) : undefined;
   const [, cause, hint = ""] = MISTAKES.find(([pattern]) => pattern.test(place)) ?? [];
   if (home === undefined && cause === undefined) return { path };
@@ -49,10 +53,16 @@ export function locateFolder({ env }: Pick<HostContext, "env">, place: string, b
   return { path, problem: { message: `${subject} ${cause}`, hint }, isRefused: true };
 }
 
-/** The folder of `backup.to`, or its default. Means nothing for S3, where it has no problem. */
+/** The folder of `backup.to`, or its default. */
 export function locateUsualFolder(context: Pick<CastleContext, "castle" | "env" | "folder">): BackupFolder {
   const { backup, name } = context.castle;
   return locateFolder(context, backup?.to ?? `${name}.backups`, context.folder);
+}
+
+/** Returns the location of castle.yaml without opening it, so that no key is needed. */
+export function describeUsualPlace(context: CastleContext): string {
+  const { path, isRemote } = locateUsualFolder(context);
+  return isRemote === true ? (context.castle.backup?.to ?? "").replace(/\/+$/, "") : path;
 }
 
 /** @throws CastleError backup/place */

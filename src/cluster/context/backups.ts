@@ -3,20 +3,23 @@ import { listCopies, type StoredCopy } from "../backup/files/copies.ts";
 import type { BackupsExamination } from "../backup/files/examination.ts";
 import { type NewestBackups, readNewestBackups } from "../backup/files/newest-backups.ts";
 import { isOld } from "../backup/files/restorable.ts";
+import { openStoredBackup } from "../backup/files/rotated-secrets.ts";
 import { createFolderStorage } from "../backup/files/storage/folder.ts";
 import { cacheReads } from "../backup/files/storage/listed-files.ts";
-import { createS3Storage, parseS3Address } from "../backup/files/storage/s3/s3.ts";
+import { parseSftpAddress } from "../backup/files/storage/sftp/address.ts";
+import { createSftpStorage } from "../backup/files/storage/sftp/sftp.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
-import type { StoredBackup } from "../backup/files/stored-backups.ts";
+import { findLastDrill, type StoredBackup } from "../backup/files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import { exists } from "../../support/exists.ts";
-import { Secret } from "../../support/secret.ts";
+import type { Secret } from "../../support/secret.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
-import { readStoredAccess, type S3Access } from "../backup/volumes/schedule/settings.ts";
+import { readStoredAccess, type ScheduleAccess } from "../backup/volumes/schedule/settings.ts";
 import { assertAccepted, locateFolder, locateUsualFolder } from "./backup-folder.ts";
 import type { CastleContext, HostContext } from "./context.ts";
+import { openS3Storage } from "./s3-storage.ts";
 import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import {
   describeOrigin,
@@ -39,10 +42,9 @@ export const LOOK_DEADLINE_MS = 4_000;
 export function openBackupStorage(context: CastleContext, place?: string, deadline?: number): BackupStorage {
   const { castle, cwd, folder } = context;
   if (place !== undefined) return openStorageAt(context, place, cwd, deadline);
-  if (castle.backup?.to?.startsWith("s3://") === true)
-    return openStorageAt(context, castle.backup.to, folder, deadline);
+  const { path, problem, isRemote } = locateUsualFolder(context);
+  if (isRemote === true) return openStorageAt(context, castle.backup?.to ?? "", folder, deadline);
   // A mistake in castle.yaml stops only new backups.
-  const { path, problem } = locateUsualFolder(context);
   if (problem !== undefined) context.report({ type: "warning", ...problem });
   return createFolderStorage(path, deadline);
 }
@@ -55,10 +57,12 @@ export async function addStoredAccess(
   const { castle, env } = context;
   if (castle.backup?.schedule === undefined || (env["AWS_ACCESS_KEY_ID"] ?? "") !== "") return context;
   const access = await readStoredAccess(store).catch(ignoreFailure);
-  return access === undefined ? context : addAccess(context, access);
+  // An SFTP storage reads its keys from the store by itself.
+  return access === undefined || "privateKey" in access ? context : addAccess(context, access);
 }
 
-export function addAccess<Context extends HostContext>(context: Context, access: S3Access): Context {
+export function addAccess<Context extends HostContext>(context: Context, access: ScheduleAccess): Context {
+  if ("privateKey" in access) return { ...context, sshKeys: access };
   const variables = {
     AWS_ENDPOINT_URL_S3: access.endpoint,
     AWS_REGION: access.region,
@@ -82,7 +86,7 @@ interface FoundBackup extends BackupLocation {
   readonly argument: string;
 }
 
-/** Finds a backup by the path or S3 address of its file, which needs no spec. @throws CastleError backup/place */
+/** Finds a backup by the path or address of its file, which needs no spec. @throws CastleError backup/place */
 export async function findBackupFile(context: HostContext, backup: string): Promise<FoundBackup | undefined> {
   const { cwd } = context;
   if (backup === "newest") return undefined;
@@ -91,13 +95,13 @@ export async function findBackupFile(context: HostContext, backup: string): Prom
     name: basename(path),
     argument: path,
   });
-  if (backup.startsWith("s3://")) return found(backup);
+  const file = locateFolder(context, backup, cwd);
+  if (file.isRemote === true) return found(backup);
   if (await exists(resolve(cwd, backup))) {
     const { problem, isRefused } = locateFolder(context, dirname(backup), cwd);
     if (problem !== undefined && isRefused !== true) context.report({ type: "warning", ...problem });
     return found(resolve(cwd, backup));
   }
-  const file = locateFolder(context, backup, cwd);
   assertAccepted(file);
   return (await exists(file.path)) ? found(file.path) : undefined;
 }
@@ -196,60 +200,27 @@ export async function readBackup({ storage, name }: BackupLocation): Promise<Buf
   });
 }
 
+export async function decryptBackup(context: HostContext, file: BackupLocation) {
+  return openStoredBackup(file, await readBackup(file), await loadUserIdentity(context, file.name));
+}
+
 /** @throws CastleError backup/place */
 export function openStorageAt(
-  { env, now, report, signal }: HostContext,
+  context: HostContext,
   place: string,
   folder: string,
   deadline?: number,
 ): BackupStorage {
-  if (!place.startsWith("s3://")) {
-    const found = locateFolder({ env }, place, folder);
-    assertAccepted(found);
-    if (found.problem !== undefined) report({ type: "warning", ...found.problem });
-    return createFolderStorage(found.path, deadline);
+  if (place.startsWith("s3://")) return openS3Storage(context, place, deadline);
+  const found = locateFolder(context, place, folder);
+  if (found.isRemote === true) {
+    const address = parseSftpAddress(place);
+    const login = async () => (await import("./sftp-login.ts")).readSftpLogin(context, address);
+    return createSftpStorage({ address, login, signal: context.signal, deadline }, context.node);
   }
-  const region = readVariable(env, "AWS_REGION") ?? readVariable(env, "AWS_DEFAULT_REGION") ?? "us-east-1";
-  const endpoint =
-    readVariable(env, "AWS_ENDPOINT_URL_S3") ??
-    readVariable(env, "AWS_ENDPOINT_URL") ??
-    `https://s3.${region}.amazonaws.com`;
-  if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? "")) {
-    throw new CastleError("backup/place", {
-      message: "The S3 endpoint in AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is not an HTTP or HTTPS URL",
-      hint: "include the scheme, as in https://s3.example.org",
-    });
-  }
-  const token = readVariable(env, "AWS_SESSION_TOKEN");
-  return createS3Storage({
-    ...parseS3Address(place),
-    endpoint: endpoint.replace(/\/+$/, ""),
-    authorityFile: readVariable(env, "NODE_EXTRA_CA_CERTS"),
-    credentials: {
-      accessKey: requireVariable(env, "AWS_ACCESS_KEY_ID"),
-      secretKey: new Secret(requireVariable(env, "AWS_SECRET_ACCESS_KEY")),
-      sessionToken: token === undefined ? undefined : new Secret(token),
-      region,
-    },
-    now,
-    signal,
-    deadline,
-  });
-}
-
-function readVariable(env: HostContext["env"], name: string): string | undefined {
-  const value = env[name]?.trim();
-  return value === "" ? undefined : value;
-}
-
-function requireVariable(env: HostContext["env"], name: string): string {
-  const value = readVariable(env, name);
-  if (value !== undefined) return value;
-  throw new CastleError("backup/place", {
-    message: `${name} is not set: backups in S3 need an access key`,
-    hint: "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=…, and AWS_ENDPOINT_URL_S3=https://… for your own server",
-    details: { lacksKey: true },
-  });
+  assertAccepted(found);
+  if (found.problem !== undefined) context.report({ type: "warning", ...found.problem });
+  return createFolderStorage(found.path, deadline);
 }
 
 /** @param claims those that the cluster has now */
@@ -270,6 +241,7 @@ export function summarizeBackups(listing: BackupListing, claims: readonly ClaimS
     lacks: listMissing(backups[0]),
     proved: proved !== undefined,
     provedAt: proved && new Date(Math.max(...proofs)),
+    drill: findLastDrill(backups, backups[0]?.name),
     verified: proved && {
       level: proved.proof?.level ?? "cluster",
       lacks: [...new Set([...listMissing(proved), ...lacking.map(({ claim }) => claim)])],

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { Report } from "../../support/journal/step.ts";
 import { type LabFolders, labFolders } from "../../lab/folders.ts";
 import type { ShownPlan } from "../infrastructure/effects.ts";
+import type { SshKeys } from "../backup/volumes/schedule/settings.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -25,6 +26,8 @@ export interface HostContext {
   readonly insecureRegistries?: readonly string[];
   /** Minor releases such as talos-1.15, from --allow-untested. */
   readonly allowedUntested?: readonly string[];
+  /** For an SFTP server, instead of those in the secret store. */
+  readonly sshKeys?: Partial<SshKeys>;
   /** Asks the user a yes-or-no question. Undefined without a terminal. */
   readonly ask?: ((question: string) => Promise<boolean>) | undefined;
   /** Receives each plan of a change; the last one belongs in the output. */

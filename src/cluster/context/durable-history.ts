@@ -30,11 +30,10 @@ export async function listDurable(context: CastleContext, version: Version): Pro
   const { castle, env, folder } = context;
   const local =
     !isCi(env) && (await isWritable(resolvePaths(context).secrets)) ? [openLocalHistory(context)] : [];
-  const { to = "." } = castle.backup ?? {};
   const history = await openBackupHistory(context, version);
   const files = history && (await listVersionFiles(history).catch(ignoreFailure));
   if (history === undefined || files === undefined) return local;
-  if (to.startsWith("s3://")) return [...local, history];
+  if (locateUsualFolder(context).isRemote === true) return [...local, history];
   // A CI job may have created the folder on its own disk, so it counts only if it is outside the checkout and has
   // backups.
   const isOutside = relative(folder, locateUsualFolder(context).path).split(sep)[0] === "..";

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { locateUsualFolder } from "./backup-folder.ts";
+import { describeUsualPlace } from "./backup-folder.ts";
 import { type CastleContext, resolvePaths } from "./context.ts";
 import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
@@ -26,9 +26,7 @@ export async function takeRecoveryList(context: CastleContext, written?: string)
       ? "the client ID and secret for Infisical"
       : `${name}.secrets.age, which is safe to commit`,
   ];
-  const usual = describeBackups(
-    backup?.to?.startsWith("s3://") ? backup.to : locateUsualFolder(context).path,
-  );
+  const usual = describeBackups(describeUsualPlace(context));
   const shown = join(
     homeOf(folder, name).folder,
     written === undefined ? "recovery.txt" : "recovery-backup.txt",
@@ -52,6 +50,8 @@ export function formatRecoveryList(items: readonly string[]): readonly string[] 
 }
 
 function describeBackups(place: string): string {
+  if (place.startsWith("sftp://"))
+    return `your own SSH key for ${place}, because castle's is inside the backups`;
   return place.startsWith("s3://")
     ? `the endpoint and an access key for ${place}`
     : `the backups in ${place}`;

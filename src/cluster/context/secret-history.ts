@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { isLab, nameHypervisor } from "../backup/files/origin.ts";
 import { createFolderStorage } from "../backup/files/storage/folder.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
+import { sshKeysShape } from "../backup/volumes/schedule/settings.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import type { FileHistory } from "../../clients/secrets/encrypted-file.ts";
@@ -26,6 +27,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { exists } from "../../support/exists.ts";
 import { interruptible } from "../../support/interruptible.ts";
+import { parseJson } from "../../support/json.ts";
 import { locateUsualFolder } from "./backup-folder.ts";
 import { type CastleContext, resolvePaths } from "./context.ts";
 
@@ -65,6 +67,9 @@ export async function openBackupHistory(
   if (location === undefined) return undefined;
   if (place === undefined && locateUsualFolder(context).isRefused === true) return undefined;
   const { addStoredAccess, openBackupStorage } = await import("./backups.ts");
+  // The store may be in the middle of the write that saves this version.
+  const sshKeys =
+    sshKeysShape.safeParse(parseJson(getSecret(version, "backup-ssh")?.reveal() ?? "")).data ?? {};
   const withoutKey = { ...context, env: { ...context.env, AWS_ACCESS_KEY_ID: undefined } };
   const stored = await addStoredAccess(withoutKey, {
     get: (name) => Promise.resolve(getSecret(version, name)),
@@ -74,7 +79,7 @@ export async function openBackupHistory(
     if (known !== undefined) throw known;
     const signal = abortAfter(context.signal, timeout);
     const attempt = async (access: CastleContext) =>
-      work(openBackupStorage({ ...access, signal }, place, timeout));
+      work(openBackupStorage({ ...access, sshKeys, signal }, place, timeout));
     const done = stored === withoutKey ? attempt(context) : attempt(context).catch(() => attempt(stored));
     return interruptible(signal, done).catch((error: unknown) => {
       if (!signal.aborted || context.signal.aborted) throw error;

@@ -19,6 +19,8 @@ const NODE_ACTIONS = {
   configure: "change the machine configuration of",
   "create-machine": "create the machine of",
   join: "apply a first machine configuration to",
+  "remove-node": "remove the Nodes that castle.yaml lacks:",
+  "leave-running": "start a second copy of the cluster, although the old one still runs on",
 } as const;
 
 const CLUSTER_ACTIONS = {
@@ -157,7 +159,10 @@ function losesData({ kind }: Effect): boolean {
 /** Whether it is marked in a plan, and printed as a warning with --yes. */
 export function needsWarning(effect: Effect): boolean {
   if (effect.kind === "restore-volume") return effect.origin !== undefined;
-  return losesData(effect) || hasEffect([effect], "replace-value", "assume-placeholders", "orphan-volume");
+  return (
+    losesData(effect) ||
+    hasEffect([effect], "replace-value", "assume-placeholders", "orphan-volume", "leave-running")
+  );
 }
 
 /** Whether the user has to agree to it. */

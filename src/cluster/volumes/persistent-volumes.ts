@@ -205,7 +205,12 @@ async function bindClaim(
   await write(api, { path: claimPath(metadata), body, signal });
 }
 
-async function deleteVolume(api: Api, { name, uid }: PersistentVolume, signal: AbortSignal): Promise<void> {
+/** Deletes the object, even while it is bound, but no data. */
+export async function deleteVolume(
+  api: Api,
+  { name, uid }: Pick<PersistentVolume, "name" | "uid">,
+  signal: AbortSignal,
+): Promise<void> {
   const call = { path: `${VOLUMES}/${name}`, signal };
   await write(api, { ...call, body: { metadata: { uid, annotations: { [DELETABLE]: "true" } } } });
   await write(api, { ...call, method: "DELETE", body: { preconditions: { uid } } });

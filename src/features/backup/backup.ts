@@ -2,7 +2,7 @@ import { type BackupLocation, findBackup, findBackupFile } from "../../cluster/c
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { previewClaims } from "./preview-claims.ts";
 import { type BackupOptions, planBackup, takeBackup } from "./take-backup.ts";
-import { type Verification, verifyBackup } from "./verify/verify-backup.ts";
+import { type PlanDrill, type Verification, verifyBackup } from "./verify/verify-backup.ts";
 
 export interface VerifyOptions {
   readonly noLab: boolean;
@@ -10,6 +10,7 @@ export interface VerifyOptions {
   readonly installTools: boolean;
   /** Milliseconds. */
   readonly timeout?: number;
+  readonly planDrill?: PlanDrill | undefined;
 }
 
 /** What `backUp` would write and delete. */

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { claimShape } from "../../cluster/backup/files/claims.ts";
 import { volumesShape } from "../../cluster/backup/files/contents.ts";
 import { originShape } from "../../cluster/backup/files/origin.ts";
+import type { Infer } from "../../support/documents.ts";
 
 export const name = z.string().describe("The file's name in the backup storage");
 export const place = z.string().describe("A folder's path, or s3://BUCKET/PREFIX");
@@ -9,8 +10,18 @@ export const taken = z.string().describe("ISO 8601, UTC");
 const keys = z.array(z.string());
 
 export const verificationLevel = z
-  .enum(["cluster", "data"])
-  .describe("cluster: restored into a temporary cluster; data: read and checked, but no object was restored");
+  .enum(["apps", "cluster", "data"])
+  .describe(
+    "apps: it passed a drill; cluster: restored into a temporary cluster; data: only read and checked",
+  );
+
+const application = z.object({
+  name: z.string().describe("KIND NAMESPACE/NAME"),
+  outcome: z.enum(["started", "empty", "failed", "untested"]).describe("empty: it lacked some or all data"),
+  fails: z.boolean().describe("It fails the drill"),
+  reason: z.string().optional(),
+});
+export type DrilledApplication = Infer<typeof application>;
 
 const losses = z
   .array(z.object({ claim: z.string(), message: z.string(), hint: z.string() }))
@@ -28,6 +39,24 @@ const snapshots = z.array(
   }),
 );
 const kept = snapshots.describe("Snapshots that are kept when their backups expire");
+
+const path = z.string().describe("From the top of the claim, which is .");
+const file = z.object({
+  path,
+  type: z.enum(["file", "folder", "link", "special"]),
+  bytes: z.int(),
+  modified: z.string().describe("ISO 8601"),
+});
+export type BackupFile = Infer<typeof file>;
+
+const claimPath = z.object({
+  place,
+  name,
+  taken,
+  claim: z.string().describe("NAMESPACE/CLAIM; for a database, that of its primary"),
+  method: z.enum(["files", "base-backup"]).describe("base-backup: the only file is a PostgreSQL base backup"),
+  path,
+});
 
 export const backupDocuments = {
   CastleBackup: z
@@ -48,6 +77,7 @@ export const backupDocuments = {
           proved: z.boolean(),
           level: verificationLevel,
           reason: z.string().optional().describe("Why the level is only data"),
+          applications: z.array(application).optional().describe("With --apps, if all other checks passed"),
           same: z.int().describe("Objects that were restored byte for byte"),
           missing: keys,
           changed: keys,
@@ -69,7 +99,9 @@ export const backupDocuments = {
         })
         .optional(),
     })
-    .describe("castle backup and backup verify; exit code 3 if a volume is missing or an object differs"),
+    .describe(
+      "castle backup and backup verify; exit code 3 if a volume is missing, an object differs, or a drill fails",
+    ),
   CastleBackups: z
     .object({
       castle: z.string(),
@@ -104,6 +136,16 @@ export const backupDocuments = {
       snapshots: z.int().optional().describe("Number of deleted snapshots; absent in a dry run"),
     })
     .describe("castle backup prune"),
+  BackupFiles: claimPath.extend({ files: z.array(file) }).describe("castle backup files"),
+  BackupExtracted: claimPath
+    .extend({
+      target: z.string().describe("Absolute path of the copy"),
+      dryRun: z.boolean().describe("Nothing was changed"),
+      files: z.int().describe("Number of regular files"),
+      bytes: z.int(),
+      skipped: z.array(path).describe("Devices and pipes"),
+    })
+    .describe("castle backup extract"),
   BackupPinned: z
     .object({ castle: z.string(), place, name, pinned: z.boolean() })
     .describe("castle backup pin and backup unpin"),

@@ -8,9 +8,8 @@ import { getAt } from "../../spec/config-tree.ts";
 import { parseJson } from "../../support/json.ts";
 import { quoteForShell } from "../../support/quote.ts";
 import type { Secret } from "../../support/secret.ts";
-import { describeRepository, type VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
-import { findUnusedSnapshots } from "../../cluster/backup/volumes/repository-upkeep.ts";
-import { removePartialUploads } from "../../cluster/backup/volumes/restic-folder.ts";
+import type { VolumeRepository } from "../../cluster/backup/volumes/repository.ts";
+import { findUnusedSnapshots, removeLeftovers } from "../../cluster/backup/volumes/repository-upkeep.ts";
 import { readWriters, retryLocked, type Writer } from "../../cluster/backup/volumes/restic-locks.ts";
 import { type LocalRestic, runLocalRestic } from "../../cluster/backup/verify-volumes.ts";
 
@@ -37,10 +36,10 @@ export async function freeRepository(run: FreeRun, expired: readonly string[]): 
     const unused = await findUnusedSnapshots({ ...run, list, expired, holdsBackupLock: false, now: now() });
     // `restic forget` does the same, but first needs room for its lock.
     for (const id of unused) await storage.remove(`${castle}.volumes/snapshots/${id}`);
-    if ("folder" in storage.location) {
+    if (!("s3" in storage.location)) {
       const { isRunning, isOtherRunning } = await readWriters(run);
-      if (!isRunning && !isOtherRunning) await removePartialUploads(describeRepository(repository));
-      await pruneFolder(run, storage.location.folder);
+      if (!isRunning && !isOtherRunning) await removeLeftovers(repository);
+      await pruneFolder(run, storage.description);
     } else await prune(run, "--max-repack-size=0").then(() => prune(run));
     return { count: unused.length, detail: `${unused.length} snapshots` };
   });
@@ -115,9 +114,12 @@ async function repack(run: FreeRun, folder: string): Promise<void> {
       hint: `${hint}; then run castle backup prune again`,
     });
   const makeRoom = "keep fewer backups with --keep N, or free some space there";
+  const { location } = run.repository.storage;
   for (let before = Infinity; ; ) {
-    const { bavail, bsize } = await statfs(folder);
-    const args = ["prune", `--max-repack-size=${Math.floor((bavail * bsize) / 2)}`];
+    const free = await ("sftp" in location
+      ? location.sftp.measureFreeBytes()
+      : statfs(folder).then(({ bavail, bsize }) => bavail * bsize));
+    const args = ["prune", ...(free === undefined ? [] : [`--max-repack-size=${Math.floor(free / 2)}`])];
     let output = "";
     try {
       await retryPrune(run, args, (chunk) => (output += String(chunk)));

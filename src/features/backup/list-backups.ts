@@ -42,7 +42,7 @@ export async function listBackups(context: HostContext, file: string, from: stri
 }
 
 /** With --from, castle.yaml may be missing: the cluster's name is then taken from the file names. */
-async function openListing(context: HostContext, file: string, from: string | undefined) {
+export async function openListing(context: HostContext, file: string, from: string | undefined) {
   if (from === undefined || (await exists(resolve(context.cwd, file)))) {
     const castleContext = await loadCastle(context, file);
     return { castle: castleContext.castle.name, storage: openBackupStorage(castleContext, from) };

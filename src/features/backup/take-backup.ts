@@ -1,7 +1,13 @@
 import { backupFileName } from "../../cluster/backup/files/file-name.ts";
 import { sendPing, warnOfPing } from "../../cluster/backup/files/ping.ts";
 import type { Retention } from "../../cluster/backup/files/retention.ts";
-import { assertAccepted, locateUsualFolder } from "../../cluster/context/backup-folder.ts";
+import type { BackupStorage } from "../../cluster/backup/files/storage/storage.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
+import {
+  assertAccepted,
+  describeUsualPlace,
+  locateUsualFolder,
+} from "../../cluster/context/backup-folder.ts";
 import { type BackupLocation, openBackupStorage } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
@@ -46,6 +52,7 @@ export async function takeBackup(
   if (run === undefined) await checkSecrets(context);
   const store = run?.store ?? openSecretStore(context, report);
   await openSecrets({ castle, infrastructure, store, signal });
+  await prepareSftp(context, store, storage);
   const created = await createBackup({
     castle,
     infrastructure,
@@ -114,10 +121,23 @@ export function openTarget(context: CastleContext, options: BackupOptions) {
   };
 }
 
-/** Returns the location of castle.yaml without opening it, so that no S3 key is needed. */
-function describeUsualPlace(context: CastleContext): string {
-  const to = context.castle.backup?.to;
-  return to?.startsWith("s3://") === true ? to.replace(/\/+$/, "") : locateUsualFolder(context).path;
+/** Creates castle's key. Until the server accepts it, a key of the user will do. */
+async function prepareSftp(
+  context: CastleContext,
+  store: SecretStore,
+  storage: BackupStorage,
+): Promise<void> {
+  if (!("sftp" in storage.location)) return;
+  const { setUpSftp } = await import("../../cluster/context/sftp-login.ts");
+  await setUpSftp(context, store, storage.location.sftp.address).catch(async (error: unknown) => {
+    if (!isFailure(error) || error.details["isRefused"] !== true) throw error;
+    await storage.list();
+    context.report({
+      type: "warning",
+      message: `${error.message}, but accepts yours`,
+      hint: error.hint ?? "",
+    });
+  });
 }
 
 /** @param backup undefined for another location, such as an archive, where only flags delete backups */

@@ -115,6 +115,10 @@ function describeBackups(examination: Examination): DashboardBackups {
     proved,
     newest: newest.toISOString(),
     late: hours >= (castle.backup?.maxAgeHours ?? Infinity),
+    drill: backups.drill && {
+      passed: backups.drill.passed,
+      summary: backupAge.describe?.(examination) ?? "",
+    },
     limits: [
       backupAge.explainLimit?.(examination) ?? [],
       findOldVerification(examination).map(({ message }) => message),

@@ -101,6 +101,7 @@ const castle = z.object({
       newest: time.optional(),
       proved: z.boolean(),
       late: z.boolean().optional(),
+      drill: z.object({ passed: z.boolean(), summary: z.string() }).optional().describe("The last one"),
       limits: z.array(z.string()).optional().describe("What the verification does not cover"),
       schedule,
     }),

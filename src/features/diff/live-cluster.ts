@@ -146,6 +146,7 @@ const scheduleShape = settingsShape.pick({
   manifest: true,
   place: true,
   s3: true,
+  sftp: true,
   selection: true,
   hypervisor: true,
 });
@@ -203,7 +204,7 @@ async function listConfigured(
     await prepareSearch(context),
     wanted,
   );
-  if (found.backups.length > 0 || "s3" in storage.location) return found;
+  if (found.backups.length > 0 || !("folder" in storage.location)) return found;
   throw new CastleError("backup/not-found", {
     message: `${storage.description} has none, but another computer may`,
   });
@@ -211,10 +212,16 @@ async function listConfigured(
 
 async function listScheduled(
   context: HostContext,
-  { s3, place, manifest, hypervisor }: z.infer<typeof scheduleShape>,
+  { s3, sftp, place, manifest, hypervisor }: z.infer<typeof scheduleShape>,
   wanted: ClaimSearch,
 ): Promise<LiveBackups> {
-  const storage = openStorageAt(addAccess(context, s3), place, context.cwd, LOOK_DEADLINE_MS);
+  const access = s3 ?? sftp;
+  const storage = openStorageAt(
+    access ? addAccess(context, access) : context,
+    place,
+    context.cwd,
+    LOOK_DEADLINE_MS,
+  );
   const reader = { hypervisor, cluster: manifest.cluster };
   const select = (backups: readonly StoredBackup[]) =>
     backups.filter(({ origin }) => isSelectable(origin, reader));

@@ -15,5 +15,7 @@ export interface Check {
   readonly explainSkip?: (examination: Examination) => string | false;
   /** What the verdict does not cover. It is shown with any verdict, and does not change it. */
   readonly explainLimit?: (examination: Examination) => string | undefined;
+  /** A result that is worth showing, after the title. */
+  readonly describe?: (examination: Examination) => string | undefined;
   readonly judge: (examination: Examination) => Verdict;
 }

@@ -84,7 +84,9 @@ export function judgeHealth(examination: Examination): Health {
       (check) => (check !== volumeHolds && check !== volumeBackups) || examination.volumes !== undefined,
     )
     .filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
-  const results = applicable.map(({ id, title, requires, explainSkip, explainLimit, judge }): CheckResult => {
+  const results = applicable.map((check): CheckResult => {
+    const { id, requires, explainSkip, explainLimit, describe, judge } = check;
+    const title = [check.title, describe?.(examination) ?? []].flat().join("; ");
     const note = explainLimit?.(examination);
     const common = { id, title, ...(note === undefined ? {} : { note }) };
     const skipped = explainSkip?.(examination) ?? false;

@@ -1,9 +1,8 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { draftSpec, type EndpointTrust, readProxmoxToken } from "../../clients/machines/providers.ts";
+import { draftSpec, type ProxmoxOptions, readProxmoxToken } from "../../clients/machines/providers.ts";
 import { type HostContext, resolvePaths } from "../../cluster/context/context.ts";
-import type { Cidr } from "../../spec/address.ts";
 import { formatProblems } from "../../spec/problem-text.ts";
 import { SCHEMA_FILE } from "../../spec/json-schema.ts";
 import { parseSpec } from "../../spec/parse.ts";
@@ -18,13 +17,6 @@ interface InitOptions {
   readonly proxmox: boolean;
   /** Called after the name and the file are checked. If it returns undefined, the template is written as it is. */
   readonly readProxmox: () => Promise<ProxmoxOptions | undefined>;
-}
-
-export interface ProxmoxOptions {
-  readonly endpoint: string;
-  readonly trust: EndpointTrust;
-  readonly bridge: string | undefined;
-  readonly gateway: Cidr | undefined;
 }
 
 /**

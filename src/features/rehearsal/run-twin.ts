@@ -1,9 +1,7 @@
-import { openStoredBackup } from "../../cluster/backup/files/rotated-secrets.ts";
-import { readBackup } from "../../cluster/context/backups.ts";
+import { decryptBackup } from "../../cluster/context/backups.ts";
 import { inspectCastle } from "../../cluster/change/change-castle.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { collectProblems, readHostMemory } from "../../cluster/context/preflight.ts";
-import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
 import { asSubsteps, type Report, runStep } from "../../support/journal/step.ts";
 import { assertBootable } from "../../lab/host-kernel.ts";
 import { findReleases } from "../../parts/releases.ts";
@@ -77,16 +75,11 @@ export async function rehearseOnTwin(
         };
       });
     });
-    const { name, storage } = location;
-    const backup = await openStoredBackup(
-      location,
-      await readBackup(location),
-      await loadUserIdentity(own, name),
-    );
+    const backup = await decryptBackup(own, location);
     const hint = "restore less data with --volumes NAMESPACE/CLAIM or --volumes none";
     const planned = await planTwin(own, {
       backup,
-      storage,
+      storage: location.storage,
       spec,
       isUpgrade: true,
       isDataOptional: volumes === undefined,

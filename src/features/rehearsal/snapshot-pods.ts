@@ -1,6 +1,8 @@
 import type { Keys } from "../../cluster/backup/files/snapshot/history.ts";
 import { readStoredObject } from "../../cluster/backup/files/snapshot/protobuf.ts";
+import { metadataShape } from "../../clients/kubernetes/model/meta.ts";
 import { parseQuantity } from "../../manifests/read/schema/formats.ts";
+import { nameWorkload } from "./workloads.ts";
 
 export interface SnapshotPod {
   readonly namespace: string;
@@ -8,6 +10,8 @@ export interface SnapshotPod {
   /** Set if it exists only for that node: a static pod, or one of a DaemonSet. */
   readonly node: string | undefined;
   readonly hasFinished: boolean;
+  readonly workload: string;
+  readonly claims: readonly string[];
   /** Bytes of memory that its containers request. */
   readonly requested: number;
   /** Those that its node has pulled, as its manifest names them. */
@@ -25,10 +29,17 @@ export function listSnapshotPods(keys: Keys): readonly SnapshotPod[] {
     const statuses = [...status.messages(8), ...status.messages(10)];
     const pulled = new Set(statuses.flatMap((one) => (one.text(7) === "" ? [] : one.text(1))));
     const requests = spec.messages(2).flatMap((container) => container.message(8).messages(2));
-    const isPerNode = metadata.messages(13).some((owner) => ["DaemonSet", "Node"].includes(owner.text(1)));
+    const ownerReferences = metadata
+      .messages(13)
+      .map((owner) => ({ kind: owner.text(1), name: owner.text(3), controller: owner.number(6) === 1n }));
+    const isPerNode = ownerReferences.some(({ kind }) => ["DaemonSet", "Node"].includes(kind));
+    const [namespace, name, labels] = [metadata.text(3), metadata.text(1), metadata.record(11)];
+    const claims = spec.messages(1).flatMap((volume) => volume.message(2).messages(10));
     return {
-      namespace: metadata.text(3),
-      name: metadata.text(1),
+      namespace,
+      name,
+      workload: nameWorkload({ metadata: metadataShape.parse({ namespace, name, labels, ownerReferences }) }),
+      claims: claims.map((claim) => `${namespace}/${claim.text(1)}`),
       node: isPerNode ? spec.text(10) : undefined,
       hasFinished: ["Succeeded", "Failed"].includes(status.text(1)),
       requested: requests

@@ -11,6 +11,7 @@ import { findFolder, isOnDataDisk, listAllVolumes } from "../../cluster/volumes/
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { ANY_NODE } from "./twin-volumes-snapshot.ts";
 import { createEmptyVolume, type TwinVolume } from "./twin-volumes.ts";
+import { nameWorkload } from "./workloads.ts";
 
 export interface TwinStorage {
   readonly api: Api;
@@ -123,18 +124,19 @@ export async function listUntestable(storage: TwinStorage): Promise<ReadonlyMap<
   const found = new Map<string, string>();
   for (const pod of pods) {
     const { namespace } = pod.metadata;
-    const { kind, name } = findOwner(pod) ?? { kind: "Pod", name: pod.metadata.name };
     const reasons = pod.spec.volumes.flatMap((volume) => {
       if (REMOTE_SOURCES.some((source) => source in volume))
         return `the twin cannot reach the server of its volume ${volume.name}`;
-      const path = ["DaemonSet", "Node"].includes(kind) ? undefined : volume.hostPath?.path;
+      const path = ["DaemonSet", "Node"].includes(findOwner(pod)?.kind ?? "")
+        ? undefined
+        : volume.hostPath?.path;
       if (path !== undefined && !SYSTEM_PATH.test(path))
         return `the twin has no data for its hostPath ${path}`;
       const claim = `${namespace}/${volume.persistentVolumeClaim?.claimName ?? ""}`;
       const reason = byClaim.get(claim);
       return reason === undefined ? [] : `the twin has no data for ${claim}, because ${reason}`;
     });
-    if (reasons.length > 0) found.set(`${kind} ${namespace}/${name}`, reasons.join("; "));
+    if (reasons.length > 0) found.set(nameWorkload(pod), reasons.join("; "));
   }
   return found;
 }

@@ -85,10 +85,12 @@ function isEphemeral(saved: SavedClaim | undefined): boolean {
   return saved?.claim.metadata.ownerReferences?.some((owner) => getAt(owner, "kind") === "Pod") === true;
 }
 
+export const NOT_BACKED_UP = "it is not in the backup";
+
 function explainAbsence({ volumes }: Pick<Manifest, "volumes">, claim: string): string {
   if (volumes?.missing.some((one) => one.claim === claim) === true) return "its backup failed";
   const isExcluded = volumes?.foreign.some((one) => one.claim === claim && one.excluded === true) === true;
-  return isExcluded ? "it is excluded from backups" : "it is not in the backup";
+  return isExcluded ? "it is excluded from backups" : NOT_BACKED_UP;
 }
 
 /** As downloaded, in the lab's registry, on a node, and unpacked there. */

@@ -36,7 +36,7 @@ import {
   withThrowawayCastle,
 } from "../backup/verify/throwaway-castle.ts";
 import type { LocalRestic } from "../../cluster/backup/verify-volumes.ts";
-import { listSnapshotPods, measureImages, NODE_KEYS } from "./snapshot-pods.ts";
+import { listSnapshotPods, measureImages, NODE_KEYS, type SnapshotPod } from "./snapshot-pods.ts";
 import { type OpenRegistry, supplyImages } from "./supply-images.ts";
 import { assertTwinFits, estimatePodMemory } from "./twin-memory.ts";
 import { waitForTwinNetwork } from "./twin-network.ts";
@@ -69,15 +69,18 @@ interface TwinRequest {
   readonly isUpgrade?: boolean;
   /** If the data does not fit or cannot be read, the twin goes without it, after a warning. */
   readonly isDataOptional?: boolean;
+  /** A claim that the backup lacks gets an empty folder, as after a restore. By default, its pods wait. */
+  readonly startsEmpty?: boolean;
   /** How to need less, after "or". */
   readonly hint: string;
 }
 
-export interface TwinPlan extends Pick<TwinRequest, "isUpgrade" | "isDataOptional"> {
+export interface TwinPlan extends Pick<TwinRequest, "isUpgrade" | "isDataOptional" | "startsEmpty"> {
   readonly backup: BackupContents;
   readonly spec: Castle;
   readonly hasAllNodes: boolean;
   readonly volumes: readonly TwinVolume[];
+  readonly pods: readonly SnapshotPod[];
   readonly images: readonly string[];
   /** Undefined: no volume gets data. */
   readonly source: Pick<LocalRestic, "repository" | "restic"> | undefined;
@@ -129,6 +132,7 @@ export async function planTwin(context: CastleContext, request: TwinRequest): Pr
     ...request,
     spec,
     volumes,
+    pods,
     source: undefined,
     hasAllNodes: [...keys.keys()].every((key) => !key.startsWith(NODE_KEYS) || own.has(key)),
     images: [...new Set(pods.flatMap(({ images }) => images))].toSorted(),
@@ -227,13 +231,14 @@ export function withTwin<T>(
 
 async function fillVolumes(
   context: CastleContext,
-  { volumes, source }: TwinPlan,
+  { volumes, source, startsEmpty = false }: TwinPlan,
   folder: string,
 ): Promise<readonly TwinVolume[]> {
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
   for (const { claim, copy, reason } of volumes)
-    if (copy === undefined && reason === undefined) await createEmptyVolume(join(folder, claim));
+    if (copy === undefined && (reason === undefined || startsEmpty))
+      await createEmptyVolume(join(folder, claim));
   if (source === undefined) return volumes;
   const id = "twin-volumes";
   await runStep(context.report, { id, title: "Volumes for the twin" }, async () => {

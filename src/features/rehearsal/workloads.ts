@@ -86,6 +86,12 @@ export async function readWorkloads(
   return workloads;
 }
 
+/** Also for a pod without an owner, or with one that does not replace it. */
+export function nameWorkload(pod: Pick<Pod, "metadata">): string {
+  const { kind, name } = findOwner(pod) ?? { kind: "Pod", name: pod.metadata.name };
+  return `${kind} ${pod.metadata.namespace}/${name}`;
+}
+
 export function isSteady(pod: Pod): boolean {
   const ready = findCondition(pod, "Ready", "True");
   if (ready === undefined) return false;
@@ -95,7 +101,7 @@ export function isSteady(pod: Pod): boolean {
   );
 }
 
-function explainNotReady(pod: Pod): string | undefined {
+export function explainNotReady(pod: Pod): string | undefined {
   if (isSteady(pod)) return undefined;
   for (const container of listContainerStatuses(pod).filter(({ ready }) => !ready)) {
     const { image, state, lastState } = container;

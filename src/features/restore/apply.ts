@@ -16,9 +16,15 @@ import { up } from "../up/up.ts";
 import { openVolumeRepository } from "../../cluster/backup/recovery/open-repository.ts";
 import { listWorkloadNodes } from "../../spec/workload-nodes.ts";
 import { listClaimsOf } from "../../cluster/backup/volumes/claims/copies.ts";
-import { editSnapshot, pauseWorkloads } from "../../cluster/backup/volumes/paused-workloads.ts";
+import {
+  editSnapshot,
+  endFormerElections,
+  pauseWorkloads,
+  resumeLeaders,
+} from "../../cluster/backup/volumes/paused-workloads.ts";
 import { formatEmptyClaims } from "./empty-claims.ts";
-import { holdRestoredClaims } from "./hold-claims.ts";
+import { holdRestoredClaims, listHeld } from "./hold-claims.ts";
+import { removeNodes } from "./move/former-nodes.ts";
 import type { RestorePlan, RestoreSource } from "./plan.ts";
 import { removeEtcd } from "./remove-etcd.ts";
 import { restoreDisks } from "./restore-disks.ts";
@@ -33,10 +39,11 @@ import type { SurveyedNode } from "./survey-nodes.ts";
 export async function applyRestore(run: UpRun, source: RestoreSource, plan: RestorePlan) {
   const { report, store } = run;
   const {
-    contents: { secrets },
+    contents: { manifest, secrets },
+    move,
     volumes,
   } = source;
-  const paused = pauseWorkloads(source.contents.snapshot, volumes?.claims);
+  const paused = pauseWorkloads(source.contents.snapshot, listHeld(source));
   const command = `castle restore ${source.repeat}`;
   const held = volumes?.held.filter((volume) => volume.source === undefined) ?? [];
   const reachable =
@@ -73,6 +80,10 @@ export async function applyRestore(run: UpRun, source: RestoreSource, plan: Rest
     });
   const hold = async (api: KubernetesApi) => {
     await holdRestoredClaims(run, api, source, lost);
+    // After the holds have saved the pods, and before the scheduler places any.
+    await removeNodes(api, move.gone, run.signal);
+    await resumeLeaders(api, run.signal);
+    await endFormerElections(api, BigInt(manifest.etcd.revision), run.signal);
     // From here on, the holds let any `castle up` finish the claims.
     if (restoreVolumes === undefined) await markRestoreProgress(run, "volumes");
   };
@@ -83,6 +94,7 @@ export async function applyRestore(run: UpRun, source: RestoreSource, plan: Rest
     recovery,
     isRestore: true,
     restoreVolumes,
+    dropsStorage: move.claims.some(({ volume }) => volume.place === "data-disk"),
     absentNodes: skipUnreachable(run, nodes),
   })
     .finally(() => ended.abort())

@@ -1,5 +1,5 @@
 import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
-import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import type { BackupContents, HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
 import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
 import { findLeftBehind } from "../../cluster/backup/files/retention.ts";
@@ -21,6 +21,7 @@ import { describeMissing } from "../../cluster/backup/volumes/write-backup.ts";
 import { createCopyReader } from "../../cluster/change/backup-copies.ts";
 import { decideRestores, listRestoreEffects } from "../../cluster/change/decide-restores.ts";
 import { listHeldClaims } from "../../cluster/change/hold-claims.ts";
+import type { ClaimPlace } from "./move/claims.ts";
 import { planDatabases } from "./plan-databases.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 import { GIB } from "../../support/units.ts";
@@ -28,6 +29,8 @@ import { GIB } from "../../support/units.ts";
 export interface VolumeFlags {
   readonly overwriteVolumes: boolean;
   readonly skipVolumes: boolean;
+  /** The claims whose data is not restored. */
+  readonly except?: readonly string[] | undefined;
 }
 
 interface CheckedVolumes extends VolumesToRestore {
@@ -46,16 +49,22 @@ export async function checkVolumes(
   context: CastleContext,
   { storage, name }: BackupLocation,
   contents: BackupContents,
-  { overwriteVolumes, skipVolumes }: VolumeFlags,
+  {
+    overwriteVolumes,
+    skipVolumes,
+    except = [],
+    moved,
+  }: VolumeFlags & { readonly moved: readonly ClaimPlace[] },
 ): Promise<CheckedVolumes | undefined> {
   if (skipVolumes) return undefined;
   const { castle, report } = context;
   const { missing = [] } = contents.manifest.volumes ?? {};
-  const { held, left, notes, hasOwnRecovery } = await planDatabases(
+  const { left, notes, hasOwnRecovery, ...all } = await planDatabases(
     contents,
     overwriteVolumes,
     context.signal,
   );
+  const held = all.held.filter(({ claim }) => !except.includes(claim)).map((one) => relocate(one, moved));
   const path = `${storage.description}/${name}`;
   const earlier = (await findEarlierCopies(context, path, contents)).filter(
     ({ claim }) => !hasOwnRecovery(claim),
@@ -117,7 +126,7 @@ export async function checkVolumes(
   if (capacity === 0 && onDisks.length > 0) {
     throw new CastleError("volume/no-storage", {
       message: `${size}, but cluster ${castle.name} has no data disks; nothing was changed`,
-      hint: `add storage to castle.yaml; ${SKIP_HINT}`,
+      hint: `add storage to castle.yaml, or choose another class: --map-class ${STORAGE_CLASS}=CLASS; ${SKIP_HINT}`,
     });
   }
   // Sparse files and hard links may still fit.
@@ -133,6 +142,16 @@ export async function checkVolumes(
       cause: error,
     });
   }
+}
+
+/** A claim with another class gets its data through a hold. */
+function relocate(copy: HeldVolume, moved: readonly ClaimPlace[]): HeldVolume {
+  const { node = copy.node, mapped } = moved.find(({ volume }) => volume.claim === copy.claim) ?? {};
+  return {
+    ...copy,
+    node,
+    ...(mapped && { source: { method: "files", ...copy.source, storageClass: mapped } }),
+  };
 }
 
 /** The copies in earlier backups of the claims that this one could not read, or did not select. */

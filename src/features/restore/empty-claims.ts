@@ -10,7 +10,7 @@ import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import type { TalosClient } from "../../clients/talos/client.ts";
 import { listNodeFolder, readNodeFile } from "../../clients/talos/files.ts";
 import { getService } from "../../clients/talos/services.ts";
-import { findFolder, listForeignVolumes } from "../../cluster/volumes/foreign.ts";
+import { findFolder, listForeignVolumes, PROXMOX_DRIVER } from "../../cluster/volumes/foreign.ts";
 import { isLostWith, type LocatedVolume, locateVolumes } from "../../cluster/volumes/locations.ts";
 import { listBackupVolumes } from "../../cluster/change/volume-record.ts";
 import type { StorageCheck } from "./storage/check-storage.ts";
@@ -19,10 +19,15 @@ import { type RestoreTargets, selectByState } from "./survey-nodes.ts";
 /** Where the volumes' data was when a backup was taken. */
 export interface VolumeLayout {
   readonly volumes: readonly LocatedVolume[];
-  /** The path of each hostPath or local volume, by its name. */
+  /** More about each volume outside the data disks, by its name. */
   readonly folders: ReadonlyMap<
     string | undefined,
-    { readonly path: unknown; readonly hasAffinity: boolean }
+    {
+      readonly path: unknown;
+      readonly hasAffinity: boolean;
+      readonly isReleased?: boolean;
+      readonly isProxmoxDisk?: boolean;
+    }
   >;
   /** By the name of the node. Talos generates another ID after a reset. */
   readonly machineIds: ReadonlyMap<string, string>;
@@ -49,7 +54,12 @@ export async function readLayout(
     folders: new Map(
       foreign.map(({ name, object }) => [
         name,
-        { path: findFolder(object), hasAffinity: object.spec.nodeAffinity !== undefined },
+        {
+          path: findFolder(object),
+          hasAffinity: object.spec.nodeAffinity !== undefined,
+          isReleased: object.status?.phase === "Released",
+          isProxmoxDisk: object.spec.csi?.driver === PROXMOX_DRIVER,
+        },
       ]),
     ),
     machineIds: new Map(nodes.map(({ metadata, status }) => [metadata.name, status.nodeInfo.machineID])),

@@ -12,13 +12,13 @@ import {
 } from "../../clients/kubernetes/model/pod.ts";
 import { type Api, get, list } from "../../clients/kubernetes/model/read.ts";
 import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
+import { moveRecovery } from "../../cluster/backup/recovery/move-volume.ts";
 import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
 import { toRecovery } from "../../cluster/backup/recovery/restore-effects.ts";
 import { mergeClaims } from "../../cluster/backup/recovery/saved-claims.ts";
 import { nameSaved, readDefinitions } from "../../cluster/backup/volumes/claims/definitions.ts";
 import { listRecoveries, placeRecoveries, type Recovery } from "../../cluster/backup/volumes/holds.ts";
 import { TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
-import { resumeLeaders } from "../../cluster/backup/volumes/paused-workloads.ts";
 import type { RestoreSource } from "./plan.ts";
 
 const WholePods = { ...Pods, shape: savedPodShape };
@@ -30,10 +30,10 @@ const WholePods = { ...Pods, shape: savedPodShape };
 export async function holdRestoredClaims(
   { effects = [], recovery: progress, signal }: RecoveryRun,
   api: KubernetesApi,
-  { contents, volumes }: RestoreSource,
+  { contents, move, volumes }: RestoreSource,
   lost: readonly string[],
 ): Promise<void> {
-  const names = volumes?.claims ?? [];
+  const names = listHeld({ move, volumes });
   const earlier = (await listRecoveries(api, signal)).map(({ recovery }) => recovery);
   // The pods of the class castle wait for their folders without a hold.
   if (volumes?.held.some((volume) => volume.source === undefined)) await pauseRemediation(api, signal);
@@ -56,13 +56,15 @@ export async function holdRestoredClaims(
     const bare =
       earlier.find((one) => nameSaved(one.saved) === name)?.pods ??
       (await readBarePods(api, paused, saved, signal));
-    recoveries.push({
+    const recovery = {
       ...toRecovery(saved, effects),
       // A claim that this backup lacks gets the data of an earlier one.
       backup: volumes?.backup,
       isLost: lost.includes(name),
       pods: bare,
-    });
+    };
+    const place = move.claims.find(({ volume }) => volume.claim === name);
+    recoveries.push(place === undefined ? recovery : moveRecovery(recovery, place.node, place.mapped));
   }
   await placeRecoveries(api, recoveries, signal);
   // Controllers may have created further pods, which the scheduler has not placed yet.
@@ -75,7 +77,14 @@ export async function holdRestoredClaims(
         signal,
       });
   }
-  await resumeLeaders(api, signal);
+}
+
+/** The claims whose pods wait under a hold. A folder that moves between data disks needs none. */
+export function listHeld({ move, volumes }: Pick<RestoreSource, "move" | "volumes">): readonly string[] {
+  const moved = move.claims.flatMap(({ volume, isOwn, mapped }) =>
+    isOwn && mapped === undefined ? [] : volume.claim,
+  );
+  return [...new Set([...(volumes?.claims ?? []), ...moved])];
 }
 
 /** The claim's pods that no controller would create again. */

@@ -1,6 +1,12 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
+import { type ProxmoxOptions, readProxmoxToken, refitSpec } from "../../clients/machines/providers.ts";
+import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
+import { isLab, nameHypervisor, nameProxmox } from "../../cluster/backup/files/origin.ts";
+import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
+import { sumBytes } from "../../cluster/backup/volumes/restore-plan.ts";
+import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { openStoredBackup, readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readSopsKeys } from "../../clients/secrets/own-keys.ts";
@@ -8,27 +14,32 @@ import { editVersions } from "../../spec/edit/versions-edit.ts";
 import { assertUnlocked } from "../../spec/locked-files.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import { exists } from "../../support/exists.ts";
-import { findBackup, findBackupFile, readBackup } from "../../cluster/context/backups.ts";
+import { findBackup, findBackupFile, openStorageAt, readBackup } from "../../cluster/context/backups.ts";
 import type { HostContext, SpecFile } from "../../cluster/context/context.ts";
 import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
 import { parseSpecFile, readBareSpec, readSpecText } from "../../cluster/context/spec-file.ts";
 import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
 
-const NO_SPEC_HINT = "without a castle.yaml, specify the backup file: castle restore FILE";
+const NO_SPEC_HINT =
+  "without a castle.yaml, specify the backup file or its location: castle restore FILE, or castle restore newest --from PLACE";
+
+export interface OpenFlags {
+  readonly file: string;
+  readonly from?: string;
+  /** The hosts to which the backup's castle.yaml is adapted. */
+  readonly proxmox?: ProxmoxOptions | undefined;
+}
 
 /**
  * Opens a backup and reads the spec. The backup stands in for the spec and its files where they do not exist. Writes
  * nothing: `missing` has those files by their absolute paths.
  * @throws CastleError backup/…, spec/…, secrets/…
  */
-export async function openRestore(
-  context: HostContext,
-  backup: string,
-  { file, from }: { readonly file: string; readonly from?: string },
-) {
+export async function openRestore(context: HostContext, backup: string, { file, from, proxmox }: OpenFlags) {
   const hasSpec = await exists(resolve(context.cwd, file));
   const location =
     (await findBackupFile(context, backup)) ??
+    (hasSpec || from === undefined ? undefined : await findWithoutSpec(context, backup, from)) ??
     (await findBackup({ ...context, ...(await readBareSpec(context, file, NO_SPEC_HINT)) }, backup, from));
   const { name } = location;
   const contents = await openStoredBackup(
@@ -46,13 +57,59 @@ export async function openRestore(
   await fetchSecrets({ ...restoring, ...bare }, location.storage.description);
   const read = await parseSpecFile(restoring, { file, text }, saved, versions);
   assertUnlocked(read.castle);
-  const spec = hasSpec ? read : pinVersions(read, contents);
+  const fitted =
+    proxmox && (hasSpec ? assertOnHosts(read, proxmox) : await refit(context, read, contents, proxmox));
+  const adapted = fitted === undefined ? read : await parseSpecFile(restoring, { file, text: fitted }, saved);
+  const spec = hasSpec ? read : pinVersions(adapted, contents);
   const missing = await findMissing(context, spec, contents);
   if (!hasSpec) {
     assertInside(context, spec, [...missing.keys()]);
     missing.set(spec.path, Buffer.from(spec.text));
   }
   return { spec, location, contents, missing, restored };
+}
+
+/** The names of the files show their clusters. A lab's backup counts only if there is no other. */
+async function findWithoutSpec(context: HostContext, backup: string, from: string) {
+  const storage = openStorageAt(context, from, context.cwd);
+  const found = (name: string) => ({ storage, name, argument: `${name} --from ${from}` });
+  if (backup !== "newest") return found(backup);
+  const names = new Set((await storage.list()).flatMap(({ name }) => parseBackupName(name)?.castle ?? []));
+  const lists = await Promise.all([...names].map((castle) => readBackups(storage, castle, 0)));
+  const newest = lists.flatMap(
+    (all) => (all.find(({ origin }) => origin === undefined || !isLab(origin)) ?? all[0])?.name ?? [],
+  );
+  if (newest[0] !== undefined && newest.length === 1) return found(newest[0]);
+  throw new CastleError("backup/not-found", {
+    message: `${storage.description} has ${newest.length === 0 ? "no backups" : "backups of several clusters"}`,
+    hint:
+      newest.length === 0
+        ? "check the location in --from"
+        : `specify one instead of newest: ${newest.join(", ")}`,
+  });
+}
+
+function refit(
+  context: HostContext,
+  spec: SpecFile,
+  { manifest }: BackupContents,
+  { endpoint, trust, ...network }: ProxmoxOptions,
+) {
+  const held = manifest.volumes?.held ?? [];
+  const own = sumBytes(
+    held.filter(({ source }) => (source?.storageClass ?? STORAGE_CLASS) === STORAGE_CLASS),
+  );
+  const options = { ...network, spec, bytes: { own, other: sumBytes(held) - own }, signal: context.signal };
+  return refitSpec({ endpoint, trust, token: readProxmoxToken(context) }, options);
+}
+
+/** An interrupted restore has already written castle.yaml for these hosts. */
+function assertOnHosts({ castle, path }: SpecFile, { endpoint }: ProxmoxOptions): undefined {
+  if (nameHypervisor(castle) === nameProxmox(endpoint)) return undefined;
+  throw new CastleError("spec/exists", {
+    message: `${path} is not for ${endpoint}, and castle does not overwrite it`,
+    hint: "run the command in an empty folder, where it adapts the backup's castle.yaml; or edit this one, and leave out --endpoint",
+  });
 }
 
 /** The saved spec may leave its versions to defaults that have changed since. */

@@ -17,6 +17,8 @@ import { listUserPatches } from "../../spec/patch-translation.ts";
 import { omitRestored } from "./check-volumes.ts";
 import { assertEtcdClearable } from "./clear-etcd.ts";
 import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
+import { findRunningNodes } from "./move/former-nodes.ts";
+import type { Move } from "./move/plan-move.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import { checkStorage, mayDeleteOrphans, type StorageSource } from "./storage/check-storage.ts";
@@ -36,6 +38,7 @@ export interface RestoreSource {
   readonly volumes: VolumesToRestore | undefined;
   readonly storage: StorageSource;
   readonly layout: VolumeLayout;
+  readonly move: Move;
   readonly notes: readonly string[];
   /** The arguments of `castle restore` that repeat this restore. */
   readonly repeat: string;
@@ -86,7 +89,7 @@ export async function planClusterRestore(
     }
     const cleared = configured.filter(({ name, role }) => role === "controlplane" && !wipes.has(name));
     const storage = await checkStorage(run, clients, source.storage, { nodes, wipes });
-    const [blockers, emptyClaims, interrupted] = await Promise.all([
+    const [blockers, emptyClaims, interrupted, running] = await Promise.all([
       collectProblems(
         () => assertSameNetwork(run),
         ...cleared.map((node) => async () => assertEtcdClearable(run, await clients.trusted(node))),
@@ -95,6 +98,7 @@ export async function planClusterRestore(
         omitRestored(lost, source.volumes),
       ),
       readInterruptedRestore(run),
+      findRunningNodes(run, clients, source.move.former),
     ]);
     const alternative = interrupted === undefined ? offerStart(nodes) : undefined;
     const unreachable = selectByState(nodes, "unreachable").filter(({ role }) => role === "worker");
@@ -103,6 +107,7 @@ export async function planClusterRestore(
       ...plan,
       effects: [
         ...plan.effects,
+        ...running.effects,
         ...storage.effects,
         ...(await planMachineRestarts(run, selectByState(nodes, "empty"))),
       ],
@@ -114,9 +119,11 @@ export async function planClusterRestore(
         ...blockers,
         ...refuseInitNodes(run.castle),
         ...storage.refusals,
+        ...source.move.refusals,
       ],
       notes: [
         ...(alternative === undefined ? [] : [alternative]),
+        ...running.notes,
         ...source.notes,
         ...storage.notes,
         ...formatEmptyClaims(emptyClaims),
@@ -142,13 +149,14 @@ export async function planWithoutLab(
   return {
     ...buildPlan(castle, source, flags, { nodes, wipes }),
     emptyClaims,
+    refusals: source.move.refusals,
     notes: [offerStart(nodes) ?? [], source.notes, formatEmptyClaims(emptyClaims)].flat(),
   };
 }
 
 function buildPlan(
   castle: Castle,
-  { contents, layout, volumes, storage }: RestoreSource,
+  { contents, layout, move, volumes, storage }: RestoreSource,
   { acceptDataLoss }: WipeFlags,
   { nodes, wipes }: RestoreTargets,
 ): Omit<RestorePlan, "emptyClaims"> {
@@ -164,6 +172,7 @@ function buildPlan(
       ...affectNodes("restart", kept),
       ...affectNodes("create-machine", selectByState(nodes, "missing")),
       ...affectNodes("join", selectByState(nodes, "missing", "empty")),
+      ...move.effects,
       ...(volumes === undefined ? [] : [...listVolumeEffects(volumes, taken), ...volumes.earlier]),
     ],
     wipes,

@@ -51,7 +51,8 @@ export async function removeEtcd(
     const earlier = await store.get("begun-restore");
     await markRestoreStarted(run, source.repeat, {
       etcd: true,
-      volumes: source.volumes && true,
+      // castle up would neither remove Nodes nor move claims.
+      volumes: source.volumes !== undefined || source.move.effects.length > 0 || undefined,
       emptyClaims,
     });
     await clearEtcd(run, planes).catch(async (error: unknown) => {

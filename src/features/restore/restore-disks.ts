@@ -3,7 +3,6 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { asSubsteps } from "../../support/journal/step.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { remove } from "../../clients/kubernetes/model/read.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
@@ -60,14 +59,11 @@ export async function restoreDisks(
 
 /** The user cannot delete these objects beforehand, because each run brings them back from the backup. */
 async function deleteBlockingObjects(
-  { castle, report, signal }: CastleRun,
+  { report, signal }: CastleRun,
   api: KubernetesApi,
   plan: readonly VolumeRestore[],
   consumers: readonly Consumer[],
 ): Promise<void> {
-  // A StatefulSet does not replace its pod while that pod's node exists.
-  for (const node of new Set(plan.map(({ source }) => source.node)))
-    if (!castle.nodes.some(({ name }) => name === node)) await remove(api, Nodes, { name: node, signal });
   for (const { claim, pod, isManaged } of consumers) {
     if (isManaged || selectByClaim(plan, claim)[0]?.action !== "replaced") continue;
     await remove(api, Pods, { namespace: claim.namespace, name: pod, signal });

@@ -3,13 +3,17 @@ import type { HostContext } from "../../cluster/context/context.ts";
 import { isolateRestoredLab } from "../../cluster/context/lab-uplink.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
+import { CastleError } from "../../support/errors/castle-error.ts";
+import { isFailure } from "../../support/errors/failure.ts";
+import { exists } from "../../support/exists.ts";
 import { applyRestore } from "./apply.ts";
 import { checkBackup } from "./check-backup.ts";
 import { checkRestoredCastle } from "./check-health.ts";
-import { checkVolumes, formatVolumePlan, type VolumeFlags } from "./check-volumes.ts";
+import { checkVolumes, formatVolumePlan } from "./check-volumes.ts";
 import { formatLoss } from "./data-loss.ts";
 import { readLayout } from "./empty-claims.ts";
-import { openRestore, writeMissingFiles } from "./open-backup.ts";
+import { type MoveFlags, planRelocation } from "./move/plan-move.ts";
+import { type OpenFlags, openRestore, writeMissingFiles } from "./open-backup.ts";
 import {
   assertWipesControlPlanes,
   planClusterRestore,
@@ -20,9 +24,11 @@ import {
 import { resolveNodeName } from "../../spec/node-names.ts";
 import { createConfirmation } from "../../cluster/change/agreement.ts";
 
-export interface RestoreRequest extends Pick<ChangeFlags, "dryRun" | "timeout">, VolumeFlags, WipeFlags {
-  readonly file: string;
-  readonly from?: string;
+export interface RestoreRequest
+  extends Pick<ChangeFlags, "dryRun" | "timeout">,
+    OpenFlags,
+    MoveFlags,
+    WipeFlags {
   readonly yes: boolean;
   readonly overwrite: boolean;
   readonly allowOld: boolean;
@@ -34,23 +40,53 @@ export interface RestoreRequest extends Pick<ChangeFlags, "dryRun" | "timeout">,
  * @throws CastleError backup/… before anything is touched; lifecycle/…, talos/…
  */
 export async function runRestore(host: HostContext, name: string, given: RestoreRequest) {
-  const { spec, location, contents, missing, restored } = await openRestore(host, name, given);
+  const opened = await openRestore(host, name, given);
+  return restoreOpened(host, opened, given).catch(async (error: unknown) => {
+    const isAboutSpec = isFailure(error) && /^(?:infra\/|volume\/|lifecycle\/address-)/.test(error.code);
+    if (!isAboutSpec || (await exists(opened.spec.path))) throw error;
+    const fit = given.proxmox === undefined ? "For other Proxmox hosts, --endpoint HOST adapts it. " : "";
+    throw new CastleError(error.code, {
+      message: error.message,
+      hint: `${error.hint ?? "fix the cause"}. castle.yaml is still only in the backup. ${fit}--config-only writes it, so that you can edit it`,
+      details: error.details,
+      cause: error,
+    });
+  });
+}
+
+/** `castle restore --config-only`. @returns the files that were missing, and the arguments that restore the cluster */
+export async function restoreConfig(host: HostContext, name: string, given: RestoreRequest) {
+  const { spec, location, missing } = await openRestore(host, name, given);
+  if (!given.dryRun) await writeMissingFiles(missing);
+  return { spec, files: [...missing.keys()], repeat: formatArguments(location.argument, given) };
+}
+
+async function restoreOpened(
+  host: HostContext,
+  opened: Awaited<ReturnType<typeof openRestore>>,
+  given: RestoreRequest,
+) {
+  const { spec, location, contents, missing, restored } = opened;
   const context = { ...host, ...spec, restored };
   const { castle, report, signal } = context;
   const options = { ...given, wipe: given.wipe?.map((node) => resolveNodeName(castle, node)) };
   assertWipesControlPlanes(castle, options);
   const { loss, storage } = await checkBackup(context, location, contents, options);
-  const volumes = await checkVolumes(context, location, contents, options);
+  const layout = await readLayout(storage.keys, contents.manifest, signal);
+  const move = planRelocation(castle, contents, { storage, layout }, options);
+  const volumes = await checkVolumes(context, location, contents, { ...options, moved: move.claims });
   const files = [...missing.keys()];
   const changes = [
     ...(files.length === 0 ? [] : [`Missing files are restored from the backup: ${files.join(", ")}.`]),
     ...formatLoss(loss, contents.manifest.taken),
+    ...move.notes,
   ];
   const source: RestoreSource = {
     contents,
     volumes,
     storage,
-    layout: await readLayout(storage.keys, contents.manifest, signal),
+    layout,
+    move,
     notes: [...changes, ...formatVolumePlan(volumes)],
     repeat: formatArguments(location.argument, options),
   };
@@ -94,6 +130,8 @@ function formatArguments(backup: string, options: RestoreRequest): string {
     options.allowOld && "--allow-old",
     options.overwriteVolumes && "--overwrite-volumes",
     options.skipVolumes && "--skip-volumes",
+    ...(options.mapClass ?? []).map((pair) => `--map-class ${pair}`),
+    ...(options.except ?? []).map((claim) => `--except ${claim}`),
     ...(options.wipe ?? []).map((node) => `--wipe ${node}`),
     options.acceptDataLoss && "--accept-data-loss",
   ]

@@ -29,7 +29,7 @@ import { backsUpVolumes } from "../../cluster/backup/volumes/claims/copies.ts";
 import { poll } from "../../support/poll.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { isInitialized } from "../../cluster/backup/volumes/repository.ts";
-import { readStoredAccess, type S3Access } from "../../cluster/backup/volumes/schedule/settings.ts";
+import { readStoredAccess, type ScheduleAccess } from "../../cluster/backup/volumes/schedule/settings.ts";
 import { SCHEDULED } from "../../cluster/backup/volumes/schedule/status.ts";
 import { addStoredAccess, openBackupStorage } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
@@ -89,7 +89,9 @@ async function assertScheduleCurrent(
       ? ["stop the scheduled backups"]
       : describeWeakening(
           installed,
-          ignoresKey ? { ...planned, s3: { ...installed.s3, endpoint: planned.s3.endpoint } } : planned,
+          ignoresKey && installed.s3 && planned.s3
+            ? { ...planned, s3: { ...installed.s3, endpoint: planned.s3.endpoint } }
+            : planned,
         );
   if (changes.length === 0) return;
   throw new CastleError("backup/schedule", {
@@ -100,7 +102,7 @@ async function assertScheduleCurrent(
 
 interface ScheduleChanges {
   readonly recipient?: string;
-  readonly access?: S3Access;
+  readonly access?: ScheduleAccess;
 }
 
 /**

@@ -63,7 +63,7 @@ function notDurableError(context: CastleContext): CastleError {
   const { castle, env } = context;
   const local = isCi(env) ? "this is a CI job" : `${resolvePaths(context).secrets} cannot be written`;
   const to = castle.backup?.to;
-  const problem = to?.startsWith("s3://")
+  const problem = /^(?:s3|sftp):/.test(to ?? "")
     ? "cannot be written"
     : "is not a writable folder outside the checkout that has backups";
   return new CastleError("secrets/not-durable", {

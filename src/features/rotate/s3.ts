@@ -28,7 +28,7 @@ function isSameKey(one: S3Access, other: S3Access): boolean {
 
 async function readKeys({ castle, env }: CastleContext, store: SecretStore) {
   const stored = castle.backup?.schedule === undefined ? undefined : await readStoredAccess(store);
-  if (stored === undefined) return undefined;
+  if (stored === undefined || "privateKey" in stored) return undefined;
   const progress = await readProgress(store, NAME, progressShape);
   const { AWS_ACCESS_KEY_ID: accessKey = "", AWS_SECRET_ACCESS_KEY: secretKey = "" } = env;
   return { ...chooseKeys(stored, { ...stored, accessKey, secretKey }, progress), progress };
@@ -65,7 +65,7 @@ export const s3Rotation: Rotation = {
     const keys = await readKeys(context, run.store);
     if (keys === undefined)
       return planNothing(
-        `Cluster ${run.castle.name} has no backup schedule, so castle stores no S3 key. Export a new key for castle backup, and revoke the old one`,
+        `Cluster ${run.castle.name} has no backup schedule to S3, so castle stores no S3 key. Export a new key for castle backup, and revoke the old one`,
       );
     const { next, progress } = keys;
     if (next === undefined) {

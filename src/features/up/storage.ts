@@ -47,6 +47,7 @@ type StorageRun = Pick<
   UpRun,
   | "castle"
   | "confirm"
+  | "dropsStorage"
   | "listBackedUpVolumes"
   | "report"
   | "restoreVolumes"
@@ -61,7 +62,8 @@ const STEP = { id: "storage", title: "Storage class and volumes" };
 export async function reconcileStorage(run: StorageRun, api: KubernetesApi): Promise<void> {
   if (listStorageNodes(run.castle).length > 0)
     await runStep(run.report, STEP, () => installStorage(run, api));
-  else if (run.snapshot === undefined) await withApiRetry(run, () => removeStorage(run, api));
+  else if (run.snapshot === undefined || run.dropsStorage === true)
+    await withApiRetry(run, () => removeStorage(run, api));
 }
 
 async function installStorage(run: StorageRun, api: KubernetesApi): Promise<{ detail: string }> {

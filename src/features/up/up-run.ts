@@ -7,4 +7,6 @@ import type { PhysicalRun } from "../../cluster/infrastructure/physical/physical
 export interface UpRun extends ChangeRun, BackedUpRun, PhysicalRun {
   /** Puts volumes on the data disks. `up` calls it once the movers run, and binds claims to their data afterward. */
   readonly restoreVolumes?: ((api: KubernetesApi) => Promise<void>) | undefined;
+  /** The snapshot's class castle is removed if no node has a data disk. */
+  readonly dropsStorage?: boolean;
 }

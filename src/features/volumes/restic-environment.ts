@@ -1,20 +1,16 @@
-import { localResticEnvironment, openWithStore } from "../../cluster/backup/volumes/repository.ts";
+import { revealVariables, withResticAccess } from "../../cluster/backup/volumes/local-restic.ts";
+import { openWithStore } from "../../cluster/backup/volumes/repository.ts";
 import { openBackupStorage } from "../../cluster/context/backups.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
 
-/** The variables with which restic on this machine opens the repository of the volume backups. They include its key. */
-export async function readResticEnvironment(
+/** Gives `work` the variables and flags with which restic on this machine opens the repository. They include its key. */
+export async function withResticEnvironment<T>(
   context: CastleContext,
   from: string | undefined,
-): Promise<Record<string, string>> {
-  const storage = openBackupStorage(context, from);
-  const place = { storage, castle: context.castle.name };
+  work: (env: Record<string, string>, flags: readonly string[]) => Promise<T>,
+): Promise<T> {
+  const place = { storage: openBackupStorage(context, from), castle: context.castle.name };
   const repository = await openWithStore(openSecretStore(context), place);
-  return Object.fromEntries(
-    Object.entries(localResticEnvironment(repository)).map(([name, value]) => [
-      name,
-      typeof value === "string" ? value : value.reveal(),
-    ]),
-  );
+  return withResticAccess(repository, (access) => work(revealVariables(access), access.flags));
 }

@@ -32,7 +32,7 @@ export async function openSource(
   const held = copies.flatMap((copy) =>
     copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
   );
-  const source = selectHeld(held, name, present, posix.basename(named));
+  const source = selectHeld(held, name, present, { place: posix.basename(named) });
   return { backup: locateBackup(source), copies, held, definitions, source, outdated };
 }
 
@@ -54,7 +54,7 @@ async function findNewest(given: CastleContext, name: string, present: readonly 
   const store = openSecretStore(given);
   const storage = openBackupStorage(await addStoredAccess(given, store));
   const { copies } = await listOwnCopies(given, store, storage);
-  const newest = selectHeld(copies, name, present, storage.description);
+  const newest = selectHeld(copies, name, present, { place: storage.description });
   const other = copies.find(
     ({ claim, taken, foreignOrigin }) =>
       claim === newest.claim && foreignOrigin !== undefined && new Date(taken) > new Date(newest.taken),
@@ -69,11 +69,14 @@ async function findNewest(given: CastleContext, name: string, present: readonly 
   return { ...newest, outdated, backup: `${storage.description}/${newest.backup}` };
 }
 
-function selectHeld<T extends HeldVolume>(
+const SOURCE_HINT =
+  "castle backup list shows the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY";
+
+export function selectHeld<T extends HeldVolume>(
   held: readonly T[],
   name: string,
   present: readonly Claim[],
-  place: string,
+  { place, hint = SOURCE_HINT }: { readonly place: string; readonly hint?: string },
 ): T {
   const claims = held
     .flatMap(({ claim, covers = [] }) => [claim, ...covers])
@@ -86,6 +89,6 @@ function selectHeld<T extends HeldVolume>(
   const others = [...new Set(claims.map(formatClaim))].join(", ");
   throw new CastleError("volume/not-found", {
     message: `${place} contains no volume ${JSON.stringify(name)}${others === "" ? "" : `, only ${others}`}`,
-    hint: "castle backup list shows the backups, and those of other clusters need --from, which takes a name from that list, a file or s3://BUCKET/KEY",
+    hint,
   });
 }

@@ -20,10 +20,11 @@ export function checkSchedule(draft: Draft): void {
       message: `backup.schedule is ${JSON.stringify(schedule)}, expected ${expected}`,
       hint: '"0 3 * * *" is every day at 03:00 UTC',
     });
-  } else if (draft.text(["backup", "to"], "")?.startsWith("s3://") === false) {
+  } else if (!/^(?:s3|sftp):\/\//.test(draft.text(["backup", "to"], "") ?? "s3://")) {
     draft.problem(path, {
-      message: "backup.schedule needs S3, because the cluster cannot write to a folder on this computer",
-      hint: "set backup.to to s3://BUCKET/PREFIX",
+      message:
+        "backup.schedule needs S3 or SFTP, because the cluster cannot write to a folder on this computer",
+      hint: "set backup.to to s3://BUCKET/PREFIX, or for a NAS to sftp://USER@HOST/PATH",
       part: "key",
     });
   }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, vi } from "vitest";
 import { createFolderStorage } from "../../../src/cluster/backup/files/storage/folder.ts";
+import type { BackupStorage } from "../../../src/cluster/backup/files/storage/storage.ts";
 import * as programs from "../../../src/cluster/context/programs.ts";
 import * as secretStore from "../../../src/cluster/context/secret-store.ts";
 import type { StepEvent } from "../../../src/support/journal/step.ts";
@@ -14,11 +15,8 @@ import { run } from "../../../src/support/run.ts";
 import { Secret } from "../../../src/support/secret.ts";
 import * as clusterIdentity from "../../../src/clients/talos/cluster-identity.ts";
 import * as mover from "../../../src/cluster/volumes/mover.ts";
-import {
-  listIds,
-  resticEnvironment,
-  type VolumeRepository,
-} from "../../../src/cluster/backup/volumes/repository.ts";
+import { withResticAccess } from "../../../src/cluster/backup/volumes/local-restic.ts";
+import { listIds, type VolumeRepository } from "../../../src/cluster/backup/volumes/repository.ts";
 import { type WrittenBackup, writeBackup } from "../../../src/cluster/backup/volumes/write-backup.ts";
 import { castle } from "../../fixtures/cli-context.ts";
 import { memoryStore } from "../../fixtures/memory-store.ts";
@@ -41,9 +39,13 @@ export let warnings: string[];
 const openLocalMover = (_: KubernetesApi, command: mover.MoverCommand) =>
   openFolderMover(root, restic, command);
 
-/** Backups go to this folder from now on. */
-export function useLocation(folder: string) {
-  repository = { storage: createFolderStorage(folder), castle: "fort", key };
+/** Backups go to this folder or storage from now on. */
+export function useLocation(place: string | BackupStorage) {
+  repository = {
+    storage: typeof place === "string" ? createFolderStorage(place) : place,
+    castle: "fort",
+    key,
+  };
 }
 
 export async function setUp() {
@@ -70,7 +72,9 @@ export const listSnapshots = () => listIds(repository, "snapshots");
 export const snapshotOf = ({ volumes }: WrittenBackup, name = "photos") =>
   volumes?.held.find(({ claim }) => claim === `home/${name}`)?.snapshot ?? "";
 export const runRestic = (...args: string[]) =>
-  run(restic, [...args, "--no-cache"], { env: resticEnvironment(repository) });
+  withResticAccess(repository, ({ env, flags }) =>
+    run(restic, [...args, ...flags, "--no-cache"], { env, cwd: root }),
+  );
 
 /** Replaces the claim's files with new ones. */
 export async function fill(name: string, files: number, bytes = 10_000) {
@@ -97,7 +101,7 @@ export async function backUp(retention: { count?: number } = { count: 1 }) {
 
 export function command(line: string, variables = {}) {
   const env = { HOME: root, CASTLE_AGE_IDENTITY: identity, ...variables };
-  return castle({ cwd: root, env, now: () => new Date() }, ...line.split(" "));
+  return castle({ cwd: root, env, node: process.execPath, now: () => new Date() }, ...line.split(" "));
 }
 
 export async function succeed(line: string): Promise<string> {

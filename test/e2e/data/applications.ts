@@ -31,8 +31,10 @@ export class Applications {
   /** Replace it to continue from another folder. */
   castle: Pick<CastleCommand, "home" | "folder">;
   readonly #names: readonly string[];
+  readonly #workers: number;
 
-  constructor(castle: Applications["castle"], names: readonly string[] = []) {
+  constructor(castle: Applications["castle"], names: readonly string[] = [], workers = 2) {
+    this.#workers = workers;
     this.castle = castle;
     this.#names = names;
   }
@@ -158,7 +160,7 @@ export class Applications {
       const pods = (await this.#kubectl("-n", "apps", "get", "pods", "-lapp=recorder", "-o=name")).split(
         "\n",
       );
-      expect(pods).toHaveLength(2);
+      expect(pods).toHaveLength(this.#workers);
       const outputs = pods.map((pod) => this.#kubectl("-n", "apps", "exec", pod, "--", "sh", "-ec", script));
       return (await Promise.all(outputs)).flatMap((output) => output.split("\n")).filter(Boolean);
     }, EVENTUALLY);

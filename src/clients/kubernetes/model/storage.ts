@@ -66,6 +66,6 @@ export const StorageClasses = defineKind(
 export const VolumeAttachments = defineKind(
   STORAGE,
   "VolumeAttachment",
-  { spec: z.object({ attacher: text }).prefault({}) },
+  { spec: z.object({ attacher: text, nodeName: text }).prefault({}) },
   CLUSTER_WIDE,
 );

@@ -1,3 +1,5 @@
+import type { Drill } from "./stored-backups.ts";
+
 /** What `castle health` and the dashboard know about the backups. */
 export type BackupsExamination =
   | {
@@ -8,6 +10,7 @@ export type BackupsExamination =
       readonly proved: boolean;
       /** When a backup was last verified. */
       readonly provedAt?: Date | undefined;
+      readonly drill?: Drill | undefined;
       /** Of the newest verified backup: how it was verified, and the claims whose data it does not have. */
       readonly verified?:
         | { readonly level: "cluster" | "data"; readonly lacks: readonly string[] }

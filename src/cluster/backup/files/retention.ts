@@ -3,7 +3,7 @@ import { mergeCopies } from "./copies.ts";
 import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
 import type { StoredCopy } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
-import { isDescribed, type StoredBackup } from "./stored-backups.ts";
+import { findLevel, isDescribed, type StoredBackup } from "./stored-backups.ts";
 import { DAY_MS } from "../../../support/units.ts";
 
 /** Which backups to keep. If neither field is set, all are kept. */
@@ -20,7 +20,7 @@ export function keepsAll({ count, days }: Retention): boolean {
 
 /**
  * Returns the backups that neither `count` nor `days` keeps. These never expire: the newest backup, the newest verified
- * one, the newest one that was verified in a temporary cluster, and pinned ones.
+ * one, the newest one that was verified in a temporary cluster, the newest whose applications started, and pinned ones.
  * @param backups of one cluster
  */
 export function findExpired(
@@ -33,8 +33,9 @@ export function findExpired(
   const newestFirst = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
   const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
+  const newestDrilled = newestFirst.find((backup) => findLevel(backup) === "apps");
   return newestFirst.filter((backup, index) => {
-    if (index === 0 || backup === newestProved || backup === newestStarted) return false;
+    if (index === 0 || [newestProved, newestStarted, newestDrilled].includes(backup)) return false;
     if (backup.origin?.isPinned === true) return false;
     const counted = count !== undefined && index < count;
     const young = days !== undefined && now.getTime() - backup.taken.getTime() <= days * DAY_MS;

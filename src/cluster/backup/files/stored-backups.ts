@@ -6,7 +6,38 @@ import { readListed } from "./storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "./storage/storage.ts";
 import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
-import { type Origin, originShape } from "./origin.ts";
+import { isSameOrigin, type Origin, originShape } from "./origin.ts";
+
+const drillShape = z.object({
+  backup: z.string(),
+  at: z.iso.datetime(),
+  passed: z.boolean(),
+  total: z.int(),
+  /** The applications that did not start with their data. */
+  others: z.array(z.string()),
+});
+
+/** The result of `castle backup verify --apps`. */
+export type Drill = Readonly<z.infer<typeof drillShape>>;
+
+export function describeDrill({ total, others }: Pick<Drill, "total" | "others">): string {
+  return `${total - others.length} of ${total} applications started with their data`;
+}
+
+export function findLevel({ name, proof }: Pick<StoredBackup, "name" | "proof">) {
+  return proof?.drill?.backup === name && proof.drill.passed ? "apps" : (proof?.level ?? "cluster");
+}
+
+/** The last drill of the cluster that wrote this backup. */
+export function findLastDrill(backups: readonly StoredBackup[], name: string | undefined): Drill | undefined {
+  const { origin } = backups.find((one) => one.name === name) ?? {};
+  return backups
+    .flatMap(
+      (one) =>
+        (one.name === name || (origin && isSameOrigin(one.origin, origin)) ? one.proof?.drill : []) ?? [],
+    )
+    .toSorted((one, other) => other.at.localeCompare(one.at))[0];
+}
 
 const proofShape = z.object({
   /** The hex SHA-256 of the verified file. */
@@ -16,6 +47,11 @@ const proofShape = z.object({
   level: z.enum(["cluster", "data"]).optional(),
   /** The number of objects that were restored unchanged, or read. */
   objects: z.int(),
+  /**
+   * The cluster's last drill, which later records repeat so that it outlives its backup. It is no value of `level`,
+   * because 0.5.0 ignores a record with an unknown one, and would let the backup expire.
+   */
+  drill: drillShape.optional(),
 });
 
 /** The record of a successful verification. */

@@ -40,7 +40,7 @@ export function findDisk({ claim, recovery }: RecoveryHold, copy: Copy | undefin
 }
 
 /** Where the node's configuration mounts disks. */
-function listUserDisks(castle: Castle, name: string): readonly string[] {
+export function listUserDisks(castle: Castle, name: string): readonly string[] {
   const node = castle.nodes.find((one) => one.name === name);
   return (node === undefined ? [] : listUserPatches(castle, node)).flatMap(({ content }) => {
     const isVolume = /^(?:User|Existing)VolumeConfig$/.test(String(getAt(content, "kind")));

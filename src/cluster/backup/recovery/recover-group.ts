@@ -31,6 +31,7 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { createFolder, findDisk } from "./claim-folders.ts";
 import { type FillSession, fillMembers } from "./fill-claims.ts";
+import { moveVolume } from "./move-volume.ts";
 import { recoverDatabase } from "./recover-database.ts";
 import type { ClaimRecovery } from "./recovery-run.ts";
 
@@ -74,6 +75,7 @@ export async function recoverGroup(
   const results: VolumeRestore[] = [];
   const group = holds.map(({ claim }) => formatClaim(claim));
   const node = holds.find(({ recovery }) => recovery.saved.node !== undefined)?.recovery.saved.node;
+  for (const hold of holds) await withApiRetry(session, () => moveVolume(session, hold));
   // Their folders are about to move.
   if (holds.some(({ recovery }) => recovery.overwrites === true))
     await withApiRetry(session, () =>

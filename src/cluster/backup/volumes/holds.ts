@@ -53,6 +53,8 @@ const recoveryShape = z.object({
   isSwapping: z.boolean().optional(),
   /** The volume's nodes are new or wiped. */
   isLost: z.boolean().optional(),
+  /** The volume's node is gone, so it goes to the node in `saved`. */
+  isMoved: z.boolean().optional(),
   /** The PersistentVolume that the claim has to give up. */
   replaces: z.string().optional(),
   /** Its pods that have no controller. */

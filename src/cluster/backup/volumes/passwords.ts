@@ -1,12 +1,7 @@
 import { run } from "../../../support/run.ts";
 import { Secret } from "../../../support/secret.ts";
-import {
-  isInitialized,
-  localResticEnvironment,
-  readKeyFiles,
-  type VolumeRepository,
-  wrongKeyError,
-} from "./repository.ts";
+import { withResticAccess } from "./local-restic.ts";
+import { isInitialized, readKeyFiles, type VolumeRepository, wrongKeyError } from "./repository.ts";
 import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
 
 /** A restic on this machine, which needs no cluster. */
@@ -56,9 +51,7 @@ async function changeKeys(
   args: readonly string[],
   input?: Secret,
 ): Promise<void> {
-  const env = localResticEnvironment(repository);
   const options = {
-    env,
     signal,
     input: input?.reveal() ?? "",
     timeout: TIMEOUT_MS,
@@ -66,7 +59,9 @@ async function changeKeys(
   };
   // `unlock` removes only stale locks, such as that of a killed rotation.
   for (const command of [["unlock"], ["key", ...args, "--retry-lock=1m"]]) {
-    const { exitCode, stderr } = await run(restic, [...command, "--no-cache"], options);
+    const { exitCode, stderr } = await withResticAccess(repository, ({ env, flags }) =>
+      run(restic, [...command, ...flags, "--no-cache"], { ...options, env }),
+    );
     if (exitCode !== 0) throw resticError(repository, { exitCode, output: stderr });
   }
 }

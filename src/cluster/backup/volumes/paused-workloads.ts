@@ -3,7 +3,7 @@ import { EtcdHistory } from "../files/snapshot/history.ts";
 import { extractDatabase } from "../files/snapshot/integrity.ts";
 import { type Message, readStoredObject } from "../files/snapshot/protobuf.ts";
 import { Leases } from "../../../clients/kubernetes/model/core.ts";
-import type { ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
+import { objectPath, type ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { type Api, find, list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { computeDigest } from "../../../support/sha256.ts";
 import { NODE_STATE_PATH, STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
@@ -90,6 +90,23 @@ export function pauseLeader(lease: Buffer): void {
 export async function resumeLeaders(api: Api, signal: AbortSignal): Promise<void> {
   for (const { metadata, spec } of await list(api, Leases, { signal }))
     if (spec.holderIdentity.startsWith(HOLDER)) await remove(api, Leases, { ...metadata, signal });
+}
+
+/** The elections of Kubernetes' own controllers, Flux, and cert-manager. Other Leases may be locks with a meaning. */
+const ELECTIONS = /^(?:kube-controller-manager|kube-scheduler|cert-manager-controller|.+-leader-election)$/;
+
+/**
+ * Deletes the Leases of leaders that ended with the former etcd. Their successors would wait for the whole duration of each,
+ * however old it is: 35 seconds for Flux. Best effort.
+ * @param revision that of the snapshot. A Lease that was written since has a running leader.
+ */
+export async function endFormerElections(api: Api, revision: bigint, signal: AbortSignal): Promise<void> {
+  for (const { metadata } of await list(api, Leases, { signal })) {
+    const { name, resourceVersion = "0" } = metadata;
+    if (!ELECTIONS.test(name) || BigInt(resourceVersion) > revision) continue;
+    const body = { preconditions: { resourceVersion } };
+    await api.call({ method: "DELETE", path: objectPath(Leases, metadata), body, signal });
+  }
 }
 
 const specShape = z.object({ spec: z.unknown() });

@@ -5,6 +5,7 @@ import { isSameOrigin } from "../files/origin.ts";
 import { readBackups } from "../files/stored-backups.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
+import { mapLimit } from "../../../support/map-limit.ts";
 import type { Secret } from "../../../support/secret.ts";
 import type { LockedDisks } from "./backup-lock.ts";
 import { listMovers, type TemporaryMover } from "../../volumes/mover.ts";
@@ -65,6 +66,19 @@ export async function runLocking(
   );
 }
 
+/** Removes the partial files of an interrupted backup. No backup may be running. */
+export async function removeLeftovers(repository: VolumeRepository): Promise<void> {
+  const { storage, castle } = repository;
+  if ("folder" in storage.location) return removePartialUploads(describeRepository(repository));
+  // A restic that could not remove them has left its lock too.
+  if ("s3" in storage.location || (await listIds(repository, "locks")).length === 0) return;
+  const folders = Array.from({ length: 256 }, (_, index) => `data/${index.toString(16).padStart(2, "0")}`);
+  await mapLimit(["index", "snapshots", ...folders], 16, async (folder) => {
+    for (const { name } of await storage.list(`${castle}.volumes/${folder}`))
+      if (name.includes("-restic-temp-")) await storage.remove(`${castle}.volumes/${folder}/${name}`);
+  });
+}
+
 /** Creates the repository on first use, and removes what a killed backup left in it. */
 export async function prepareRepository(
   { api, repository, via, signal, writer }: RepositorySession,
@@ -72,8 +86,7 @@ export async function prepareRepository(
 ): Promise<void> {
   const { storage, castle } = repository;
   const { isOtherRunning } = await readWriters({ repository, writer });
-  if ("folder" in storage.location && !isOtherRunning)
-    await removePartialUploads(describeRepository(repository));
+  if (!isOtherRunning) await removeLeftovers(repository);
   if (await isInitialized(repository)) return;
   const contents = await Promise.all([listIds(repository, "snapshots"), listIds(repository, "index")]);
   if (contents.flat().length > 0) throw damagedRepositoryError(repository, "its config file is missing");

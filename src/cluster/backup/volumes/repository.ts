@@ -101,7 +101,7 @@ async function recoverKey(place: BackupPlace, identity: Secret): Promise<Secret>
   throw wrongKeyError(place);
 }
 
-/** Its path or s3:// address. */
+/** Its path or address. */
 export function describeRepository({ storage, castle }: BackupPlace): string {
   return `${storage.description}/${castle}.volumes`;
 }
@@ -114,6 +114,11 @@ export function resticEnvironment(
   const { storage, castle, key } = repository;
   if ("folder" in storage.location)
     return { RESTIC_REPOSITORY: describeRepository(repository), RESTIC_PASSWORD: key };
+  if ("sftp" in storage.location) {
+    // restic does not use the host's name, because castle makes the connection.
+    const path = `${storage.location.sftp.address.path}/${castle}.volumes`;
+    return { RESTIC_REPOSITORY: `sftp:server:${path}`, RESTIC_PASSWORD: key };
+  }
   const { s3 } = storage.location;
   assertNoEndpointPath(s3);
   const { accessKey, secretKey, sessionToken, region } = s3.credentials;
@@ -126,17 +131,6 @@ export function resticEnvironment(
     ...(s3.authorityFile === undefined ? {} : { SSL_CERT_FILE: s3.authorityFile }),
     ...(sessionToken === undefined ? {} : { AWS_SESSION_TOKEN: sessionToken }),
   };
-}
-
-/** For a restic on this machine, where the user's settings for another repository would take precedence. */
-export function localResticEnvironment(
-  repository: VolumeRepository,
-): Readonly<Record<string, string | Secret>> {
-  const unset = ["PASSWORD_FILE", "PASSWORD_COMMAND", "REPOSITORY_FILE", "KEY_HINT"].map((name) => [
-    `RESTIC_${name}`,
-    "",
-  ]);
-  return { ...Object.fromEntries(unset), ...resticEnvironment(repository) };
 }
 
 export async function isInitialized({ storage, castle }: BackupPlace): Promise<boolean> {

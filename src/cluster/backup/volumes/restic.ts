@@ -22,9 +22,9 @@ export interface ResticCommand extends Pick<MoverCommand, "node" | "via" | "lock
 }
 
 /**
- * restic prints to stderr only. For a folder, stdin and stdout carry its requests: restic speaks HTTP/2 to the program
- * that it takes for rclone, and two `cat`s pass that on. A terminated restic is killed soon after: without its server,
- * it would keep the claim locked for another minute.
+ * restic prints to stderr only. Except for S3, stdin and stdout carry its requests: restic speaks HTTP/2 or SFTP to the
+ * program that it takes for rclone or ssh, and two `cat`s pass that on. A terminated restic is killed soon after: without
+ * its server, it would keep the claim locked for another minute.
  */
 const SCRIPT = `
 TMPDIR=\${TMPDIR:-/tmp}
@@ -43,8 +43,9 @@ if [ -n "$UNPACK_TO" ]; then
   exec 5>$TMPDIR/tar-$$; rm $TMPDIR/tar-$$
 fi
 exec 3<&0 4>&1
+relay="sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'"
 restic --json --cleanup-cache --stuck-request-timeout 1m \\
-  -o "rclone.program=sh -c 'cat <&3 2>&- 4>&- & exec cat >&4'" "$@" >&5 5>&- </dev/null &
+  -o "rclone.program=$relay" -o "sftp.command=$relay" "$@" >&5 5>&- </dev/null &
 exec 5>&-
 trap 'trap "" TERM; sleep 3; kill -KILL $!; exit 143' TERM
 wait $!
@@ -75,7 +76,8 @@ const messageShape = z.object({
  */
 export async function runRestic(api: KubernetesApi, command: ResticCommand): Promise<readonly unknown[]> {
   const { repository } = command;
-  const isFolder = "folder" in repository.storage.location;
+  const { location } = repository.storage;
+  const isFolder = "folder" in location;
   const authorities = await readAuthorities(repository);
   const failure = new AbortController();
   const output = watchOutput(command, failure);
@@ -93,11 +95,12 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
   });
   exec.stdin.write(authorities);
   const folder = describeRepository(repository);
+  const connect = () => Duplex.from({ readable: exec.stdout, writable: exec.stdin });
   const stopServing = isFolder
-    ? serveFolder(folder, Duplex.from({ readable: exec.stdout, writable: exec.stdin }), (cause) =>
-        failure.abort(folderError(folder, cause)),
-      )
+    ? serveFolder(folder, connect(), (cause) => failure.abort(folderError(folder, cause)))
     : undefined;
+  const stopRelay =
+    "sftp" in location ? location.sftp.relay(connect(), (error) => failure.abort(error)) : undefined;
   try {
     const { exitCode } = await exec.finished;
     const isHarmless =
@@ -114,6 +117,8 @@ export async function runRestic(api: KubernetesApi, command: ResticCommand): Pro
     await stopServing?.();
     failure.signal.throwIfAborted();
     throw error;
+  } finally {
+    stopRelay?.();
   }
 }
 

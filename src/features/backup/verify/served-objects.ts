@@ -1,11 +1,12 @@
 import { z } from "zod";
 import { REGISTRY, type Keys } from "../../../cluster/backup/files/snapshot/history.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { isFailure } from "../../../support/errors/failure.ts";
+import { ignoreFailure, isFailure } from "../../../support/errors/failure.ts";
 import { type KubernetesApi, withApi } from "../../../clients/kubernetes/api.ts";
 import { listOf, objectShape } from "../../../clients/kubernetes/model/meta.ts";
 import { METADATA_ONLY } from "../../../clients/kubernetes/read-resource.ts";
 import { discoverKinds, type Kind, listObjects } from "../../../clients/kubernetes/kinds.ts";
+import { tryPoll } from "../../../support/poll.ts";
 import type { Secret } from "../../../support/secret.ts";
 
 /** What an API server serves from its etcd. */
@@ -27,6 +28,18 @@ const ETCD_PREFIXES: Readonly<Record<string, string>> = {
   endpoints: "services/endpoints",
   ingresses: "ingress",
 };
+
+/** Until then, custom resources may be left out. A server that cannot read a kind never gets ready; its list shows why. */
+export function waitUntilReady(access: Secret, signal: AbortSignal): Promise<unknown> {
+  return withApi(access, (api) => {
+    const ask = () => api.call({ path: "/readyz", signal }).catch(ignoreFailure);
+    return tryPoll(async () => (await ask())?.status === 200 || undefined, {
+      interval: 250,
+      timeout: 60_000,
+      signal,
+    });
+  });
+}
 
 /**
  * Lists every kind that the API serves and looks for each key of etcd in the lists. This also tests the encryption key:

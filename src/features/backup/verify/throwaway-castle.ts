@@ -92,6 +92,9 @@ export function toSecretValues(secrets: BackupContents["secrets"]): SecretValues
  * The cluster on which a backup is verified: one control plane in a separate lab. It uses the original addresses,
  * because certificates and endpoints contain them. One node is enough: a real restore also recovers the snapshot on one
  * control plane, and the others join afterward. It runs the nearest versions that a lab has.
+ *
+ * It has no VIP. The snapshot has the election for that address, and etcd renews the former holder's 60-second lease
+ * when it starts, so the node would get the VIP only a minute later.
  */
 export function createThrowawaySpec(castle: Castle): Castle {
   const hypervisor = throwawayHypervisor(castle, { purpose: "proof", hosts: LAB_HOSTS });
@@ -99,7 +102,7 @@ export function createThrowawaySpec(castle: Castle): Castle {
   const releases = findReleases({ talos: castle.talos.version, kubernetes: castle.kubernetes.version });
   const [first] = controlPlanes(castle);
   if (first === undefined) throw new Error("expected at least one control plane");
-  const { cidr, prefix, gateway, vip, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
+  const { cidr, prefix, gateway, dns, ntp, vlan, cni, kubeProxy, coreDns } = castle.network;
   return {
     name,
     network: {
@@ -110,7 +113,6 @@ export function createThrowawaySpec(castle: Castle): Castle {
       ntp,
       kubeProxy,
       coreDns,
-      ...(vip === undefined ? {} : { vip }),
       ...(vlan === undefined ? {} : { vlan }),
       // The API server needs no pod network, so neither Cilium's parts nor a bootstrap chart.
       cni: cni === "flannel" ? cni : "none",

@@ -8,6 +8,7 @@ import { selectLabVersions } from "../../../lab/host-kernel.ts";
 import { explainNoLab, explainNoReadyLab } from "./verify-backup.ts";
 import { createTarCounter } from "../../../cluster/backup/count-tar.ts";
 import { fortress } from "../../../../test/fixtures/talos/castle.ts";
+import { apiAddress, controlPlanes } from "../../../spec/control-planes.ts";
 import { createThrowawaySpec } from "./throwaway-castle.ts";
 
 let cwd = "";
@@ -38,6 +39,11 @@ test("a backup is verified with the nearest versions that a lab has", () => {
     talos: { version: "v1.13.9" },
     kubernetes: { version: "v1.36.8" },
   });
+});
+
+test("the temporary cluster does not wait for the VIP, whose lease is in the snapshot", () => {
+  expect(apiAddress(fortress)).toBe(fortress.network.vip);
+  expect(apiAddress(createThrowawaySpec(fortress))).toBe(controlPlanes(fortress)[0]?.address);
 });
 
 test.each([

@@ -4,7 +4,12 @@ import { openStoredBackup } from "../../../cluster/backup/files/rotated-secrets.
 import type { EtcdHistory } from "../../../cluster/backup/files/snapshot/history.ts";
 import { createSnapshotApi } from "../../../cluster/backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../../../cluster/backup/files/storage/storage.ts";
-import { removeProof, writeProof } from "../../../cluster/backup/files/stored-backups.ts";
+import {
+  findLastDrill,
+  readBackups,
+  removeProof,
+  writeProof,
+} from "../../../cluster/backup/files/stored-backups.ts";
 import { type BackupLocation, readBackup } from "../../../cluster/context/backups.ts";
 import type { CastleContext } from "../../../cluster/context/context.ts";
 import { findRestic } from "../../../cluster/context/programs.ts";
@@ -23,6 +28,8 @@ import { findKernelProblems, hostKernel } from "../../../lab/host-kernel.ts";
 import { isOptional } from "../../../parts/part.ts";
 import { findReleases } from "../../../parts/releases.ts";
 import { listForeignVolumes } from "../../../cluster/volumes/foreign.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import type { DrilledApplication } from "../documents.ts";
 
 interface RestoredCluster extends ObjectsVerification {
   readonly level: "cluster";
@@ -35,6 +42,7 @@ export type Verification = {
   readonly objects: number;
   readonly volumes?: VolumesVerification | undefined;
   readonly claims: readonly BackupClaim[];
+  readonly applications?: readonly DrilledApplication[];
 } & (RestoredCluster | { readonly level: "data"; readonly reason: string });
 
 interface VerificationOptions {
@@ -42,11 +50,31 @@ interface VerificationOptions {
   readonly timeout?: number | undefined;
   /** The caller's reason to start no cluster. */
   readonly withoutLab?: string | undefined;
+  readonly planDrill?: PlanDrill | undefined;
+}
+
+/** Checks that this machine can start the backup's applications. @returns a function that starts them */
+export type PlanDrill = (
+  context: CastleContext,
+  source: { readonly backup: BackupContents; readonly storage: BackupStorage },
+  options: VerificationOptions,
+) => Promise<() => Promise<{ readonly applications: readonly DrilledApplication[] }>>;
+
+/** A drill in which no application started with its data has shown nothing, so it fails. */
+export function summarizeDrill(applications: readonly DrilledApplication[]) {
+  const others = applications.flatMap(({ name, outcome }) => (outcome === "started" ? [] : name));
+  const total = applications.length;
+  return {
+    passed: !applications.some(({ fails }) => fails) && (total === 0 || others.length < total),
+    total,
+    others,
+  };
 }
 
 /** Whether every check of its level has passed. */
 export function isVerified(verification: Verification): boolean {
   if ((verification.volumes?.failed ?? []).length > 0) return false;
+  if (!summarizeDrill(verification.applications ?? []).passed) return false;
   if (verification.level === "data") return true;
   const { missing, changed, added } = verification.difference;
   const { refused, unseen } = verification.served;
@@ -68,17 +96,25 @@ export async function verifyBackup(
   const forget = () => removeProof(storage, name).catch(ignoreFailure);
   try {
     const backup = await openStoredBackup(location, encrypted, await loadUserIdentity(context, name));
-    const verification = await verifyContents(context, options, location, backup);
-    const { level, objects, volumes } = verification;
-    if (isVerified(verification))
-      await writeProof(storage, name, {
-        sha256: sha256(encrypted),
-        at: context.now().toISOString(),
-        level,
-        objects,
-      });
-    else if ((volumes?.failed ?? []).length > 0) await forget();
-    return verification;
+    const reason = options.withoutLab ?? (await explainNoLab(context, backup.manifest));
+    if (options.planDrill !== undefined && reason !== undefined) {
+      const [message, hint] = [`--apps needs a lab. ${reason}`, "run the command without --apps"];
+      throw new CastleError("backup/unproven", { message, hint });
+    }
+    const startApplications = await options.planDrill?.(context, { backup, storage }, options);
+    const verification = await verifyContents(context, { ...options, withoutLab: reason }, location, backup);
+    if ((verification.volumes?.failed ?? []).length > 0) await forget();
+    if (!isVerified(verification)) return verification;
+    const { level, objects } = verification;
+    const proof = { sha256: sha256(encrypted), at: context.now().toISOString(), level, objects };
+    const stored = await readBackups(storage, backup.manifest.castle, 0);
+    const own = stored.find((one) => one.name === name && one.proof?.drill?.backup === name)?.proof?.drill;
+    await writeProof(storage, name, { ...proof, drill: own ?? findLastDrill(stored, name) });
+    if (startApplications === undefined) return verification;
+    const { applications } = await startApplications();
+    const result = { backup: name, at: context.now().toISOString(), ...summarizeDrill(applications) };
+    await writeProof(storage, name, { ...proof, drill: result });
+    return { ...verification, applications };
   } catch (error) {
     if (isFailure(error) && error.code === "backup/damaged") await forget();
     throw error;
@@ -92,7 +128,7 @@ async function verifyContents(
   backup: BackupContents,
 ): Promise<Verification> {
   const history = parseHistory(backup.snapshot, name);
-  const reason = options.withoutLab ?? (await explainNoLab(context, backup.manifest));
+  const reason = options.withoutLab;
   return {
     objects: history.objects,
     claims: await listAllClaims(context, backup, history),

@@ -15,7 +15,7 @@ import { ensureMachines } from "../../../cluster/infrastructure/machines.ts";
 import { NodeClients } from "../../../cluster/infrastructure/node-clients.ts";
 import { waitForVoters } from "../../../cluster/node/etcd-voters.ts";
 import { parseHistory, readEtcd } from "../../../cluster/backup/read-etcd.ts";
-import { type ServedObjects, listServedObjects } from "./served-objects.ts";
+import { type ServedObjects, listServedObjects, waitUntilReady } from "./served-objects.ts";
 import { toSecretValues } from "./throwaway-castle.ts";
 
 export interface ObjectsVerification {
@@ -93,11 +93,12 @@ async function startControlPlane(run: CastleRun): Promise<{ clients: NodeClients
       await bootstrapOnce(run, clients, true);
       return waitForVoters(run, clients);
     });
+    const access = await localKubeconfig(run, await fetchKubeconfig(run, clients));
     await runStep(report, { id: "api", title: "Kubernetes API on the restored etcd" }, async () => {
       await waitForApi(run);
+      await waitUntilReady(access, run.signal);
       return undefined;
     });
-    const access = await localKubeconfig(run, await fetchKubeconfig(run, clients));
     return { clients, access };
   } catch (error) {
     clients.close();

@@ -1,8 +1,6 @@
-import { openStoredBackup } from "../../../cluster/backup/files/rotated-secrets.ts";
 import { REGISTRY } from "../../../cluster/backup/files/snapshot/history.ts";
-import { findBackup, findBackupFile, readBackup } from "../../../cluster/context/backups.ts";
+import { decryptBackup, findBackup, findBackupFile } from "../../../cluster/context/backups.ts";
 import type { CastleContext } from "../../../cluster/context/context.ts";
-import { loadUserIdentity } from "../../../cluster/context/secret-store.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -124,11 +122,7 @@ async function openBackup(
   { backup: name = "newest", from, namespaces }: ChangeOptions,
 ) {
   const location = (await findBackupFile(context, name)) ?? (await findBackup(context, name, from));
-  const backup = await openStoredBackup(
-    location,
-    await readBackup(location),
-    await loadUserIdentity(context, location.name),
-  );
+  const backup = await decryptBackup(context, location);
   const keys = parseHistory(backup.snapshot, location.name).keysAt();
   const unknown = namespaces.find((namespace) => !keys.has(`${REGISTRY}namespaces/${namespace}`));
   if (unknown === undefined) return { location, backup, stored: readStoredCluster(keys) };

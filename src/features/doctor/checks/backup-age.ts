@@ -1,9 +1,12 @@
+import { type Drill, describeDrill } from "../../../cluster/backup/files/stored-backups.ts";
 import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
 import { HOUR_MS } from "../../../support/units.ts";
 
 const MAX_PROOF_DAYS = 90;
 const VERIFY = "castle backup verify";
+
+const formatDrill = (drill: Drill) => `${describeDrill(drill)} on ${drill.at.slice(0, 10)}`;
 
 export const backupAge: Check = {
   id: "backup-age",
@@ -12,12 +15,16 @@ export const backupAge: Check = {
     if (backup === undefined) return "castle.yaml has no backup section";
     return backup.isSelectionOnly === true && "castle.yaml has no backup.to or backup.maxAgeHours";
   },
+  describe: ({ backups }) =>
+    (backups && "drill" in backups && backups.drill && formatDrill(backups.drill)) || undefined,
   explainLimit: ({ backups }) => {
     if (backups === undefined || "unreachable" in backups || backups.verified === undefined) return undefined;
     const { level, lacks } = backups.verified;
+    const others = backups.drill?.others.join(", ") ?? "";
     const limits = [
       ...(lacks.length === 0 ? [] : [`the verified backup lacks the data of ${lacks.join(", ")}`]),
       ...(level === "data" ? ["the verification read the data, but started no cluster"] : []),
+      ...(others === "" ? [] : [`the last drill did not start these with their data: ${others}`]),
     ];
     return limits.join("; ") || undefined;
   },
@@ -25,7 +32,7 @@ export const backupAge: Check = {
     if (castle.backup === undefined) return [];
     if (backups === undefined) return { unknown: "the backups were not checked" };
     if ("unreachable" in backups) return { unknown: backups.unreachable };
-    const { place, newest, lacks = [], proved } = backups;
+    const { place, newest, lacks = [], proved, drill } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup verify --new";
     if (newest === undefined) {
@@ -39,6 +46,10 @@ export const backupAge: Check = {
     if (lacks.length > 0)
       return [
         { severity: "warning", object: place, message: `the newest backup lacks ${lacks.join(", ")}`, fix },
+      ];
+    if (drill?.passed === false)
+      return [
+        { severity: "warning", object: drill.backup, message: "it failed a drill", fix: `${VERIFY} --apps` },
       ];
     if (proved) return [];
     return [{ severity: "warning", object: place, message: "no backup has been verified", fix: VERIFY }];

@@ -5,11 +5,12 @@ import { parseSpec } from "../../../../spec/parse.ts";
 import { formatSize } from "../../../../spec/size.ts";
 import { renderProxmoxSpec } from "../../../../spec/template.ts";
 import { type SpecWarning, warnings } from "../../../../spec/warnings.ts";
+import type { PreflightFault } from "../../plan.ts";
 import { assertNoFaults, describeMissingPrivileges, preflight, preflightError } from "../preflight.ts";
 import { findOnlyPool, missingPrivileges } from "../privileges.ts";
-import { type ApiAccess, withProxmox } from "../proxmox-client.ts";
+import { type ApiAccess, type ProxmoxClient, withProxmox } from "../proxmox-client.ts";
 import { fitProxmox } from "./fit-proxmox.ts";
-import { readInventory } from "./inventory.ts";
+import { type Inventory, readInventory } from "./inventory.ts";
 
 /** Without these privileges Proxmox omits storages and bridges from its lists. */
 const LISTING = [
@@ -40,23 +41,9 @@ export function draftProxmoxSpec(
   { name, file, bridge, gateway, report, signal }: DraftOptions,
 ) {
   return withProxmox(access, async (client) => {
-    const permissions = await client.permissions(signal).catch((error: unknown) => {
-      throw adaptHint(error, access);
-    });
-    const inventory = await readInventory(client, signal);
-    const pool = findOnlyPool(permissions);
-    const fit = fitProxmox(inventory, { ...access, pool, name, bridge, gateway });
-    if ("message" in fit) {
-      const denied = describeMissingPrivileges(
-        { ...access, pool },
-        permissions,
-        missingPrivileges(permissions, LISTING),
-      );
-      const isBlind = inventory.hosts.some(
-        ({ storages, bridges }) => storages.length === 0 || bridges.length === 0,
-      );
-      throw preflightError(isBlind && denied.length > 0 ? denied : [fit]);
-    }
+    const { inventory, ...fit } = await readFit(client, access, signal, (found, pool) =>
+      fitProxmox(found, { ...access, pool, name, bridge, gateway }),
+    );
     const text = renderProxmoxSpec(name, fit.sections);
     const parsed = parseSpec(text, file);
     if ("problems" in parsed) {
@@ -73,6 +60,31 @@ export function draftProxmoxSpec(
     for (const note of notes) report({ type: "warning", ...note });
     return { text, summary: summarize(castle) };
   });
+}
+
+/** Reads the hosts, and passes them to `choose` with the token's only pool. @throws CastleError infra/… */
+export async function readFit<Fit extends object>(
+  client: ProxmoxClient,
+  access: ApiAccess,
+  signal: AbortSignal,
+  choose: (inventory: Inventory, pool: string | undefined) => Fit | PreflightFault,
+) {
+  const permissions = await client.permissions(signal).catch((error: unknown) => {
+    throw adaptHint(error, access);
+  });
+  const inventory = await readInventory(client, signal);
+  const pool = findOnlyPool(permissions);
+  const fit = choose(inventory, pool);
+  if (!("message" in fit)) return { ...fit, inventory };
+  const denied = describeMissingPrivileges(
+    { ...access, pool },
+    permissions,
+    missingPrivileges(permissions, LISTING),
+  );
+  const isBlind = inventory.hosts.some(
+    ({ storages, bridges }) => storages.length === 0 || bridges.length === 0,
+  );
+  throw preflightError(isBlind && denied.length > 0 ? denied : [fit]);
 }
 
 function summarize({

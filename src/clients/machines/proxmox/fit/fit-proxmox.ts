@@ -8,17 +8,21 @@ import { ownershipTag } from "../ownership.ts";
 import type { ApiAccess, Guest } from "../proxmox-client.ts";
 import type { Inventory } from "./inventory.ts";
 import { chooseAddresses, chooseNetwork, type NetworkChoice } from "./network.ts";
-import { choosePlacement, describeRoom, findShortage, type NodeGroup } from "./placement.ts";
+import { choosePlacement, describeRoom, findShortage, type NodeGroup, type Shape } from "./placement.ts";
 
 /** A cluster's VM IDs are in a block of this size. */
 const ID_BLOCK = 1000;
 
 interface FitOptions extends NetworkChoice, Omit<ApiAccess, "token"> {
   readonly name: string;
+  readonly shapes?: readonly Shape[];
 }
 
 interface ProxmoxFit {
   readonly sections: ProxmoxSections;
+  /** Unused ones, first for the VIP and then for the nodes. */
+  readonly addresses: readonly string[];
+  readonly maxCores: number;
   /** The hosts that the spec does not use, each with the reason. */
   readonly omitted: ReadonlyMap<string, string>;
 }
@@ -30,7 +34,7 @@ export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFi
   if (fault !== undefined) return fault;
   const network = chooseNetwork(inventory.hosts, options);
   if ("message" in network) return network;
-  const placement = choosePlacement(network.hosts);
+  const placement = choosePlacement(network.hosts, options.shapes);
   if (placement === undefined) {
     return {
       message: [
@@ -76,6 +80,8 @@ export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFi
   const dns = hosts.find((host) => host.dns.length > 0)?.dns.slice();
   return {
     omitted,
+    addresses,
+    maxCores: Math.min(...hosts.map(({ cores }) => cores)),
     sections: {
       hypervisor: { proxmox },
       network: { cidr, gateway: formatAddress(gateway.address), vip: addresses[0], vlan, dns },
@@ -92,7 +98,12 @@ export function fitProxmox(inventory: Inventory, options: FitOptions): ProxmoxFi
   };
 }
 
-function checkInventory({ hosts, unavailable, guests }: Inventory, name: string): PreflightFault | undefined {
+/** @param hint for a name that is in use */
+export function checkInventory(
+  { hosts, unavailable, guests }: Inventory,
+  name: string,
+  hint = "choose another --name",
+): PreflightFault | undefined {
   if (hosts.length === 0) {
     const reasons = [...unavailable].map(([host, reason]) => `${host}: ${reason}`);
     return {
@@ -108,7 +119,7 @@ function checkInventory({ hosts, unavailable, guests }: Inventory, name: string)
   return (
     namesake && {
       message: `the name ${name} is in use by VM ${namesake.vmid} (${namesake.name}) on ${namesake.host}`,
-      hint: "choose another --name",
+      hint,
     }
   );
 }

@@ -107,8 +107,8 @@ export function chooseAddresses(gateway: Cidr, used: readonly string[], count: n
   };
   const all = Array.from({ length: 255 - count }, (_, index) => 255 - count - index);
   const blocks = all.filter((offset) => offset % BLOCK_SIZE === 0 && offset <= 210);
-  const usual = take([210], BLOCK_SIZE);
-  const addresses = usual ?? take(blocks, BLOCK_SIZE) ?? take(all, count);
+  const usual = take([210], Math.max(BLOCK_SIZE, count));
+  const addresses = usual ?? take(blocks, Math.max(BLOCK_SIZE, count)) ?? take(all, count);
   // A cluster at .210 probably has its pool at .230.
   const pool = take(usual === undefined ? blocks : [230, ...blocks], BLOCK_SIZE) ?? take(all, 2);
   return { addresses, pool: pool && `${pool[0]}-${pool.at(-1)}` };

@@ -1,3 +1,4 @@
+import type { Role } from "../../../../spec/castle.ts";
 import { hostOf } from "../../../../spec/identity.ts";
 import { contentOf, FILE_STORAGES, IMAGE_SPACE } from "../datastore-faults.ts";
 import type { StorageResponse } from "../proxmox-responses.ts";
@@ -38,6 +39,20 @@ export interface NodeGroup {
   readonly disk: number;
 }
 
+/** The numbers of nodes, and their sizes in GiB. */
+export type Shape = Readonly<
+  Record<"controlPlanes" | "workers", Record<"count" | "memory" | "disk", number>>
+>;
+
+const USUAL_SHAPES = COUNTS.flatMap((count) =>
+  MEMORY_GIB.flatMap((memory) =>
+    DISK_GIB.map((disk): Shape => {
+      const group = (role: 0 | 1) => ({ count: count[role], memory: memory[role], disk: disk[role] });
+      return { controlPlanes: group(0), workers: group(1) };
+    }),
+  ),
+);
+
 interface Storages {
   readonly disks: StorageResponse;
   readonly image: StorageResponse;
@@ -53,7 +68,10 @@ interface Placement extends Storages {
  * Chooses storages, hosts and node sizes together. The image's storage lacks the content type import only if no other
  * fits; the preflight then prints the command that adds it.
  */
-export function choosePlacement(hosts: readonly ProxmoxHost[]): Placement | undefined {
+export function choosePlacement(
+  hosts: readonly ProxmoxHost[],
+  shapes: readonly Shape[] = USUAL_SHAPES,
+): Placement | undefined {
   const all = [
     ...new Map(hosts.flatMap(({ storages }) => storages).map((one) => [one.storage, one])).values(),
   ];
@@ -63,7 +81,7 @@ export function choosePlacement(hosts: readonly ProxmoxHost[]): Placement | unde
   );
   return all
     .filter((disks) => contentOf(disks).includes("images"))
-    .flatMap((disks) => forImage.flatMap((image) => listPlacements(hosts, { disks, image })))
+    .flatMap((disks) => forImage.flatMap((image) => listPlacements(hosts, { disks, image }, shapes)))
     .toSorted((one, other) => {
       const scores = score(one);
       return (
@@ -91,39 +109,35 @@ function score({ disks, image, hosts, controlPlanes, workers }: Placement): read
   ];
 }
 
-function listPlacements(all: readonly ProxmoxHost[], storages: Storages): readonly Placement[] {
+function listPlacements(
+  all: readonly ProxmoxHost[],
+  storages: Storages,
+  shapes: readonly Shape[],
+): readonly Placement[] {
   const usable = all.filter((host) => findShortage(host, storages) === undefined);
   // Workers go to the last hosts, so those with the most memory or disk space come last.
   return [freeMemory, (host: ProxmoxHost) => freeSpace(host, storages.disks)].flatMap((measure) => {
     const sorted = usable.toSorted((one, other) => measure(one) - measure(other) || 0).slice(-MAX_HOSTS);
     return sorted.flatMap((_, dropped) => {
       const hosts = sorted.slice(dropped);
-      return listSizes(hosts, storages).find(fits) ?? [];
+      return shapes.map((shape) => placeShape(hosts, storages, shape)).find(fits) ?? [];
     });
   });
 }
 
-function listSizes(hosts: readonly ProxmoxHost[], storages: Storages): readonly Placement[] {
-  return COUNTS.flatMap((count) =>
-    MEMORY_GIB.flatMap((memory) =>
-      DISK_GIB.map((disk) => {
-        const group = (role: 0 | 1) => ({
-          hosts: Array.from({ length: count[role] }, (_, index) =>
-            hostOf(hosts, role === 0 ? "controlplane" : "worker", index),
-          ),
-          memory: memory[role],
-          disk: disk[role],
-        });
-        return {
-          disks: storages.disks,
-          image: storages.image,
-          hosts,
-          controlPlanes: group(0),
-          workers: group(1),
-        };
-      }),
-    ),
-  );
+function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, shape: Shape): Placement {
+  const group = (role: Role, { count, memory, disk }: Shape["workers"]) => ({
+    hosts: Array.from({ length: count }, (_, index) => hostOf(hosts, role, index)),
+    memory,
+    disk,
+  });
+  return {
+    disks,
+    image,
+    hosts,
+    controlPlanes: group("controlplane", shape.controlPlanes),
+    workers: group("worker", shape.workers),
+  };
 }
 
 function fits(placement: Placement): boolean {

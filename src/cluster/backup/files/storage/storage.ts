@@ -1,14 +1,19 @@
+import type { Duplex } from "node:stream";
 import { CastleError } from "../../../../support/errors/castle-error.ts";
 import type { S3Credentials } from "./s3/signature.ts";
+import type { SftpAddress } from "./sftp/address.ts";
 
 export const FULL_HINT = "If the location is full, castle backup prune frees space";
 
 /** A folder or bucket that stores backups. Names are paths relative to it. */
 export interface BackupStorage {
-  /** As `--to` names it: a path, or s3://BUCKET/PREFIX. */
+  /** As `--to` names it: a path, or an s3:// or sftp:// address. */
   readonly description: string;
   /** For restic, which reads and writes there itself. */
-  readonly location: { readonly folder: string } | { readonly s3: S3Location };
+  readonly location:
+    | { readonly folder: string }
+    | { readonly s3: S3Location }
+    | { readonly sftp: SftpLocation };
   /** Lists the files at the top level or in a subfolder. @throws CastleError backup/place */
   list(subfolder?: string): Promise<readonly StoredFile[]>;
   /**
@@ -33,6 +38,16 @@ export interface S3Location {
   readonly credentials: S3Credentials;
   /** Path of the PEM file with further certificate authorities that this process trusts. */
   readonly authorityFile?: string | undefined;
+}
+
+export interface SftpLocation {
+  readonly address: SftpAddress;
+  /** The Node.js that connects a restic on this machine to `relay`. */
+  readonly node: string;
+  /** Serves the SFTP requests of one restic on a new connection. @returns a function that closes it */
+  relay(restic: Duplex, onFailure: (error: unknown) => unknown): () => void;
+  /** Undefined if the server does not tell. */
+  measureFreeBytes(): Promise<number | undefined>;
 }
 
 export interface StoredFile {

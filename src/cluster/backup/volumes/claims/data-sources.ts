@@ -28,11 +28,16 @@ export function dropSource(claim: Definition): Definition {
   const { metadata, spec } = claim;
   const source = findSource(claim);
   if (source === undefined) return claim;
-  const guard = FLUX_OWNER in metadata.labels ? { [FLUX_RECONCILE]: "disabled" } : {};
-  return {
-    metadata: { ...metadata, annotations: { ...metadata.annotations, [DROPPED]: source.name, ...guard } },
+  return ignoreInFlux({
+    metadata: { ...metadata, annotations: { ...metadata.annotations, [DROPPED]: source.name } },
     spec: { ...spec, dataSource: undefined, dataSourceRef: undefined },
-  };
+  });
+}
+
+/** For a claim whose immutable fields no longer match its manifest. */
+export function ignoreInFlux({ metadata, spec }: Definition): Definition {
+  const guard = FLUX_OWNER in metadata.labels ? { [FLUX_RECONCILE]: "disabled" } : {};
+  return { metadata: { ...metadata, annotations: { ...metadata.annotations, ...guard } }, spec };
 }
 
 /** Like `dropSource`, but keeps a source that is a populator. */

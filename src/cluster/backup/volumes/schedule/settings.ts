@@ -26,15 +26,26 @@ export const accessShape = z.object({
 /** The S3 server and its key, as the secret `backup-credentials` has them. */
 export type S3Access = z.infer<typeof accessShape>;
 
+/** The secret `backup-ssh`: castle's key, and the pinned host keys by their servers' names in a known_hosts file. */
+export const sshKeysShape = z.object({ privateKey: z.string(), hostKeys: z.record(z.string(), z.string()) });
+export type SshKeys = z.infer<typeof sshKeysShape>;
+
+/** `endpoint` is sftp://USER@HOST:PORT. */
+const sftpAccessShape = sshKeysShape.extend({ endpoint: z.string() });
+export type SftpAccess = z.infer<typeof sftpAccessShape>;
+export type ScheduleAccess = S3Access | SftpAccess;
+
 /** Without it, castle asks for the key in the environment, and stores that. */
-export function readStoredAccess(store: Pick<SecretStore, "get">): Promise<S3Access | undefined> {
-  return readReplaceableRecord(store, "backup-credentials", accessShape);
+export function readStoredAccess(store: Pick<SecretStore, "get">): Promise<ScheduleAccess | undefined> {
+  return readReplaceableRecord(store, "backup-credentials", z.union([accessShape, sftpAccessShape]));
 }
 
 export const settingsShape = z.object({
   manifest: z.object({ castle: z.string(), cluster: z.string(), authority: z.string(), talos: z.string() }),
   place: z.string(),
-  s3: accessShape.omit({ authority: true }),
+  /** One of these two, depending on `place`. */
+  s3: accessShape.omit({ authority: true }).optional(),
+  sftp: sftpAccessShape.optional(),
   retention: z.object({ count: z.int().exactOptional(), days: z.int().exactOptional() }),
   /** One or more, separated by spaces. */
   recipient: z.string(),

@@ -1,0 +1,84 @@
+import { readFile } from "node:fs/promises";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { readIntactRecord, readReplaceableRecord } from "../../clients/secrets/record.ts";
+import type { SecretStore } from "../../clients/secrets/store.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
+import { run } from "../../support/run.ts";
+import { Secret } from "../../support/secret.ts";
+import type { SftpAddress } from "../backup/files/storage/sftp/address.ts";
+import { generateKey, type SftpLogin } from "../backup/files/storage/sftp/connection.ts";
+import { createSftpStorage } from "../backup/files/storage/sftp/sftp.ts";
+import { type SftpAccess, sshKeysShape } from "../backup/volumes/schedule/settings.ts";
+import type { CastleContext, HostContext } from "./context.ts";
+import { loadUserIdentity, openSecretStore } from "./secret-store.ts";
+
+const locateSshFile = ({ env }: HostContext, name: string) => join(env["HOME"] || homedir(), ".ssh", name);
+
+/** castle's key if this machine has the secret store, and the user's own. A restore may have only those. */
+export async function readSftpLogin(
+  context: HostContext | CastleContext,
+  address: SftpAddress,
+): Promise<SftpLogin> {
+  const readStored = async () => {
+    if (!("castle" in context)) return undefined;
+    // With an argument, it creates no identity.
+    await loadUserIdentity(context, "The secret store");
+    return readReplaceableRecord(context.urgentStore ?? openSecretStore(context), "backup-ssh", sshKeysShape);
+  };
+  const { privateKey, hostKeys } = context.sshKeys ?? (await readStored().catch(ignoreFailure)) ?? {};
+  const files = ["id_ed25519", "id_ecdsa", "id_rsa"].map((name) => locateSshFile(context, name));
+  const keys = await Promise.all(files.map((file) => readFile(file, "utf8").catch(() => [])));
+  return {
+    privateKey: privateKey === undefined ? undefined : new Secret(privateKey),
+    user: {
+      keys: keys.flat().map((key) => new Secret(key)),
+      agent: context.env["SSH_AUTH_SOCK"] || undefined,
+    },
+    hostKeys: await listTrusted(context, address, hostKeys?.[address.server]),
+  };
+}
+
+/** The pinned host key, and the user's known ones. A key that only the server has named would prove nothing. */
+async function listTrusted(
+  context: HostContext,
+  { server }: SftpAddress,
+  pinned?: string,
+): Promise<string[]> {
+  const args = ["-F", server, "-f", locateSshFile(context, "known_hosts")];
+  const { stdout = "" } = (await run("ssh-keygen", args).catch(ignoreFailure)) ?? {};
+  const find = (pattern: RegExp) => [...stdout.matchAll(pattern)].map(([, type, key]) => `${type} ${key}`);
+  const revoked = find(/^@revoked\s+\S+\s+(\S+)\s+(\S+)/gm);
+  return [pinned ?? [], find(/^[^#@\s]\S*\s+(\S+)\s+(\S+)/gm)].flat().filter((key) => !revoked.includes(key));
+}
+
+/**
+ * Creates castle's key on first use, pins the server's host key, and logs in with that key.
+ * @throws CastleError backup/place, with the line for authorized_keys if the server refuses the key
+ */
+export async function setUpSftp(
+  context: CastleContext,
+  store: Pick<SecretStore, "get" | "put">,
+  address: SftpAddress,
+): Promise<SftpAccess> {
+  const { castle, signal } = context;
+  const { server, endpoint } = address;
+  const stored = await readIntactRecord(store, "backup-ssh", sshKeysShape);
+  const privateKey = stored?.privateKey ?? generateKey(`castle-${castle.name}`).reveal();
+  const pinned = stored?.hostKeys[server];
+  let hostKey = pinned ?? "";
+  const login = {
+    privateKey: new Secret(privateKey),
+    hostKeys: await listTrusted(context, address, pinned),
+    onHostKey: (trusted: string) => (hostKey = trusted),
+  };
+  const storage = createSftpStorage({ address, signal, login: () => Promise.resolve(login) });
+  try {
+    await storage.list();
+  } finally {
+    // Also after a refusal, because the user is about to authorize this key.
+    const record = JSON.stringify({ privateKey, hostKeys: { ...stored?.hostKeys, [server]: hostKey } });
+    if (hostKey !== (pinned ?? "")) await store.put({ "backup-ssh": new Secret(record) });
+  }
+  return { endpoint, privateKey, hostKeys: { [server]: hostKey } };
+}

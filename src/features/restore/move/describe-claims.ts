@@ -1,0 +1,105 @@
+import type { Castle } from "../../../spec/castle.ts";
+import { isContainer } from "../../../spec/driver.ts";
+import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { formatBytes } from "../../../support/format.ts";
+import { groupBy } from "../../../support/group-by.ts";
+import type { VolumeLayout } from "../empty-claims.ts";
+import type { LonghornVolume } from "../storage/longhorn-objects.ts";
+import { type ClaimPlace, getCapacity, measure } from "./claims.ts";
+
+/** Longhorn reserves 30% of a system disk, and the kubelet deletes images at 85%. */
+const USABLE_SHARE = 0.7;
+const WAYS_OUT =
+  "choose another storage class with --map-class CLAIM=CLASS, or leave a claim's data out with --except CLAIM";
+
+const join = (places: readonly ClaimPlace[]) => places.map(({ volume }) => volume.claim).join(", ");
+
+const format = ({ volume, copy }: ClaimPlace) =>
+  `${volume.claim} (${copy ? formatBytes(copy.bytes) : "no data of its own in the backup"})`;
+
+/** Says where each claim goes, and which manifests no longer match. */
+export function describePlaces(
+  places: readonly ClaimPlace[],
+  { folders }: VolumeLayout,
+  hasNewHosts: boolean,
+): string[] {
+  const describe = ({ volume, isLocal, mapped, moves, node }: ClaimPlace) => {
+    if (mapped !== undefined)
+      return `On new volumes of the class ${mapped}${node === undefined ? "" : ` on ${node}`}`;
+    if (node !== undefined) return moves ? `Moved to ${node}` : `Still on ${node}`;
+    if (isLocal) return "Without a node";
+    if (hasNewHosts && folders.get(volume.volume)?.isProxmoxDisk === true)
+      return "On disks of the former Proxmox, so they need --map-class";
+    return volume.place === "external"
+      ? "On a server, which the nodes must be able to reach"
+      : "Placed by their storage system";
+  };
+  const mapped = places.filter((one) => one.mapped !== undefined);
+  const pinned = places.flatMap(({ volume: { volume, isProvisioned, path }, moves, isOwn }) =>
+    moves && !isOwn && path !== undefined && isProvisioned !== true && folders.get(volume)?.hasAffinity
+      ? (volume ?? [])
+      : [],
+  );
+  return [
+    ...[...groupBy(places, describe)].map(([place, own]) => `${place}: ${own.map(format).join(", ")}.`),
+    ...(mapped.length === 0
+      ? []
+      : [
+          `Change the storage class in the manifests of ${join(mapped)} too. Kubernetes rejects the old one, and a tool that then replaces a claim deletes its data.`,
+        ]),
+    ...(pinned.length === 0
+      ? []
+      : [`Change the node affinity in the manifests of the PersistentVolumes ${pinned.join(", ")} too.`]),
+  ];
+}
+
+/** Compares the data with the disks in castle.yaml. It refuses only what cannot work. */
+export function checkFit(castle: Castle, places: readonly ClaimPlace[], longhorn: readonly LonghornVolume[]) {
+  const notes: string[] = [];
+  const refusals: CastleError[] = [];
+  const compare = (disks: string, nodes: Castle["nodes"], own: readonly ClaimPlace[], reserved = 0) => {
+    const [isOwn, bytes] = [own[0]?.isOwn === true, measure(own)];
+    const capacity = nodes.reduce((sum, node) => sum + getCapacity(node, isOwn), 0);
+    const needed = `${formatBytes(bytes)} of data${reserved === 0 ? "" : `, for which Longhorn reserves ${formatBytes(reserved)}`}`;
+    const sizes = `${formatBytes(capacity)} on ${disks} for ${needed}`;
+    if (bytes === 0) return;
+    if (!isOwn && nodes.some((node) => node.metal !== undefined || isContainer(castle, node)))
+      notes.push(`castle does not know whether ${needed} fits on ${disks}.`);
+    else if (bytes <= capacity)
+      notes.push(
+        `${Math.max(bytes, reserved) > (isOwn ? 0.9 : USABLE_SHARE) * capacity ? "May not fit" : "Fits"}: ${sizes}.`,
+      );
+    else {
+      const hint = `in castle.yaml, increase ${isOwn ? "storage.size" : "disk"} or add a node; or ${WAYS_OUT}`;
+      refusals.push(
+        new CastleError("volume/disk-full", {
+          message: `There is no room for ${join(own)}: castle.yaml has ${sizes}`,
+          hint,
+        }),
+      );
+    }
+  };
+  for (const node of castle.nodes)
+    for (const [isOwn, own] of groupBy(
+      places.filter((one) => one.node === node.name),
+      (one) => one.isOwn,
+    ))
+      compare(`the ${isOwn ? "data disk" : "disks"} of ${node.name}`, [node], own);
+  const findSize = ({ volume }: ClaimPlace) =>
+    longhorn.find(({ claim }) => claim === volume.claim)?.size ?? 0;
+  const replicated = places.filter((one) => !one.isLocal && one.mapped === undefined && findSize(one) > 0);
+  const reserved = replicated.reduce((sum, one) => sum + findSize(one), 0);
+  compare("the nodes that run pods", listWorkloadNodes(castle), replicated, reserved);
+  const stranded = places.filter(
+    ({ moves, node, copy }) => moves && node === undefined && copy !== undefined,
+  );
+  if (stranded.length > 0)
+    refusals.push(
+      new CastleError("volume/no-storage", {
+        message: `No node in castle.yaml can take ${join(stranded)}. A folder needs a node that runs pods, mounts the same disk, and has no other volume at its path`,
+        hint: `add such a node; or ${WAYS_OUT}`,
+      }),
+    );
+  return { notes, refusals };
+}

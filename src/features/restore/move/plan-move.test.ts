@@ -1,0 +1,173 @@
+import { expect, it } from "vitest";
+import { partial } from "../../../../test/fixtures/partial.ts";
+import { PROXMOX_SPEC, parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
+import type { BackupContents, HeldVolume, Manifest } from "../../../cluster/backup/files/contents.ts";
+import { encodeField } from "../../../cluster/backup/files/snapshot/protobuf.ts";
+import { GIB } from "../../../support/units.ts";
+import { readLayout } from "../empty-claims.ts";
+import { readStorageObjects, type StorageSource } from "../storage/check-storage.ts";
+import { type MoveFlags, planRelocation } from "./plan-move.ts";
+
+const { signal } = new AbortController();
+const withWorkers = (workers: string, more = "") =>
+  PROXMOX_SPEC.replace("11 } }", `11 }, workers: { from: 192.168.1.21, ${workers} } }`) + more;
+const FORMER = withWorkers("count: 2, pci: [{ mapping: gpu }]", "ingress: { hosts: [photos.example.org] }\n");
+
+interface Volume {
+  readonly name: string;
+  readonly node?: string;
+  readonly gib?: number;
+  readonly path?: string;
+  readonly mountPoint?: string;
+  readonly isOwn?: boolean;
+}
+
+/** @param objects by their keys; a buffer is protobuf */
+async function plan(
+  spec: string,
+  volumes: readonly Volume[],
+  flags: Partial<MoveFlags> = {},
+  objects: Record<string, object> = {},
+) {
+  const all = {
+    ...objects,
+    "minions/home-worker-1": {},
+    "minions/home-worker-2": {},
+    "storageclasses/nfs": {},
+  };
+  const held = volumes.map(
+    ({ name, node = "home-worker-2", gib = 1, path = `/var/${name}`, mountPoint, isOwn }) => {
+      const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }];
+      const [storageClassName, nodeAffinity] = [
+        isOwn ? "castle" : "by-hand",
+        { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+      ];
+      const claimRef = { namespace: "family", name };
+      Object.assign(all, {
+        [`persistentvolumes/${name}`]: {
+          metadata: { name },
+          spec: { storageClassName, nodeAffinity, local: { path }, claimRef },
+        },
+      });
+      const source = isOwn
+        ? undefined
+        : { storageClass: storageClassName, method: "files" as const, mountPoint };
+      return partial<HeldVolume>({ claim: `family/${name}`, node, bytes: gib * GIB, source });
+    },
+  );
+  const keys = new Map(
+    Object.entries(all).map(([key, object]) => {
+      const value = Buffer.isBuffer(object) ? object : Buffer.from(JSON.stringify(object));
+      return [`/registry/${key}`, { value, created: 1n, modified: 1n }];
+    }),
+  );
+  const contents = partial<BackupContents>({
+    spec: FORMER,
+    manifest: partial<Manifest>({ volumes: { held, foreign: [], missing: [], disks: [] } }),
+  });
+  const storage = partial<StorageSource>({ keys, backup: await readStorageObjects(keys, signal) });
+  const layout = await readLayout(keys, contents.manifest, signal);
+  return planRelocation(
+    parseCastle(spec),
+    contents,
+    { storage, layout },
+    {
+      overwriteVolumes: false,
+      skipVolumes: false,
+      ...flags,
+    },
+  );
+}
+
+it("says nothing if the nodes are the same", async () => {
+  expect(await plan(FORMER, [{ name: "photos", gib: 900 }])).toMatchObject({
+    effects: [],
+    notes: [],
+    refusals: [],
+    claims: [],
+  });
+});
+
+it.each([
+  [{ gib: 30 }, /^Fits: 50.* on the disks of home-worker-1 for 30/m, []],
+  [{ gib: 45 }, /^May not fit: 50/m, []],
+  [{ gib: 60 }, /^Moved to home-worker-1: family\/photos/m, ["volume/disk-full"]],
+  [{ gib: 11, isOwn: true }, /^Moved to home-worker-1/m, ["volume/disk-full"]],
+  [
+    { mountPoint: "/var/mnt/tank", path: "/var/mnt/tank/photos" },
+    /^Without a node: family\/photos/m,
+    ["volume/no-storage"],
+  ],
+])("compares a claim with %j with the remaining worker's disks", async (volume, note, codes) => {
+  const spec = withWorkers("count: 1, disk: 50GiB", "storage: { size: 10GiB }\n");
+  const { notes, refusals } = await plan(spec, [{ name: "photos", ...volume }]);
+  expect(notes.join("\n")).toMatch(note);
+  expect(refusals.map(({ code }) => code)).toEqual(codes);
+  for (const flags of [{ except: ["family/photos"] }, { mapClass: ["family/photos=nfs"] }])
+    expect((await plan(spec, [{ name: "photos", ...volume }], flags)).refusals).toEqual([]);
+});
+
+it("never gives a claim the folder that another node's volume has at the same path", async () => {
+  const volumes = [1, 2].map((index) => ({
+    name: `db-${index}`,
+    node: `home-worker-${index}`,
+    path: "/var/db",
+  }));
+  expect((await plan(withWorkers("count: 1"), volumes)).refusals).toMatchObject([
+    { message: expect.stringContaining("take family/db-2") },
+  ]);
+  const { claims } = await plan(withWorkers("count: 2, names: [a, b]"), volumes);
+  expect(claims.map(({ node }) => node)).toEqual(["a", "b"]);
+});
+
+it.each([
+  { mapClass: ["by-hand"] },
+  { mapClass: ["longhorn=nfs"] },
+  { mapClass: ["by-hand=castle"] },
+  { except: ["films"] },
+])("refuses %j", async (flags) => {
+  await expect(plan(FORMER, [{ name: "photos" }], flags)).rejects.toMatchObject({ code: "command/usage" });
+});
+
+const encode = (metadata: readonly Buffer[], ...spec: Buffer[]) =>
+  Buffer.concat([
+    Buffer.from("k8s\0"),
+    encodeField(
+      2,
+      encodeField(1, ...metadata),
+      encodeField(2, ...spec),
+      encodeField(3, encodeField(1, "192.168.1.230")),
+    ),
+  ]);
+
+it("names the DNS records, devices, settings, and objects that it cannot move", async () => {
+  const selector = [
+    encodeField(7, encodeField(1, "kubernetes.io/hostname"), encodeField(2, "home-worker-2")),
+    encodeField(8, ""),
+  ];
+  const own = encodeField(11, encodeField(1, "app.kubernetes.io/part-of"), encodeField(2, "castle"));
+  const spec = withWorkers("count: 1", "ingress: { hosts: [photos.example.org] }\n")
+    .replaceAll("192.168.1.", "10.0.0.")
+    .replace("gateway:", "dns: [192.168.1.53], gateway:");
+  const { notes } = await plan(
+    spec,
+    [],
+    {},
+    {
+      "deployments/family/photos": encode([], ...selector),
+      "deployments/family/mail": encode([], encodeField(2, "home-worker-20")),
+      "services/specs/family/dns": encode([], encodeField(8, "192.168.1.235")),
+      "services/specs/traefik/traefik": encode([own], encodeField(8, "192.168.1.230")),
+      "helm.toolkit.fluxcd.io/helmreleases/family/films": {
+        spec: { values: { nas: "192.168.1.5" } },
+        status: { node: "home-worker-2" },
+      },
+    },
+  );
+  expect(notes.slice(1)).toEqual([
+    "Change your DNS records and port forwardings: photos.example.org to 10.0.0.230.",
+    "Pods that need these find no node with them: the PCI device gpu.",
+    "castle.yaml or its patches still name these old addresses: 192.168.1.53.",
+    "These objects name an old node or address, and castle does not change them: deployments/family/photos (home-worker-2), services/family/dns (192.168.1.235), helm.toolkit.fluxcd.io/helmreleases/family/films (192.168.1.5).",
+  ]);
+});

@@ -1,0 +1,167 @@
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { execa } from "execa";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
+import { planProtection } from "../../src/cluster/backup/install-schedule.ts";
+import { describeWeakening, saveProtection } from "../../src/cluster/backup/protection.ts";
+import { openStorage } from "../../src/cluster/backup/scheduled-backup.ts";
+import { resolveAccess } from "../../src/cluster/change/backup-schedule.ts";
+import { findBackupFile, readBackup } from "../../src/cluster/context/backups.ts";
+import type { CastleContext } from "../../src/cluster/context/context.ts";
+import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
+import { loadCastle } from "../../src/cluster/context/spec-file.ts";
+import { createProxmoxInfrastructure } from "../../src/cluster/infrastructure/proxmox.ts";
+import { known } from "../../src/spec/known.ts";
+import { CastleError } from "../../src/support/errors/castle-error.ts";
+import { Secret } from "../../src/support/secret.ts";
+import { castle, fakeTerminal } from "../fixtures/cli-context.ts";
+import { canRunLab } from "../fixtures/parts.ts";
+import { type SftpServer, startSftpServer } from "../fixtures/sftp-server.ts";
+import { fortressOnProxmox } from "../fixtures/talos/castle.ts";
+import { TcpProxy } from "../fixtures/tcp-proxy.ts";
+
+const BACKUP = backupFileName({ castle: "fort", taken: new Date("2026-01-01") });
+let nas: SftpServer;
+let home: string;
+let context: CastleContext;
+let warnings: string[];
+
+const setUp = () => resolveAccess(context, openSecretStore(context));
+const readRefusal = async () => {
+  const error = await setUp().catch((thrown: unknown) => thrown);
+  return error instanceof CastleError ? `${error.code}: ${error.message}\n${error.hint}` : "";
+};
+const plan = async () => {
+  const { hypervisor } = fortressOnProxmox;
+  if (hypervisor.kind === "lab") throw new Error("expected Proxmox");
+  const infrastructure = createProxmoxInfrastructure(fortressOnProxmox, hypervisor, () => new Secret(""));
+  return { ...(await planProtection({ ...context, infrastructure }, await setUp())), recipient: "" };
+};
+const list = (env = {}) =>
+  castle({ cwd: home, env: { HOME: home, ...env } }, "backup", "list", "--from", `${nas.url}/fort`);
+
+async function install() {
+  await nas.trust(home);
+  await nas.authorizePrinted(await readRefusal());
+  const protection = await plan();
+  await saveProtection(openSecretStore(context), protection, await setUp());
+  return protection;
+}
+
+describe.skipIf(!canRunLab)("the login to a NAS", () => {
+  beforeEach(async () => {
+    nas = await startSftpServer();
+    home = await mkdtemp(join(tmpdir(), "castle-nas-login-"));
+    const spec = `castle: fort\nhypervisor: lab\nbackup: { to: "${nas.url}/fort", schedule: "@daily" }\n`;
+    await writeFile(join(home, "castle.yaml"), spec);
+    warnings = [];
+    const report: CastleContext["report"] = (event) => void warnings.push(JSON.stringify(event));
+    context = await loadCastle(fakeTerminal({ cwd: home, report }).context, "castle.yaml");
+    await nas.openStorage("fort").write(BACKUP, Buffer.from("sealed"));
+    return () => Promise.all([nas.stop(), rm(home, { recursive: true })]);
+  }, 900_000);
+
+  it("is set up by following the hints, and then needs only the secret store", async () => {
+    const untrusted = await readRefusal();
+    const keygen = await execa(join(nas.programs, "ssh-keygen"), ["-lf", "-"], {
+      input: nas.hostKeys.ed25519,
+    });
+    expect(untrusted).toContain(
+      `is not in your known hosts. Its fingerprint is ${keygen.stdout.split(" ")[1]}\n`,
+    );
+    await execa("sh", ["-c", known(untrusted.split("\n").at(-1))], { env: { HOME: home } });
+    const refusal = await readRefusal();
+    expect(refusal).toMatch(
+      /^backup\/schedule: .* refused castle's SSH key .*\n.*\nrestrict ssh-ed25519 \S+ castle-fort$/,
+    );
+    expect(await readRefusal()).toBe(refusal);
+    await nas.authorizePrinted(refusal);
+    await rm(join(home, ".ssh"), { recursive: true });
+    const { place, sftp } = await plan();
+    expect((await list()).stdout).toContain(BACKUP);
+    expect(await readdir(home)).not.toContain("sftp:");
+
+    // The schedule's pod reaches the server at another address, as in a lab.
+    const relay = await TcpProxy.open(nas.proxy.port);
+    onTestFinished(() => relay.cut());
+    const settings = { place, sftp: { ...known(sftp), endpoint: `sftp://nas@127.0.0.1:${relay.port}` } };
+    const inPod = await openStorage(context, settings);
+    expect([inPod.description, String(await inPod.read(BACKUP))]).toEqual([place, "sealed"]);
+
+    const files = await readdir(home, { recursive: true, withFileTypes: true });
+    const texts = files
+      .filter((one) => one.isFile())
+      .map((one) => readFile(join(one.parentPath, one.name), "utf8"));
+    expect([refusal, ...warnings, ...(await Promise.all(texts))].join()).not.toContain("PRIVATE KEY");
+  });
+
+  it("never gives the owner's key to the schedule", async () => {
+    await nas.trust(home);
+    await nas.addOwnerKey(home);
+    expect(await readRefusal()).toContain("refused castle's SSH key");
+  });
+
+  it("keeps the schedule's key while the NAS is off", async () => {
+    const installed = await install();
+    expect(await readdir(join(nas.share, "fort/fort.keys/secrets"))).not.toEqual([]);
+    await nas.proxy.cut();
+    expect(await plan()).toEqual(installed);
+    expect(warnings.at(-1)).toMatch(/cannot be reached.*keep their stored key/);
+  });
+
+  it("refuses another host key until the owner trusts it, and asks before the schedule does", async () => {
+    const installed = await install();
+    await nas.reinstall();
+    expect((await list()).stderr).toContain("has changed, so this may be another server");
+    expect(await plan()).toEqual(installed);
+    await nas.trust(home);
+    expect(describeWeakening(installed, await plan())).toEqual([
+      "let scheduled backups trust another SSH host key",
+    ]);
+  });
+
+  it("gets a new key after the old one is discarded", async () => {
+    const installed = await install();
+    const { exit = 0 } = await castle({ cwd: home }, ..."secrets rollback none backup-ssh --yes".split(" "));
+    expect([exit, await plan()]).toEqual([0, installed]);
+    await nas.authorizePrinted(known(warnings.at(-1)));
+    expect(describeWeakening(installed, await plan())).toEqual(["give the cluster another SSH key"]);
+  });
+
+  it.each(["ed25519", "ecdsa", "rsa"])("needs only the owner's %s key in an empty folder", async (type) => {
+    await rm(join(home, "castle.yaml"));
+    await nas.trust(home, nas.hostKeys.ecdsa);
+    expect((await list()).stderr).toContain("refused your SSH keys");
+    await nas.addOwnerKey(home, type);
+    expect((await list({ SSH_AUTH_SOCK: join(home, "gone") })).stdout).toContain(BACKUP);
+    const found = await findBackupFile(fakeTerminal({ cwd: home }).context, `${nas.url}/fort/${BACKUP}`);
+    expect(String(await readBackup(known(found)))).toBe("sealed");
+    expect(await readdir(home)).toEqual([".ssh"]);
+  });
+
+  it("uses the owner's agent for a key with a passphrase", async () => {
+    await nas.trust(home);
+    const env = { SSH_AUTH_SOCK: join(home, "agent") };
+    const key = await nas.addOwnerKey(home);
+    const agent = execa(join(nas.programs, "ssh-agent"), ["-D", "-a", env.SSH_AUTH_SOCK], { reject: false });
+    onTestFinished(async () => void (agent.kill() && (await agent)));
+    await expect.poll(() => readdir(home)).toContain("agent");
+    await execa(join(nas.programs, "ssh-add"), [key], { env });
+    await execa(join(nas.programs, "ssh-keygen"), ["-p", "-N", "passphrase", "-f", key]);
+    expect((await list()).stderr).toContain("ssh-add");
+    expect((await list(env)).stdout).toContain(BACKUP);
+  });
+
+  it("is not used while the folder that 0.5.0 made of the address has backups", async () => {
+    const folder = join(home, `${nas.url}/fort`);
+    await mkdir(folder, { recursive: true });
+    await writeFile(join(folder, BACKUP), "");
+    const { stdout, stderr } = await list();
+    expect([stdout, stderr]).toEqual([
+      expect.stringContaining(folder),
+      expect.stringContaining("castle still uses it"),
+    ]);
+  });
+});
