@@ -25,6 +25,7 @@ const SHOP = "var/mnt/castle/volumes/shop";
 const original = join(root, SHOP, "files");
 const storage = createFolderStorage(place);
 const ORIGIN = { cluster: "id", hypervisor: "lab:fort" };
+const onHosts = (hypervisor: string) => ({ ...ORIGIN, hypervisor });
 const onDay = (day: number) => new Date(Date.UTC(2025, 0, day));
 const nameOf = (day: number) => backupFileName({ castle: "fort", taken: onDay(day) });
 
@@ -277,6 +278,23 @@ describe.skipIf(!canRunLab)("the files of a backup", () => {
     await writeFile(join(cwd, "castle.yaml"), "castle: fort\nhypervisor: lab\n");
     expect(await ask("extract", "files", "report")).toMatchObject({ name: nameOf(4) });
     expect(await readFile(join(cwd, "report"), "utf8")).toBe("newest\n");
+  });
+
+  it("after a move, come from the former host's backups if the new ones lack them, and not from a lab's", async () => {
+    const { ask, run, list } = await openComputer();
+    await sh("mkdir $SHOP/photos $SHOP/mail; echo a >$SHOP/photos/a; echo b >$SHOP/mail/b");
+    const held = [await takeSnapshot("photos"), await takeSnapshot("mail")];
+    await addBackup(7, { held }, sealBackup, onHosts("proxmox:old"));
+    await sh("rm $SHOP/mail/b");
+    await addBackup(8, { held: [await takeSnapshot("mail")] }, sealBackup, onHosts("proxmox:new"));
+    await addBackup(9, { held }, sealBackup, onHosts("lab:copy"));
+    expect(await list("photos")).toMatchObject({ name: nameOf(7), files: [{ path: "a" }] });
+    expect(await list("mail")).toMatchObject({ name: nameOf(8), files: [] });
+    expect((await run("files", "mail", "--from", place)).stderr).toContain(`add --backup ${nameOf(7)}`);
+    expect(await ask("files", "photos", "--backup", nameOf(20))).toMatchObject({
+      code: "backup/not-found",
+      message: `There is no ${nameOf(20)} in ${place}`,
+    });
   });
 
   it("damaged data leaves nothing behind", async () => {

@@ -1,8 +1,8 @@
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { backupFileName } from "../../src/cluster/backup/files/file-name.ts";
 import { planProtection } from "../../src/cluster/backup/install-schedule.ts";
 import { describeWeakening, saveProtection } from "../../src/cluster/backup/protection.ts";
@@ -95,6 +95,15 @@ describe.skipIf(!canRunLab)("the login to a NAS", () => {
       .filter((one) => one.isFile())
       .map((one) => readFile(join(one.parentPath, one.name), "utf8"));
     expect([refusal, ...warnings, ...(await Promise.all(texts))].join()).not.toContain("PRIVATE KEY");
+  });
+
+  it("accepts the hint's host key on a computer without ssh-keygen", async () => {
+    await execa("sh", ["-c", known((await readRefusal()).split("\n").at(-1))], { env: { HOME: home } });
+    vi.stubEnv("PATH", home);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await readRefusal()).toContain("refused castle's SSH key");
+    await appendFile(join(home, ".ssh/known_hosts"), `@revoked * ${nas.hostKeys.ed25519}\n`);
+    expect(await readRefusal()).toContain("is not in your known hosts");
   });
 
   it("never gives the owner's key to the schedule", async () => {

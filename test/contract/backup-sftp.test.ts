@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { addPassword } from "../../src/cluster/backup/volumes/passwords.ts";
 import { runRestic as runInMover } from "../../src/cluster/backup/volumes/restic.ts";
-import { verifyVolumes } from "../../src/cluster/backup/verify-volumes.ts";
+import { runLocalRestic, verifyVolumes } from "../../src/cluster/backup/verify-volumes.ts";
 import { volumePath } from "../../src/manifests/platform/storage/layout.ts";
 import { Secret } from "../../src/support/secret.ts";
 import { canRunLab } from "../fixtures/parts.ts";
@@ -93,6 +93,14 @@ describe.skipIf(!canRunLab)(
       await expect(nas.openStorage("../volume1/backups").write("a", Buffer.of())).rejects.toMatchObject({
         hint: expect.stringContaining("chroot"),
       });
+    });
+
+    it("keeps restic away from the terminal, which it would give to its SFTP command", async () => {
+      const [program, ids] = [join(root, "report-session"), join(root, "ids")];
+      await writeFile(program, `#!/bin/sh\ncut -d' ' -f1,6 /proc/$$/stat >${ids}\n`, { mode: 0o755 });
+      await runLocalRestic({ repository, restic: program, env: {}, signal, report() {} }, undefined, []);
+      const [processId, session] = (await readFile(ids, "utf8")).trim().split(" ");
+      expect(session).toBe(processId);
     });
 
     it("takes, expires, verifies, and restores backups of volumes", async () => {

@@ -156,6 +156,8 @@ async function spawnRestic(
   const child = spawn(restic, [...args, ...flags], {
     env: { ...Object.fromEntries(inherited), ...revealVariables(access), RESTIC_PROGRESS_FPS: "2" },
     stdio: ["ignore", "pipe", "pipe"],
+    // restic gives the terminal to its SFTP command, so Ctrl-C would not reach castle.
+    detached: "sftp" in repository.storage.location,
   });
   child.stdout.on("data", onStdout ?? output.write);
   child.stderr.on("data", output.write);

@@ -45,11 +45,18 @@ async function listTrusted(
   { server }: SftpAddress,
   pinned?: string,
 ): Promise<string[]> {
-  const args = ["-F", server, "-f", locateSshFile(context, "known_hosts")];
-  const { stdout = "" } = (await run("ssh-keygen", args).catch(ignoreFailure)) ?? {};
-  const find = (pattern: RegExp) => [...stdout.matchAll(pattern)].map(([, type, key]) => `${type} ${key}`);
+  const file = locateSshFile(context, "known_hosts");
+  const found = await run("ssh-keygen", ["-F", server, "-f", file]).catch(ignoreFailure);
+  const lines = found?.stdout ?? (await readPlainEntries(file, server));
+  const find = (pattern: RegExp) => [...lines.matchAll(pattern)].map(([, type, key]) => `${type} ${key}`);
   const revoked = find(/^@revoked\s+\S+\s+(\S+)\s+(\S+)/gm);
   return [pinned ?? [], find(/^[^#@\s]\S*\s+(\S+)\s+(\S+)/gm)].flat().filter((key) => !revoked.includes(key));
+}
+
+/** Without ssh-keygen, hashed names and patterns do not match, but the line from castle's hint does. */
+async function readPlainEntries(file: string, server: string): Promise<string> {
+  const lines = (await readFile(file, "utf8").catch(() => "")).split("\n");
+  return lines.filter((line) => line.startsWith(`${server} `) || line.startsWith("@revoked")).join("\n");
 }
 
 /**

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { partial } from "../../../test/fixtures/partial.ts";
 import { encodeKeys } from "../../../test/fixtures/simulation/world/snapshot.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
@@ -6,6 +6,7 @@ import type { Api } from "../../clients/kubernetes/model/read.ts";
 import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { encodeField as field } from "../../cluster/backup/files/snapshot/protobuf.ts";
 import { parseHistory } from "../../cluster/backup/read-etcd.ts";
+import { known } from "../../spec/known.ts";
 import { summarizeDrill } from "../backup/verify/verify-backup.ts";
 import { watchApplications } from "./drill.ts";
 import { judgeApplications, type TwinObservation } from "./judge-applications.ts";
@@ -134,6 +135,59 @@ it("counts no workload without data, and names a claim that only a Job uses", ()
     total: 2,
     others: ["PersistentVolumeClaim shop/reports"],
   });
+});
+
+describe("with two replicas", () => {
+  const saved = ["data", "second"].map((name) => ({
+    workload: NAME,
+    claims: [`shop/${name}`],
+    hasFinished: false,
+  }));
+  const both = { ...HEALTHY, saved, volumes: [...HEALTHY.volumes, buildVolume("second")] };
+  const second = (status: object) => [...HEALTHY.pods, buildPod(status, { claims: ["second"] })];
+  const bindSecond = (volume: string) => new Map([...HEALTHY.bound, ["shop/second", volume]]);
+
+  it.each([
+    ["is missing", HEALTHY.pods],
+    ["has failed", second({ phase: "Failed" })],
+  ])("waits for one that %s", (_, pods) => {
+    expect(judgeApplications({ ...both, pods, bound: bindSecond("pv-second") })).toMatchObject([
+      { outcome: "failed", fails: true, isPending: true, reason: "no pod uses shop/second" },
+    ]);
+  });
+
+  it("needs the restored volume of each", () => {
+    const pods = second(runFor(60));
+    expect(judgeApplications({ ...both, pods, bound: bindSecond("pv-second") })).toMatchObject([
+      { outcome: "started" },
+    ]);
+    expect(judgeApplications({ ...both, pods, bound: bindSecond("pvc-new") })).toMatchObject([
+      { outcome: "empty", fails: true, reason: "it uses a new volume" },
+    ]);
+  });
+
+  it("lets an operator clone one again if both have the same base backup", () => {
+    const volumes = HEALTHY.volumes.flatMap((one) => [
+      one,
+      { ...buildVolume("second"), copy: known(one.copy) },
+    ]);
+    expect(
+      judgeApplications({ ...both, volumes, pods: second(runFor(60)), bound: bindSecond("pvc-new") }),
+    ).toMatchObject([{ outcome: "started" }]);
+  });
+});
+
+it.each(["Succeeded", "Failed"])("does not count a pod that ran once, and is now %s", (phase) => {
+  const metadata = { namespace: "shop", name: "import" };
+  const volumes = [{ persistentVolumeClaim: { claimName: "data" } }];
+  const once = Pods.shape.parse({ metadata, spec: { restartPolicy: "Never", volumes }, status: { phase } });
+  const saved = [
+    ...HEALTHY.saved,
+    { workload: "Pod shop/import", claims: ["shop/data"], hasFinished: false },
+  ];
+  expect(judgeApplications({ ...HEALTHY, saved, pods: [...HEALTHY.pods, once] })).toMatchObject([
+    { name: NAME, outcome: "started" },
+  ]);
 });
 
 it("fails a drill that has tested nothing", () => {

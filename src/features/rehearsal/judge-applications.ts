@@ -34,10 +34,16 @@ const untested = (reason: string) => ({ outcome: "untested", fails: false, reaso
 /** Judges each workload that stores data. A restored claim that none of them uses is listed as untested. */
 export function judgeApplications(twin: TwinObservation): readonly (DrilledApplication & Judgment)[] {
   const pods = twin.pods.filter((pod) => !hasFinished(pod) && !isTerminating(pod));
+  // Like a Job's pod, one that is not restarted has ended with the backup, or will end soon.
+  const oneOff = new Set(
+    twin.pods.flatMap((pod) => (pod.spec.restartPolicy === "Always" ? [] : nameWorkload(pod))),
+  );
+  const isApplication = (name: string) =>
+    !name.startsWith("Job ") && !oneOff.has(name) && !name.includes(` ${STORAGE_NAMESPACE}/`);
   const users = [
     ...twin.saved.filter((pod) => !pod.hasFinished),
     ...pods.map((pod) => ({ workload: nameWorkload(pod), claims: listClaims(pod) })),
-  ].filter(({ workload }) => !workload.startsWith("Job ") && !workload.includes(` ${STORAGE_NAMESPACE}/`));
+  ].filter(({ workload }) => isApplication(workload));
   const applications = [...new Set(users.map(({ workload }) => workload))].flatMap((name) => {
     const claims = users.flatMap((user) => (user.workload === name ? user.claims : []));
     const own = pods.filter((pod) => nameWorkload(pod) === name);
@@ -67,11 +73,15 @@ function judge(
     const reason = [quoteMessage(problem.reason), lack ?? []].flat().join("; ");
     return { outcome: fails ? "failed" : "untested", fails, reason, isPending: true };
   }
-  if (lack !== undefined) return { outcome: "empty", fails: isUnprotected, reason: lack };
   const filled = volumes.filter(({ copy }) => copy !== undefined && copy.files > 0);
-  // An operator may give up a restored claim, and create a new database.
-  const mounted = new Set(pods.flatMap(listClaims).map((claim) => twin.bound.get(claim)));
-  if (filled.some((volume) => mounted.has(volume.name))) return { outcome: "started", fails: false };
+  const bound = filled.filter((volume) => twin.bound.get(volume.claim) === volume.name);
+  const idle = bound.find(({ claim }) => !pods.flatMap(listClaims).includes(claim));
+  if (idle !== undefined)
+    return { outcome: "failed", fails: true, reason: `no pod uses ${idle.claim}`, isPending: true };
+  if (lack !== undefined) return { outcome: "empty", fails: isUnprotected, reason: lack };
+  // An operator may give up a restored claim, and create a new database. Instances that share a base backup need only one.
+  if (filled.length > 0 && filled.every(({ copy }) => bound.some((volume) => volume.copy === copy)))
+    return { outcome: "started", fails: false };
   const reason = filled.length === 0 ? "the backup has no files of its claims" : "it uses a new volume";
   return { outcome: "empty", fails: true, reason };
 }

@@ -4,7 +4,7 @@ import { readNetworkAgents } from "../../clients/kubernetes/network-agents.ts";
 import { poll } from "../../support/poll.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 
-/** Without its pod network, a twin shows nothing about the upgrade. @throws CastleError lifecycle/timed-out */
+/** Without its pod network, a twin shows nothing. @throws CastleError lifecycle/timed-out */
 export async function waitForTwinNetwork(
   { signal, timeout }: Pick<CastleRun, "signal" | "timeout">,
   api: Pick<KubernetesApi, "call">,
@@ -19,8 +19,8 @@ export async function waitForTwinNetwork(
     signal,
     onTimeout: () =>
       new CastleError("lifecycle/timed-out", {
-        message: `Nothing was rehearsed: the pod network did not start on the twin within ${timeout / 1000} s`,
-        hint: "it may need an image, a network card or a kernel feature that this machine lacks; castle upgrade --dry-run checks without a twin",
+        message: `Nothing was tested: the pod network did not start on the twin within ${timeout / 1000} s`,
+        hint: "it may need an image, a network card or a kernel feature that this machine lacks; try another machine, or leave out --rehearse or --apps",
       }),
   });
 }

@@ -1,7 +1,7 @@
 import { NO_CLAIM } from "../../cluster/backup/files/claims.ts";
 import type { BackupContents, HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy, listCopies } from "../../cluster/backup/files/copies.ts";
-import { isSameOrigin } from "../../cluster/backup/files/origin.ts";
+import { isSelectable } from "../../cluster/backup/files/origin.ts";
 import { findLeftBehind } from "../../cluster/backup/files/retention.ts";
 import { readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
@@ -31,6 +31,8 @@ export interface VolumeFlags {
   readonly skipVolumes: boolean;
   /** The claims whose data is not restored. */
   readonly except?: readonly string[] | undefined;
+  /** Each is FROM=TO. */
+  readonly mapClass?: readonly string[] | undefined;
 }
 
 interface CheckedVolumes extends VolumesToRestore {
@@ -49,15 +51,14 @@ export async function checkVolumes(
   context: CastleContext,
   { storage, name }: BackupLocation,
   contents: BackupContents,
-  {
-    overwriteVolumes,
-    skipVolumes,
-    except = [],
-    moved,
-  }: VolumeFlags & { readonly moved: readonly ClaimPlace[] },
+  flags: VolumeFlags & { readonly moved: readonly ClaimPlace[] },
 ): Promise<CheckedVolumes | undefined> {
-  if (skipVolumes) return undefined;
+  const { overwriteVolumes, skipVolumes, except = [], moved } = flags;
   const { castle, report } = context;
+  const path = `${storage.description}/${name}`;
+  const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
+  warnOfOmitted(flags, path, warn);
+  if (skipVolumes) return undefined;
   const { missing = [] } = contents.manifest.volumes ?? {};
   const { left, notes, hasOwnRecovery, ...all } = await planDatabases(
     contents,
@@ -65,13 +66,11 @@ export async function checkVolumes(
     context.signal,
   );
   const held = all.held.filter(({ claim }) => !except.includes(claim)).map((one) => relocate(one, moved));
-  const path = `${storage.description}/${name}`;
   const earlier = (await findEarlierCopies(context, path, contents)).filter(
     ({ claim }) => !hasOwnRecovery(claim),
   );
   const isSupplied = (claim: string | undefined) =>
     earlier.some((one) => one.claim === claim && one.copy !== undefined);
-  const warn = (message: string, hint: string) => report({ type: "warning", message, hint });
   for (const gap of missing.filter(({ claim = "" }) => !left.includes(claim)))
     warn(
       `This backup is missing ${describeMissing(gap)}`,
@@ -80,7 +79,10 @@ export async function checkVolumes(
         : `if no disk has the data, run this after the restore: castle volumes restore ${gap.claim ?? "NAME"}`,
     );
   const origin = readOrigin(contents);
-  const backups = (await readBackups(storage, castle.name)).filter((one) => isSameOrigin(one.origin, origin));
+  // After a move, only a backup from the former hosts may have a claim's data.
+  const backups = (await readBackups(storage, castle.name)).filter(
+    (one) => one.origin?.cluster === origin.cluster && isSelectable(one.origin, origin),
+  );
   const copies = await listCopies(storage, castle.name, backups);
   for (const volume of held) {
     const fuller = findFullerCopy(copies, {
@@ -92,7 +94,7 @@ export async function checkVolumes(
     if (fuller !== undefined) warn(fuller.message, fuller.hint);
   }
   for (const { claim, backup, taken } of findLeftBehind(
-    copies,
+    copies.filter((one) => one.origin?.hypervisor === origin.hypervisor),
     backups.find((one) => one.name === name),
   ).filter(({ claim }) => !isSupplied(claim) && !left.includes(claim)))
     warn(
@@ -142,6 +144,24 @@ export async function checkVolumes(
       cause: error,
     });
   }
+}
+
+function warnOfOmitted(
+  { skipVolumes, except = [], mapClass = [] }: VolumeFlags,
+  backup: string,
+  warn: (message: string, hint: string) => void,
+): void {
+  // Without --from, the command would choose a later backup, of the empty volume.
+  for (const claim of except)
+    warn(
+      `The data of ${claim} is left out. If its volume is gone, later backups lack that data, so keep this one`,
+      `to restore it later: castle volumes restore ${claim} --from ${backup}`,
+    );
+  if (mapClass.length > 0 && (skipVolumes || except.length > 0))
+    warn(
+      "--map-class has no effect on the claims that are left out",
+      "to give one another class later, add --class CLASS to castle volumes restore",
+    );
 }
 
 /** A claim with another class gets its data through a hold. */

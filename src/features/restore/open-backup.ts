@@ -3,10 +3,13 @@ import { dirname, relative, resolve } from "node:path";
 import type { BackupContents } from "../../cluster/backup/files/contents.ts";
 import { type ProxmoxOptions, readProxmoxToken, refitSpec } from "../../clients/machines/providers.ts";
 import { parseBackupName } from "../../cluster/backup/files/file-name.ts";
-import { isLab, nameHypervisor, nameProxmox } from "../../cluster/backup/files/origin.ts";
-import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
-import { sumBytes } from "../../cluster/backup/volumes/restore-plan.ts";
-import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
+import {
+  describeOrigin,
+  isSameOrigin,
+  nameHypervisor,
+  nameProxmox,
+} from "../../cluster/backup/files/origin.ts";
+import { readBackups, type StoredBackup } from "../../cluster/backup/files/stored-backups.ts";
 import { openStoredBackup, readOrigin } from "../../cluster/backup/files/rotated-secrets.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readSopsKeys } from "../../clients/secrets/own-keys.ts";
@@ -19,11 +22,15 @@ import type { HostContext, SpecFile } from "../../cluster/context/context.ts";
 import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
 import { parseSpecFile, readBareSpec, readSpecText } from "../../cluster/context/spec-file.ts";
 import { fetchSecrets } from "../../cluster/context/current-secrets.ts";
+import type { VolumeBytes } from "../../spec/edit/other-hardware.ts";
+import type { VolumeFlags } from "./check-volumes.ts";
+import { listCandidates } from "../backup/files/list-candidates.ts";
+import { sumRestored } from "./move/plan-move.ts";
 
 const NO_SPEC_HINT =
   "without a castle.yaml, specify the backup file or its location: castle restore FILE, or castle restore newest --from PLACE";
 
-export interface OpenFlags {
+export interface OpenFlags extends Partial<VolumeFlags> {
   readonly file: string;
   readonly from?: string;
   /** The hosts to which the backup's castle.yaml is adapted. */
@@ -35,11 +42,14 @@ export interface OpenFlags {
  * nothing: `missing` has those files by their absolute paths.
  * @throws CastleError backup/…, spec/…, secrets/…
  */
-export async function openRestore(context: HostContext, backup: string, { file, from, proxmox }: OpenFlags) {
+export async function openRestore(context: HostContext, backup: string, flags: OpenFlags) {
+  const { file, from, proxmox } = flags;
   const hasSpec = await exists(resolve(context.cwd, file));
+  // A repeated command must choose the same backup, although its castle.yaml would prefer an older one from these hosts.
+  const usesSpec = hasSpec && (proxmox === undefined || backup !== "newest");
   const location =
     (await findBackupFile(context, backup)) ??
-    (hasSpec || from === undefined ? undefined : await findWithoutSpec(context, backup, from)) ??
+    (usesSpec || from === undefined ? undefined : await findWithoutSpec(context, backup, from)) ??
     (await findBackup({ ...context, ...(await readBareSpec(context, file, NO_SPEC_HINT)) }, backup, from));
   const { name } = location;
   const contents = await openStoredBackup(
@@ -57,8 +67,9 @@ export async function openRestore(context: HostContext, backup: string, { file, 
   await fetchSecrets({ ...restoring, ...bare }, location.storage.description);
   const read = await parseSpecFile(restoring, { file, text }, saved, versions);
   assertUnlocked(read.castle);
+  const bytes = sumRestored(contents.manifest.volumes?.held ?? [], flags);
   const fitted =
-    proxmox && (hasSpec ? assertOnHosts(read, proxmox) : await refit(context, read, contents, proxmox));
+    proxmox && (hasSpec ? assertOnHosts(read, proxmox) : await refit(context, read, bytes, proxmox));
   const adapted = fitted === undefined ? read : await parseSpecFile(restoring, { file, text: fitted }, saved);
   const spec = hasSpec ? read : pinVersions(adapted, contents);
   const missing = await findMissing(context, spec, contents);
@@ -69,17 +80,19 @@ export async function openRestore(context: HostContext, backup: string, { file, 
   return { spec, location, contents, missing, restored };
 }
 
-/** The names of the files show their clusters. A lab's backup counts only if there is no other. */
+/** The names of the files show their clusters. */
 async function findWithoutSpec(context: HostContext, backup: string, from: string) {
   const storage = openStorageAt(context, from, context.cwd);
   const found = (name: string) => ({ storage, name, argument: `${name} --from ${from}` });
   if (backup !== "newest") return found(backup);
   const names = new Set((await storage.list()).flatMap(({ name }) => parseBackupName(name)?.castle ?? []));
   const lists = await Promise.all([...names].map((castle) => readBackups(storage, castle, 0)));
-  const newest = lists.flatMap(
-    (all) => (all.find(({ origin }) => origin === undefined || !isLab(origin)) ?? all[0])?.name ?? [],
-  );
-  if (newest[0] !== undefined && newest.length === 1) return found(newest[0]);
+  const candidates = lists.map((all) => listCandidates(all, context.now()));
+  const newest = candidates.flatMap(([first]) => first?.name ?? []);
+  if (newest[0] !== undefined && newest.length === 1) {
+    warnOfOtherOrigin(context, candidates.flat());
+    return found(newest[0]);
+  }
   throw new CastleError("backup/not-found", {
     message: `${storage.description} has ${newest.length === 0 ? "no backups" : "backups of several clusters"}`,
     hint:
@@ -89,17 +102,25 @@ async function findWithoutSpec(context: HostContext, backup: string, from: strin
   });
 }
 
+/** A repaired host starts its former cluster, whose schedule then writes the newest backups, with old data. */
+function warnOfOtherOrigin({ report }: HostContext, [newest, ...older]: readonly StoredBackup[]): void {
+  const { name, origin } = newest ?? {};
+  const other = origin && older.find((one) => one.origin !== undefined && !isSameOrigin(one.origin, origin));
+  if (origin === undefined || other?.origin === undefined) return;
+  report({
+    type: "warning",
+    message: `${name} is from ${describeOrigin(origin)}. If that is a former host that has started again, its data is outdated`,
+    hint: `in that case, specify the newest backup from ${describeOrigin(other.origin)}: ${other.name}`,
+  });
+}
+
 function refit(
   context: HostContext,
   spec: SpecFile,
-  { manifest }: BackupContents,
+  bytes: VolumeBytes,
   { endpoint, trust, ...network }: ProxmoxOptions,
 ) {
-  const held = manifest.volumes?.held ?? [];
-  const own = sumBytes(
-    held.filter(({ source }) => (source?.storageClass ?? STORAGE_CLASS) === STORAGE_CLASS),
-  );
-  const options = { ...network, spec, bytes: { own, other: sumBytes(held) - own }, signal: context.signal };
+  const options = { ...network, spec, bytes, signal: context.signal };
   return refitSpec({ endpoint, trust, token: readProxmoxToken(context) }, options);
 }
 

@@ -9,10 +9,10 @@ import { exists } from "../../support/exists.ts";
 import { applyRestore } from "./apply.ts";
 import { checkBackup } from "./check-backup.ts";
 import { checkRestoredCastle } from "./check-health.ts";
-import { checkVolumes, formatVolumePlan } from "./check-volumes.ts";
+import { checkVolumes, formatVolumePlan, type VolumeFlags } from "./check-volumes.ts";
 import { formatLoss } from "./data-loss.ts";
 import { readLayout } from "./empty-claims.ts";
-import { type MoveFlags, planRelocation } from "./move/plan-move.ts";
+import { planRelocation } from "./move/plan-move.ts";
 import { type OpenFlags, openRestore, writeMissingFiles } from "./open-backup.ts";
 import {
   assertWipesControlPlanes,
@@ -26,8 +26,8 @@ import { createConfirmation } from "../../cluster/change/agreement.ts";
 
 export interface RestoreRequest
   extends Pick<ChangeFlags, "dryRun" | "timeout">,
-    OpenFlags,
-    MoveFlags,
+    Omit<OpenFlags, keyof VolumeFlags>,
+    VolumeFlags,
     WipeFlags {
   readonly yes: boolean;
   readonly overwrite: boolean;

@@ -80,3 +80,21 @@ it("offers no worker that is too small for the backup's volumes", () => {
   expect(heirs.at(-1)).toMatchObject({ disk: 570, storage: 150 });
   expect(Math.min(...heirs.map(({ disk }) => disk))).toBe(570);
 });
+
+it("keeps the values that castle.yaml shares through anchors", () => {
+  const shared = text
+    .replace("worker-1: {", "worker-1: &gpu { labels: { disk: fast },")
+    .replace("worker-2: { labels: { disk: fast } }", "worker-2: *gpu")
+    .replace("nuc: {", "nuc: { labels: { tank: *store },")
+    .replace("datastore: tank }]", "datastore: &store tank }]");
+  const spec = { text: shared, castle: parseCastle(shared) };
+  const addresses = spec.castle.nodes.map((_, index) => `198.51.100.${211 + index}`);
+  const { nodes } = parseCastle(
+    editHardware(spec, { ...hosts, nodes: spec.castle.nodes, kept: [], addresses }),
+  );
+  expect(nodes.slice(3)).toMatchObject([
+    { cores: 4, pci: [], labels: { disk: "fast" } },
+    { cores: 4, pci: [], labels: { disk: "fast" } },
+    { labels: { tank: "tank" } },
+  ]);
+});

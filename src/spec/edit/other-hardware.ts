@@ -1,7 +1,8 @@
-import { isMap, parseDocument } from "yaml";
+import { type Document, isMap, isNode, parseDocument, visit } from "yaml";
 import { groupBy } from "../../support/group-by.ts";
 import { GIB } from "../../support/units.ts";
 import type { Castle, CastleNode } from "../castle.ts";
+import { resolveAliases } from "../document.ts";
 import { NODE_SECTIONS, toWrittenPath } from "../node-names.ts";
 import type { ProxmoxSections } from "../template.ts";
 import { BUILT_IN_POOLS, locatePool } from "./pool-section.ts";
@@ -74,6 +75,7 @@ export function editHardware(
 ): string {
   const { nodes, heir, addresses, kept, maxCores } = wanted;
   const document = parseDocument(text, { merge: true });
+  expandAliases(document);
   const written: unknown = document.toJS();
   const locate = (...path: [string, ...string[]]) => toWrittenPath(written, path);
   const put = (path: readonly unknown[], value?: unknown) => {
@@ -122,6 +124,18 @@ export function editHardware(
     if (heir.storage > 0) put([...path, "storage"], { size: `${heir.storage}GiB` });
   }
   return document.toString({ lineWidth: 0 });
+}
+
+/** An edit may remove an anchor, or change a value in only one of its places. */
+function expandAliases(document: Document): void {
+  const targets = resolveAliases(document);
+  visit(document, {
+    Alias: (_, alias) => {
+      const copy = targets.get(alias)?.clone();
+      return isNode(copy) ? copy : undefined;
+    },
+  });
+  visit(document, { Value: (_, node) => void delete node.anchor });
 }
 
 /** A path without a value is removed. */

@@ -1,4 +1,4 @@
-import { copyFile, rm } from "node:fs/promises";
+import { copyFile, cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { documents } from "../../../src/cli/documents.ts";
@@ -28,6 +28,12 @@ const NEW_INGRESS = "192.168.77.230";
 function useOwnHome({ env, folder }: CastleCommand): string {
   Object.assign(env, { HOME: folder, SSH_AUTH_SOCK: "", CASTLE_PARTS: partsStore.objects.root });
   return folder;
+}
+
+/** A real cluster's Git host and registry outlive its Proxmox host. Those of a lab are deleted with it. */
+async function copyHostedServices(from: string, to: string): Promise<void> {
+  for (const name of ["git/repositories", "registry"])
+    await cp(join(from, name), join(to, name), { recursive: true });
 }
 
 async function loadImages(castle: CastleCommand): Promise<void> {
@@ -83,17 +89,21 @@ describe.skipIf(!canRunLab)("the loss of the only host", { timeout: SETUP_TIMEOU
       "Complete",
     );
 
-    await castle.run("lab", "down", "--delete-volumes", "--yes");
     const other = await openEmptyFolder(castle);
     onTestFinished(() => rm(other.folder, { recursive: true, force: true }));
+    const hosted = join(other.folder, "hosted");
+    await copyHostedServices(castle.labs.state, hosted);
+    await castle.run("lab", "down", "--delete-volumes", "--yes");
     for (const name of ["castle.yaml", ".castle", "state", "config"])
       await rm(join(castle.folder, name), { recursive: true, force: true });
+    await rm(blog.source, { recursive: true, force: true });
     await nas.trust(useOwnHome(other));
     await nas.addOwnerKey(other.folder);
     const restore = ["restore", "newest", "--from", to];
     await other.run(...restore, "--config-only");
     await other.editSpec(["network"], { cidr: "192.168.77.0/24" });
     await other.editSpec(["nodes"], { controlPlanes: { count: 1, workloads: true, memory: "8GiB" } });
+    await copyHostedServices(hosted, other.labs.state);
     await other.run("lab", "up", "--install-tools");
     await loadImages(other);
 
@@ -111,14 +121,7 @@ describe.skipIf(!canRunLab)("the loss of the only host", { timeout: SETUP_TIMEOU
     expect(emptyClaims).toEqual([]);
     expect(await other.kubectl("get", "nodes", "-o=name")).toBe(`node/${other.name}-cp-1`);
     await new Applications(other, NAMES, 1).expectData(saved);
-
-    // A lab's registry and Git server are deleted with it, unlike those of a real cluster.
-    expect(workloads.map(({ object }) => object)).toEqual(["Deployment site-blog/web"]);
-    for (const command of (workloads[0]?.command ?? "")
-      .replace("FOLDER", blog.source)
-      .replaceAll('"', "")
-      .split(" && "))
-      await other.run(...command.split(" ").slice(1));
+    expect(workloads).toEqual([]);
     expect((await fetchPage(other, NEW_INGRESS)).body).toContain(title);
   });
 });

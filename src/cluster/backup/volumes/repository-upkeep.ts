@@ -18,7 +18,7 @@ import {
 } from "./repository.ts";
 import { type ResticCommand, runRestic } from "./restic.ts";
 import { removePartialUploads } from "./restic-folder.ts";
-import { readWriters, recordHost, retryLocked, type Writer } from "./restic-locks.ts";
+import { LONGEST_BACKUP_MS, readWriters, recordHost, retryLocked, type Writer } from "./restic-locks.ts";
 
 /** A repository that no other backup of this cluster is using. */
 export interface RepositorySession extends Writer {
@@ -98,8 +98,6 @@ export async function prepareRepository(
 const snapshotsShape = z.array(z.object({ id: z.string(), tags: z.array(z.string()).default([]) }));
 /** The IDs are part of a URL. */
 const FORGET_BATCH = 200;
-/** Another cluster takes its snapshots before it writes the file of their backup. */
-const LONGEST_BACKUP_MS = 7 * 24 * 60 * 60 * 1000;
 
 interface SnapshotSearch extends Writer {
   /** Runs `restic snapshots`. */

@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm, utimes } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -6,7 +6,7 @@ import { createFolderStorage } from "../files/storage/folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import { listIds } from "./repository.ts";
 import { RESTIC_EXIT, resticError } from "./restic-errors.ts";
-import { recordHost, retryLocked } from "./restic-locks.ts";
+import { readWriters, recordHost, retryLocked } from "./restic-locks.ts";
 
 it.each([
   ["340.5ms", 1],
@@ -30,4 +30,18 @@ storage ID aaaaaaaa`;
   );
   await expect(result).rejects.toMatchObject({ code: "backup/locked" });
   expect([(await listIds(repository, "locks")).length, skipped.length]).toEqual([left, left]);
+});
+
+it.each([
+  [6, true],
+  [8, false],
+])("another host's backup that began %d days ago counts as running: %s", async (days, isOtherRunning) => {
+  const folder = await mkdtemp(join(tmpdir(), "castle-locks-"));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const repository = { storage: createFolderStorage(folder), castle: "fort", key: new Secret("key") };
+  await recordHost({ repository, writer: { cluster: "id", hypervisor: "proxmox:dead" } }, "running");
+  const [writers, began] = [join(folder, "fort.volumes/writers"), new Date(Date.now() - days * 86_400_000)];
+  for (const name of await readdir(writers)) await utimes(join(writers, name), began, began);
+  const writer = { cluster: "id", hypervisor: "proxmox:new" };
+  expect(await readWriters({ repository, writer })).toMatchObject({ isOtherRunning });
 });

@@ -18,6 +18,8 @@ export interface Writer {
 const RUNNING = "running";
 /** restic renews a lock every 5 minutes, and takes one of this age for stale. */
 const EXPIRY_MINUTES = 30;
+/** Another cluster takes its snapshots before it writes the file of their backup. */
+export const LONGEST_BACKUP_MS = 7 * 24 * 60 * 60 * 1000;
 
 const nameWriter = ({ cluster, hypervisor }: Origin) => sha256(`${cluster} ${hypervisor}`).slice(0, 16);
 const folder = ({ castle }: BackupPlace) => `${castle}.volumes/writers`;
@@ -31,9 +33,11 @@ export function recordHost(session: Writer, host: string): Promise<void> {
 
 export async function readWriters({ repository, writer }: Writer) {
   const [own, others] = [new Set<string>(), new Set<string>()];
-  for (const { name } of await repository.storage.list(folder(repository))) {
+  for (const { name, modified = Date.now() } of await repository.storage.list(folder(repository))) {
     const [id, host = ""] = name.split(".");
-    (id === nameWriter(writer) ? own : others).add(host);
+    if (id === nameWriter(writer)) own.add(host);
+    // A cluster whose host has died never takes a next backup.
+    else if (host !== RUNNING || Date.now() - modified < LONGEST_BACKUP_MS) others.add(host);
   }
   // A backup that was killed counts until the next one ends.
   return { isRunning: own.delete(RUNNING), isOtherRunning: others.delete(RUNNING), own, others };

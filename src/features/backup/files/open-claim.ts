@@ -5,7 +5,7 @@ import {
   listCopies,
   mergeCopies,
 } from "../../../cluster/backup/files/copies.ts";
-import { isSameOrigin } from "../../../cluster/backup/files/origin.ts";
+import { isSelectable, sortByOrigin } from "../../../cluster/backup/files/origin.ts";
 import { readOrigin } from "../../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../../cluster/backup/files/stored-backups.ts";
 import { openRestoreSource } from "../../../cluster/backup/volumes/restore-source.ts";
@@ -19,7 +19,9 @@ import type { HostContext } from "../../../cluster/context/context.ts";
 import { findRestic } from "../../../cluster/context/programs.ts";
 import { openSecretStore } from "../../../cluster/context/secret-store.ts";
 import { readBareSpec } from "../../../cluster/context/spec-file.ts";
+import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
+import { listCandidates } from "./list-candidates.ts";
 import { selectHeld } from "../../volumes/restore-source.ts";
 import { openListing } from "../list-backups.ts";
 
@@ -41,11 +43,18 @@ export async function openClaim(context: HostContext, claim: string, options: Cl
   const stored = await readBackups(storage, castle);
   const origin = stored.find((one) => one.name === name)?.origin ?? readOrigin(contents);
   const listed = (await listCopies(storage, castle, stored)).filter((one) => one.taken < taken);
-  const older = listed.filter((one) => isSameOrigin(one.origin ?? origin, origin));
+  // After a move, only a backup from the former hosts may have a claim's data.
+  const older = listed.filter((one) => isSelectable(one.origin, origin));
   // Unlike the list next to it, the backup's own is authenticated.
   const own = mergeCopies([{ name, taken: new Date(taken), volumes }]);
   const named = backup.endsWith(name) ? own : listed.filter((one) => one.backup === backup);
-  const [copies, place] = backup === "newest" ? [[...own, ...older], storage.description] : [named, backup];
+  if (backup !== "newest" && !backup.endsWith(name) && named.length === 0)
+    throw new CastleError("backup/not-found", {
+      message: `There is no ${backup} in ${storage.description}`,
+      hint: "castle backup list shows the existing ones",
+    });
+  const [copies, place] =
+    backup === "newest" ? [[...own, ...sortByOrigin(older, origin)], storage.description] : [named, backup];
   const hint = "castle volumes shows which claims are backed up, and castle backup list the backups";
   const copy = selectHeld(copies, claim, [], { place, hint });
   const fuller = findFullerCopy(older, copy)?.copy;
@@ -61,8 +70,9 @@ export async function openClaim(context: HostContext, claim: string, options: Cl
 async function findStored(context: HostContext, backup: string, { file, from }: ClaimOptions) {
   if (from !== undefined && !(await exists(resolve(context.cwd, file)))) {
     const { storage, castle } = await openListing(context, file, from);
-    const names = (await readBackups(storage, castle, 0)).map(({ name }) => name);
-    return { storage, name: names.includes(backup) ? backup : (names[0] ?? backup) };
+    const all = await readBackups(storage, castle, 0);
+    const [newest] = listCandidates(all, context.now());
+    return { storage, name: all.some(({ name }) => name === backup) ? backup : (newest?.name ?? backup) };
   }
   const hint = "without a castle.yaml, add --from PLACE, or --backup FILE";
   const own = { ...context, ...(await readBareSpec(context, file, hint)) };

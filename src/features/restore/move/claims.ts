@@ -40,22 +40,27 @@ export function getCapacity(node: CastleNode, isOwn: boolean): number {
 /**
  * The claims of a node that is gone stay together if they can, because one pod may need several.
  * @param classes the new class by claim or former class
+ * @param omitted the claims whose data is left out. They get no place, but keep their folders for a later restore
  */
 export function placeClaims(
   castle: Castle,
   { volumes, folders }: VolumeLayout,
   held: readonly HeldVolume[],
-  classes: ReadonlyMap<string, string>,
+  {
+    classes,
+    omitted,
+  }: { readonly classes: ReadonlyMap<string, string>; readonly omitted: readonly string[] },
 ): readonly ClaimPlace[] {
   const [disks, working] = [listStorageNodes(castle), listWorkloadNodes(castle)];
   // A base backup also covers the claims with a database's WAL and its replicas.
   const backedUp = new Set(held.flatMap(({ claim, covers = [] }) => [claim, ...covers]));
-  const found = volumes
+  const isOmitted = ({ claim }: LocatedVolume) => omitted.includes(claim);
+  const all = volumes
     .filter(({ claim, volume }) => claim !== "unclaimed" && folders.get(volume)?.isReleased !== true)
     .map((volume): ClaimPlace => {
       const copy = held.find(({ claim }) => claim === volume.claim);
       const wasOwn = volume.place === "data-disk";
-      const { mapped, isOwn, isLocal } = classify(volume, folders, classes);
+      const { mapped, isOwn, isLocal } = classify(volume, folders, isOmitted(volume) ? new Map() : classes);
       const hosts = [
         ...(isLocal && mapped === undefined ? (volume.copies?.flat() ?? []) : []),
         copy?.node ?? [],
@@ -75,6 +80,8 @@ export function placeClaims(
         node: isLocal ? node : undefined,
       };
     });
+  const found = all.filter(({ volume }) => !isOmitted(volume));
+  const reserved = all.filter(({ volume }) => isOmitted(volume));
   const placed = found.filter(({ moves }) => !moves);
   const groups = groupBy(
     found.filter(({ moves }) => moves),
@@ -89,7 +96,7 @@ export function placeClaims(
     const canTake = (node: CastleNode, place: ClaimPlace) =>
       place.isOwn
         ? disks.includes(node)
-        : working.includes(node) && hasFolderFor(castle, node, place, placed);
+        : working.includes(node) && hasFolderFor(castle, node, place, [...placed, ...reserved]);
     const common = ranked.find((node) => group.every((place) => canTake(node, place)));
     placed.push(
       ...group.map((place) => ({

@@ -46,6 +46,7 @@ export function describePlaces(
     ...(mapped.length === 0
       ? []
       : [
+          `The new volumes of ${join(mapped)} get the backup's data, even if the former ones have survived with newer data.`,
           `Change the storage class in the manifests of ${join(mapped)} too. Kubernetes rejects the old one, and a tool that then replaces a claim deletes its data.`,
         ]),
     ...(pinned.length === 0

@@ -4,9 +4,10 @@ import { PROXMOX_SPEC, parseCastle } from "../../../../test/fixtures/proxmox-spe
 import type { BackupContents, HeldVolume, Manifest } from "../../../cluster/backup/files/contents.ts";
 import { encodeField } from "../../../cluster/backup/files/snapshot/protobuf.ts";
 import { GIB } from "../../../support/units.ts";
+import type { VolumeFlags } from "../check-volumes.ts";
 import { readLayout } from "../empty-claims.ts";
 import { readStorageObjects, type StorageSource } from "../storage/check-storage.ts";
-import { type MoveFlags, planRelocation } from "./plan-move.ts";
+import { planRelocation, sumRestored } from "./plan-move.ts";
 
 const { signal } = new AbortController();
 const withWorkers = (workers: string, more = "") =>
@@ -26,7 +27,7 @@ interface Volume {
 async function plan(
   spec: string,
   volumes: readonly Volume[],
-  flags: Partial<MoveFlags> = {},
+  flags: Partial<VolumeFlags> = {},
   objects: Record<string, object> = {},
 ) {
   const all = {
@@ -116,8 +117,32 @@ it("never gives a claim the folder that another node's volume has at the same pa
   expect((await plan(withWorkers("count: 1"), volumes)).refusals).toMatchObject([
     { message: expect.stringContaining("take family/db-2") },
   ]);
+  // castle volumes restore would later write the claim that was left out over the other one.
+  expect((await plan(withWorkers("count: 1"), volumes, { except: ["family/db-1"] })).refusals).toMatchObject([
+    { message: expect.stringContaining("take family/db-2") },
+  ]);
   const { claims } = await plan(withWorkers("count: 2, names: [a, b]"), volumes);
   expect(claims.map(({ node }) => node)).toEqual(["a", "b"]);
+});
+
+it("says that a claim with another class loses what was written since the backup", async () => {
+  const { notes } = await plan(FORMER, [{ name: "photos" }], { mapClass: ["by-hand=nfs"] });
+  expect(notes.join("\n")).toMatch(/family\/photos get the backup's data, even if .* newer data/);
+});
+
+it.each([
+  [{}, { own: 1, other: 110 }],
+  [{ except: ["family/films"] }, { own: 1, other: 10 }],
+  [{ skipVolumes: true }, { own: 0, other: 0 }],
+  [{ mapClass: ["longhorn=castle", "family/mail=nfs", "castle=nfs"] }, { own: 100, other: 11 }],
+])("with %j, new machines need room for %j", (flags, expected) => {
+  const source = { storageClass: "longhorn", method: "files" } as const;
+  const held = [
+    { claim: "family/notes", bytes: 1 },
+    { claim: "family/mail", bytes: 10, source },
+    { claim: "family/films", bytes: 100, source },
+  ].map((one) => partial<HeldVolume>(one));
+  expect(sumRestored(held, flags)).toEqual(expected);
 });
 
 it.each([

@@ -1,6 +1,7 @@
 import type { BackupContents, HeldVolume } from "../../../cluster/backup/files/contents.ts";
 import { nameHypervisor } from "../../../cluster/backup/files/origin.ts";
 import type { Keys } from "../../../cluster/backup/files/snapshot/history.ts";
+import { sumBytes } from "../../../cluster/backup/volumes/restore-plan.ts";
 import { parseWithoutFiles } from "../../../cluster/context/referenced-files.ts";
 import { affectNodes, type Effect } from "../../../cluster/infrastructure/effects.ts";
 import { ingressAddress } from "../../../manifests/platform/pool.ts";
@@ -8,6 +9,7 @@ import { STORAGE_CLASS } from "../../../manifests/platform/storage/layout.ts";
 import { isUsable, parseAddress, parseCidr } from "../../../spec/address.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { apiAddress } from "../../../spec/control-planes.ts";
+import type { VolumeBytes } from "../../../spec/edit/other-hardware.ts";
 import { listUserPatches } from "../../../spec/patch-translation.ts";
 import { formatSize } from "../../../spec/size.ts";
 import { toSuccessor } from "../../../spec/successor.ts";
@@ -19,11 +21,6 @@ import type { StorageSource } from "../storage/check-storage.ts";
 import { type ClaimPlace, placeClaims } from "./claims.ts";
 import { checkFit, describePlaces } from "./describe-claims.ts";
 import { findReferences, listOutdated, type Outdated } from "./references.ts";
-
-export interface MoveFlags extends VolumeFlags {
-  /** Each is FROM=TO. */
-  readonly mapClass?: readonly string[] | undefined;
-}
 
 /** How castle.yaml differs from the cluster that a backup was taken of. */
 export interface Move {
@@ -43,20 +40,18 @@ export function planRelocation(
   castle: Castle,
   contents: BackupContents,
   { storage: { keys, backup }, layout }: { readonly storage: StorageSource; readonly layout: VolumeLayout },
-  flags: MoveFlags,
+  flags: VolumeFlags,
 ): Move {
   const parsed = parseWithoutFiles(contents.spec, "castle.yaml");
   const former = "castle" in parsed ? parsed.castle : undefined;
   const gone = listNames(keys, "minions")
     .filter((name) => castle.nodes.every((node) => node.name !== name))
     .toSorted();
-  const volumes = flags.skipVolumes
-    ? []
-    : layout.volumes.filter(({ claim }) => !flags.except?.includes(claim));
+  const omitted = flags.skipVolumes ? layout.volumes.map(({ claim }) => claim) : (flags.except ?? []);
   const classes = parseClasses(castle, keys, layout, flags);
   const { held = [] } = contents.manifest.volumes ?? {};
   assertOmissible(held, flags);
-  const places = placeClaims(castle, { ...layout, volumes }, held, classes);
+  const places = placeClaims(castle, layout, held, { classes, omitted });
   const claims = places.filter(
     ({ mapped, moves, node }) => mapped !== undefined || (moves && node !== undefined),
   );
@@ -93,8 +88,29 @@ export function planRelocation(
   return { ...move, notes, refusals: fit.refusals };
 }
 
+/** The room that new machines need for the volumes that the restore writes. */
+export function sumRestored(
+  held: readonly HeldVolume[],
+  { skipVolumes, except = [], mapClass = [] }: Partial<VolumeFlags>,
+): VolumeBytes {
+  const classes = new Map(mapClass.map(splitPair));
+  const written = skipVolumes ? [] : held.filter(({ claim }) => !except.includes(claim));
+  const own = sumBytes(
+    written.filter(({ claim, source }) => {
+      const former = source?.storageClass ?? STORAGE_CLASS;
+      return (classes.get(claim) ?? classes.get(former) ?? former) === STORAGE_CLASS;
+    }),
+  );
+  return { own, other: sumBytes(written) - own };
+}
+
+function splitPair(pair: string): [from: string, to: string] {
+  const [, from = "", to = ""] = /^(.+)=(.+)$/.exec(pair) ?? [];
+  return [from, to];
+}
+
 /** A database is restored whole. */
-function assertOmissible(held: readonly HeldVolume[], { except = [] }: MoveFlags): void {
+function assertOmissible(held: readonly HeldVolume[], { except = [] }: VolumeFlags): void {
   const claims = held.flatMap(({ claim, source }) => (source?.method === "base-backup" ? [] : claim));
   const other = except.find((claim) => !claims.includes(claim));
   if (other === undefined) return;
@@ -108,13 +124,13 @@ function listNames(keys: Keys, folder: string): string[] {
   );
 }
 
-function parseClasses(castle: Castle, keys: Keys, { volumes }: VolumeLayout, { mapClass = [] }: MoveFlags) {
+function parseClasses(castle: Castle, keys: Keys, { volumes }: VolumeLayout, { mapClass = [] }: VolumeFlags) {
   const own = listStorageNodes(castle).length > 0 ? [STORAGE_CLASS] : [];
   const targets = [...own, ...listNames(keys, "storageclasses").filter((name) => name !== STORAGE_CLASS)];
   const used = new Set(volumes.flatMap(({ storageClass }) => storageClass || []));
   return new Map(
     mapClass.map((pair) => {
-      const [, from = "", to = ""] = /^(.+)=(.+)$/.exec(pair) ?? [];
+      const [from, to] = splitPair(pair);
       if (targets.includes(to) && (used.has(from) || volumes.some(({ claim }) => claim === from)))
         return [from, to];
       throw new CastleError("command/usage", {

@@ -1,4 +1,4 @@
-import type { Duplex } from "node:stream";
+import { type Duplex, Transform } from "node:stream";
 import type { ClientChannel } from "ssh2";
 import { CastleError } from "../../../../../support/errors/castle-error.ts";
 import type { SshConnection } from "./connection.ts";
@@ -15,25 +15,72 @@ export async function openSession<T extends NodeJS.EventEmitter>(
   return session.on("error", ({ message }: Error) => close(message)).on("end", close);
 }
 
-/** Passes restic's SFTP requests to the server, so restic needs neither `ssh` nor a key. */
+/** Source: draft-ietf-secsh-filexfer-02. A packet has its length in 4 bytes, its type in 1, and its ID in 4. */
+const TYPE = { version: 2, close: 4, write: 6, extended: 200 } as const;
+const OFFSET = { type: 4, id: 5, body: 9 } as const;
+/** OpenSSH's limit. */
+const MAX_PACKET_BYTES = 256 * 1024;
+const FSYNC = Buffer.from("\0\0\0\u0011fsync@openssh.com");
+
+/**
+ * Passes restic's SFTP requests to the server, so restic needs neither `ssh` nor a key. Unlike restic, it syncs each
+ * written file: after a power cut, an empty index file would block all backups, and a prune would lose their data.
+ */
 export async function relayRequests(connection: SshConnection, restic: Duplex): Promise<void> {
-  const { client, count } = connection;
+  const { client, close, count } = connection;
   const session = await openSession<ClientChannel>(connection, (done) => client.subsys("sftp", done));
-  restic.pipe(session, { end: false }).pipe(restic, { end: false });
-  restic.on("data", countPackets(count, 1));
-  session.on("data", countPackets(count, -1)).stderr.resume();
+  const written = new Set<string>();
+  /** By ID: the request to close a file that is being synced, and then the response if that has failed. */
+  const [closes, failures] = [new Map<number, Buffer>(), new Map<number, Buffer>()];
+  let canSync = false;
+  const requests = mapPackets((packet, type, id) => {
+    count(1);
+    if (!canSync || (type !== TYPE.write && type !== TYPE.close)) return packet;
+    const handle = packet.subarray(OFFSET.body, OFFSET.body + 4 + packet.readUInt32BE(OFFSET.body));
+    if (type === TYPE.write) written.add(handle.toString("hex"));
+    if (type === TYPE.write || !written.delete(handle.toString("hex"))) return packet;
+    closes.set(id, packet);
+    const fsync = Buffer.concat([packet.subarray(0, OFFSET.body), FSYNC, handle]);
+    fsync.writeUInt8(TYPE.extended, fsync.writeUInt32BE(fsync.length - 4));
+    return fsync;
+  });
+  const responses = mapPackets((packet, type, id) => {
+    count(-1);
+    if (type === TYPE.version) canSync = packet.includes(FSYNC);
+    const [request, failure = packet] = [closes.get(id), failures.get(id)];
+    failures.delete(id);
+    if (!closes.delete(id)) return failure;
+    if (packet.readUInt32BE(OFFSET.body) !== 0) failures.set(id, packet);
+    count(1);
+    session.write(request);
+    return undefined;
+  });
+  for (const stream of [requests, responses])
+    stream.on("error", () => close("received data that is not SFTP"));
+  restic.pipe(requests).pipe(session, { end: false }).pipe(responses).pipe(restic, { end: false });
+  session.stderr.resume();
 }
 
-/** A packet starts with its length in 4 bytes, and each request gets one response. */
-export function countPackets(count: SshConnection["count"], change: 1 | -1): (chunk: Buffer) => void {
-  let [headerBytes, length] = [0, 0];
-  return (chunk) => {
-    for (let at = 0; at < chunk.length; ) {
-      if (headerBytes < 4) [headerBytes, length] = [headerBytes + 1, length * 256 + chunk.readUInt8(at++)];
-      else [at, length] = [at + length, Math.max(0, at + length - chunk.length)];
-      if (headerBytes < 4 || length > 0) continue;
-      headerBytes = 0;
-      count(change);
-    }
-  };
+/** Replaces each packet with the result, or drops it. */
+function mapPackets(map: (packet: Buffer, type: number, id: number) => Buffer | undefined): Transform {
+  let rest = Buffer.of();
+  return new Transform({
+    transform(chunk: Buffer, _, done) {
+      rest = Buffer.concat([rest, chunk]);
+      try {
+        while (rest.length >= 4) {
+          if (rest.readUInt32BE() > MAX_PACKET_BYTES) throw new Error("the packet is too long");
+          const end = 4 + rest.readUInt32BE();
+          if (rest.length < end) break;
+          const packet = rest.subarray(0, end);
+          rest = rest.subarray(end);
+          const result = map(packet, packet.readUInt8(OFFSET.type), packet.readUInt32BE(OFFSET.id));
+          if (result !== undefined) this.push(result);
+        }
+      } catch (cause) {
+        return done(new Error("invalid packet", { cause }));
+      }
+      return done();
+    },
+  });
 }
