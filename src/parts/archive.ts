@@ -40,14 +40,13 @@ export async function exportParts(
   const temporary = `${file}.part`;
   const source = Readable.from(tarStream(await archiveEntries(store, names)), { objectMode: false });
   const sink = createWriteStream(temporary, { mode: 0o644 });
-  const options = signal === undefined ? {} : { signal };
   try {
     if (/\.(gz|tgz)$/.test(file)) {
-      await pipeline(source, createGzip({ level: 1 }), sink, options);
+      await pipeline(source, createGzip({ level: 1 }), sink, { signal });
     } else if (file.endsWith(".zst")) {
-      await packWithZstd(source, sink, options);
+      await packWithZstd(source, sink, { signal });
     } else {
-      await pipeline(source, sink, options);
+      await pipeline(source, sink, { signal });
     }
     await rename(temporary, file);
   } catch (error) {
@@ -85,7 +84,7 @@ async function packWithZstd(source: Readable, sink: Writable, { signal }: Archiv
   const zstd = spawn("zstd", ["-q", "-T0", "-3", "-c"], {
     stdio: ["pipe", "pipe", "ignore"],
     timeout: PACK_TIMEOUT_MS,
-    ...(signal === undefined ? {} : { signal }),
+    signal,
   });
   const ended = new Promise<void>((resolve, reject) => {
     zstd.once("error", (cause) => {
@@ -97,8 +96,11 @@ async function packWithZstd(source: Readable, sink: Writable, { signal }: Archiv
       else reject(new CastleError("command/failed", { message: `zstd failed with exit code ${code}` }));
     });
   });
-  const options = signal === undefined ? {} : { signal };
-  await Promise.all([ended, pipeline(source, zstd.stdin, options), pipeline(zstd.stdout, sink, options)]);
+  await Promise.all([
+    ended,
+    pipeline(source, zstd.stdin, { signal }),
+    pipeline(zstd.stdout, sink, { signal }),
+  ]);
 }
 
 /**
@@ -131,7 +133,7 @@ async function unpack(file: string, folder: string, signal: AbortSignal | undefi
     const how = file.endsWith(".zst") ? ["--use-compress-program=zstd"] : [];
     await run("tar", ["-x", ...how, "--no-same-owner", "-p", "-f", file, "-C", folder], {
       timeout: PACK_TIMEOUT_MS,
-      ...(signal === undefined ? {} : { signal }),
+      signal,
     });
   } catch (cause) {
     throw invalid(file, cause instanceof Error ? cause.message : String(cause), cause);
@@ -176,6 +178,6 @@ function invalid(file: string, why: string, cause?: unknown): CastleError {
   return new CastleError("parts/archive-invalid", {
     message: `${file} cannot be imported: ${why}`,
     hint: "export it again on the machine that has the parts: castle parts export FILE",
-    ...(cause === undefined ? {} : { cause }),
+    cause,
   });
 }

@@ -21,10 +21,9 @@ import { GoToolchain } from "./go-toolchain.ts";
 import { type BuildContext, makePart } from "./make-part.ts";
 import { isNeededFirst } from "./part-sets.ts";
 import { isBuildable, type Part } from "./part.ts";
-import { type PartsPlan, type PlanOptions, planParts } from "./plan.ts";
+import type { PartsPlan } from "./plan.ts";
 import { withStoreLock } from "./store-lock.ts";
 import type { PartsStore } from "./store.ts";
-import { buildTools, ensureTools } from "./tool-requirements.ts";
 
 export interface BuildOptions extends CacheOptions {
   readonly report: Report;
@@ -44,21 +43,6 @@ interface Work extends BuildOptions {
 }
 
 const PARALLEL_DOWNLOADS = 4;
-
-/** Builds those of these parts that are missing, broken or, by default, downloaded. @throws CastleError parts/… */
-export async function ensureParts(
-  store: PartsStore,
-  names: readonly string[],
-  {
-    installTools = false,
-    forceBuild = true,
-    ...options
-  }: BuildOptions & PlanOptions & { readonly installTools?: boolean },
-): Promise<void> {
-  const plan = await planParts(store, names, { forceBuild });
-  await ensureTools(await buildTools(plan.builds, store.modules), installTools);
-  await applyPlan(store, plan, options);
-}
 
 /**
  * Like `applyPlan`, but returns as soon as the first parts are ready. `PartsStore.resolve` waits for the others.
@@ -129,7 +113,6 @@ async function download(store: PartsStore, parts: readonly Part[], work: Work): 
       const origin = part.source.kind === "module-files" ? "built" : "pulled";
       await store.add(part, origin, (folder) => downloader.download({ part, folder, onProgress }));
       work.onStored(part);
-      return undefined;
     }).catch((error: unknown) => work.onError(explainDownloadError(part, error)));
   };
   const title = `Download ${parts.length === 1 ? "1 part" : `${parts.length} parts`}`;
@@ -137,7 +120,6 @@ async function download(store: PartsStore, parts: readonly Part[], work: Work): 
   await runStep(work.report, { id: "download", title }, async () => {
     await mapLimit(ordered, PARALLEL_DOWNLOADS, async (part) => signal.aborted || (await downloadPart(part)));
     signal.throwIfAborted();
-    return undefined;
   });
 }
 
@@ -164,14 +146,10 @@ async function build(store: PartsStore, parts: readonly Part[], work: Work): Pro
   const debian = { downloads, architecture, env, signal, onWarning };
   const packages = listDebianPackages(parts);
   if (packages.length > 0) {
-    await runStep(
-      report,
-      { id: "debian", title: `Download ${packages.length} Debian packages` },
-      async () => {
-        await downloadDebianPackages(packages, debian);
-        return undefined;
-      },
-    );
+    const step = { id: "debian", title: `Download ${packages.length} Debian packages` };
+    await runStep(report, step, async () => {
+      await downloadDebianPackages(packages, debian);
+    });
   }
   const go = new GoToolchain({ modules, caches, signal });
   const ahead = new DownloadAhead(go);

@@ -4,7 +4,7 @@ import { ciliumCatalogue } from "./cilium-catalogue.ts";
 import { goProgram } from "./go-program.ts";
 import { nodeImagePart } from "./image-part.ts";
 import { imageRecipes } from "./image-recipe.ts";
-import type { Part, PartRecipe, PinnedModule } from "./part.ts";
+import { leafPart, type Part, type PartRecipe, type PinnedModule } from "./part.ts";
 import { platformCatalogue } from "./platform-catalogue.ts";
 import { storageCatalogue } from "./storage-catalogue.ts";
 import { hack, NODE_PIECES, talosModule, talosTags } from "./talos-sources.ts";
@@ -97,9 +97,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       name: "tofu",
       version: versions.openTofu,
       purpose: "OpenTofu, for a machine without Terraform",
-      set: "machines",
-      needs: [],
-      wanted: false,
+      ...leafPart("machines"),
       source: { kind: "release" },
     },
     program({
@@ -130,9 +128,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       name: "talos-files",
       version: talos,
       purpose: "Configuration files of a Talos node",
-      set: "machines",
-      needs: [],
-      wanted: false,
+      ...leafPart("machines"),
       source: {
         kind: "module-files",
         ...talosPins,
@@ -151,9 +147,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       name: "containerd",
       version: components.containerd,
       purpose: "Runs the containers on the nodes",
-      set: "machines",
-      needs: [],
-      wanted: false,
+      ...leafPart("machines"),
       source: {
         kind: "go",
         ...containerdPins("containers"),
@@ -168,9 +162,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       name: "cni-plugins",
       version: versions.cni,
       purpose: "Connects pods to their node's bridge",
-      set: "machines",
-      needs: [],
-      wanted: false,
+      ...leafPart("machines"),
       source: {
         kind: "go",
         ...containerdPins("containers"),
@@ -248,9 +240,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       name: "pause",
       version: versions.pause,
       purpose: "Holds a pod's namespaces",
-      set: "machines",
-      needs: [],
-      wanted: false,
+      ...leafPart("machines"),
       source: { kind: "c", file: "pause/pause.c" },
     },
     {
@@ -279,9 +269,7 @@ function machineCatalogue({ talos, kubernetes }: LabReleases): readonly PartReci
       name: "image-base",
       version: "bookworm",
       purpose: "The base layer of kubelet, kube-proxy and flannel",
-      set: "machines",
-      needs: [],
-      wanted: false,
+      ...leafPart("machines"),
       source: { kind: "image-base" },
     },
     ...nodeImages.map((recipe) => nodeImagePart(recipe, talos)),

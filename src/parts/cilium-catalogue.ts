@@ -3,7 +3,7 @@ import { ciliumBase } from "./debian-base.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";
 import { toFilesPart } from "./manifest-parts.ts";
-import type { PartRecipe } from "./part.ts";
+import { leafPart, type PartRecipe } from "./part.ts";
 
 const MODULE = "github.com/cilium/cilium";
 const CHART_FILES = ["Chart.yaml", "LICENSE", "values.yaml", "values.schema.json", "files/", "templates/"];
@@ -40,9 +40,7 @@ export const ciliumCatalogue: readonly PartRecipe[] = [
     name: "cilium-files",
     version,
     purpose: "The BPF sources and scripts in Cilium's image",
-    set,
-    needs: [],
-    wanted: false,
+    ...leafPart(set),
     source: {
       kind: "module-files",
       group,

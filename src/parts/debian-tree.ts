@@ -93,7 +93,7 @@ async function unpack(archive: string, { folder, signal }: DebianTreeOptions): P
     input: await readDataArchive(archive),
     // bsdtar converts names to the locale's encoding, and one certificate's name is not ASCII.
     env: { LC_ALL: platform === "darwin" ? "en_US.UTF-8" : "C.UTF-8" },
-    ...(signal === undefined ? {} : { signal }),
+    signal,
   });
 }
 

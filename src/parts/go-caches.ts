@@ -5,25 +5,16 @@ import { run } from "../support/run.ts";
 /** Go's caches of a build of the parts; never the user's own, since they grow to 12 GiB. */
 export class GoCaches {
   readonly root: string;
+  readonly build: string;
+  readonly modules: string;
+  /** The compiler's and linker's temporary folder. If neither is running, its contents are leftovers of killed processes. */
+  readonly temporary: string;
 
   constructor(root: string) {
     this.root = root;
-  }
-
-  get build(): string {
-    return join(this.root, "build");
-  }
-
-  get modules(): string {
-    return join(this.root, "mod");
-  }
-
-  /**
-   * The compiler's and linker's temporary folder. If neither is running, its contents are leftovers of killed
-   * processes.
-   */
-  get temporary(): string {
-    return join(this.root, "tmp");
+    this.build = join(root, "build");
+    this.modules = join(root, "mod");
+    this.temporary = join(root, "tmp");
   }
 
   async clearTemporary(): Promise<void> {

@@ -146,7 +146,7 @@ export class GoToolchain {
         GOWORK: "off",
         ...settings,
       },
-      ...(signal === undefined ? {} : { signal }),
+      signal,
     });
     return stdout;
   }

@@ -1,5 +1,6 @@
 import { stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
+import { listParentFolders } from "../clients/git/tree-entry.ts";
 import { type ImageRuntime, writeImageLayout } from "../clients/registry/image-layout.ts";
 import type { Layer } from "../clients/registry/layer.ts";
 import { writeLayer } from "../clients/registry/layer-writer.ts";
@@ -48,26 +49,14 @@ export async function assembleImage(assembly: ImageAssembly): Promise<void> {
     compression: recipe.compressed === true ? "gzip" : "none",
     signal,
   });
-  await writeImageLayout(folder, baseLayer === undefined ? [layer] : [baseLayer, layer], {
-    architecture,
-    entrypoint: recipe.entrypoint,
-    ...(recipe.command === undefined ? {} : { command: recipe.command }),
-    ...(recipe.environment === undefined ? {} : { environment: recipe.environment }),
-    ...(recipe.user === undefined ? {} : { user: recipe.user }),
-    ...(recipe.workingDirectory === undefined ? {} : { workingDirectory: recipe.workingDirectory }),
-  });
+  const { entrypoint, command, environment, user, workingDirectory } = recipe;
+  const runtime = { architecture, entrypoint, command, environment, user, workingDirectory };
+  await writeImageLayout(folder, baseLayer === undefined ? [layer] : [baseLayer, layer], runtime);
 }
 
 function addParents(entries: TarEntry[], path: string): void {
-  for (const parent of parents(path)) {
+  for (const parent of listParentFolders(path.slice(1))) {
     if (entries.some((entry) => entry.path === parent)) continue;
     entries.push({ type: "directory", path: parent, mode: 0o755 });
   }
-}
-
-function parents(path: string): string[] {
-  const names = dirname(path)
-    .split("/")
-    .filter((name) => name !== "");
-  return names.map((_, index) => names.slice(0, index + 1).join("/"));
 }

@@ -142,3 +142,8 @@ export function isOptional({ source }: Part): boolean {
 export function isBuildable({ source, needs }: Part): boolean {
   return source.kind === "vm-image" ? needs.length > 0 : source.kind !== "release";
 }
+
+/** The fields of a part that needs no other, and is only built into others. */
+export function leafPart(set: PartSet): Pick<PartRecipe, "set" | "needs" | "wanted"> {
+  return { set, needs: [], wanted: false };
+}

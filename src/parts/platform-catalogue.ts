@@ -9,7 +9,7 @@ import { allComponents } from "../manifests/platform/components.ts";
 import { goProgram } from "./go-program.ts";
 import { imagePart } from "./image-part.ts";
 import { listReleaseParts, manifestParts, toFilesPart } from "./manifest-parts.ts";
-import type { PartRecipe, PartSet } from "./part.ts";
+import { leafPart, type PartRecipe, type PartSet } from "./part.ts";
 import { versions } from "../support/versions.ts";
 
 /** The additional parts for a cluster with a GitOps repository, in dependency order. */
@@ -18,9 +18,7 @@ export const platformCatalogue: readonly PartRecipe[] = [
     name: "ca-certificates",
     version: "bookworm",
     purpose: "The CA certificates in images",
-    set: "platform",
-    needs: [],
-    wanted: false,
+    ...leafPart("platform"),
     source: { kind: "ca-certificates" },
   },
   {

@@ -5,7 +5,7 @@ import { busyboxBase, resticBase } from "./debian-base.ts";
 import { goProgram } from "./go-program.ts";
 import { HOST_NODE_LIBRARIES } from "./host-node.ts";
 import { imagePart } from "./image-part.ts";
-import type { PartRecipe } from "./part.ts";
+import { leafPart, type PartRecipe } from "./part.ts";
 
 /** The official images are based on Alpine, whose BusyBox has all of these. */
 const BUSYBOX_LINKS = Object.fromEntries(
@@ -46,9 +46,7 @@ export const storageCatalogue: readonly PartRecipe[] = [
     name: "nodejs",
     version: "1",
     purpose: "A copy of the Node.js that runs castle, for castle's code in the cluster",
-    set: "storage",
-    needs: [],
-    wanted: false,
+    ...leafPart("storage"),
     source: { kind: "host-node" },
   },
   describeImage(RESTIC_IMAGE, {

@@ -30,7 +30,7 @@ interface WheelTarget {
  */
 export async function unpackWheel(wheel: Wheel, options: WheelTarget): Promise<boolean> {
   const { version, target, work, architecture, signal } = options;
-  const settings = { timeout: 300_000, ...(signal === undefined ? {} : { signal }) };
+  const settings = { timeout: 300_000, signal };
   const python = (...args: readonly string[]) => run("python3", ["-m", ...args], settings);
   await mkdir(work, { recursive: true });
   try {

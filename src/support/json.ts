@@ -1,8 +1,6 @@
+import { tryCall } from "./try-call.ts";
+
 /** Returns undefined for invalid JSON. */
 export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return tryCall((): unknown => JSON.parse(text));
 }

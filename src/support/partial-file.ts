@@ -29,8 +29,7 @@ const LOCK_WAIT = { interval: 100, timeout: 6 * 60 * 60_000 };
 export async function receiveFile(wanted: FileRequest): Promise<void> {
   const { file, sha256, signal } = wanted;
   if (await isComplete(wanted)) return;
-  const wait = { ...LOCK_WAIT, ...(signal === undefined ? {} : { signal }) };
-  await withQueuedLock({ path: `${file}.lock`, work: "download" }, wait, async () => {
+  await withQueuedLock({ path: `${file}.lock`, work: "download" }, { ...LOCK_WAIT, signal }, async () => {
     if (await isComplete(wanted)) return;
     await receiveFrom(sha256 === undefined ? 0 : ((await readSize(`${file}.partial`)) ?? 0), wanted);
   });

@@ -41,8 +41,8 @@ export function runProgram(
     const child = spawn(file, args, {
       detached: true,
       stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe"],
-      ...(env === undefined ? {} : { env }),
-      ...(cwd === undefined ? {} : { cwd }),
+      env,
+      cwd,
     });
     const [stdout, stderr] = [collectOutput(child.stdout), collectOutput(child.stderr)];
     let grace: NodeJS.Timeout | undefined;
@@ -50,9 +50,9 @@ export function runProgram(
       if (stopped !== undefined || child.pid === undefined) return;
       const group = -child.pid;
       stopped = why;
-      signalGroup(group, "SIGTERM");
+      tryKill(group, "SIGTERM");
       grace = setTimeout(() => {
-        signalGroup(group, "SIGKILL");
+        tryKill(group, "SIGKILL");
         // A process that left the group may still hold its pipes.
         child.stdout?.destroy();
         child.stderr?.destroy();
@@ -94,9 +94,10 @@ function collectOutput(stream: Readable | null): Buffer[] {
   return chunks;
 }
 
-function signalGroup(group: number, name: NodeJS.Signals): void {
+/** @param target a process, or a group if it is negative */
+export function tryKill(target: number, name: NodeJS.Signals): void {
   try {
-    kill(group, name);
+    kill(target, name);
   } catch {
     // The process has already exited.
   }

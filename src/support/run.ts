@@ -15,7 +15,7 @@ export interface RunOptions {
   readonly title?: string;
   /** Standard input. The place for secrets: argv is world-readable. */
   readonly input?: string | Uint8Array;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Milliseconds; 60 000 by default. */
   readonly timeout?: number;
   /** Exit codes that are an answer rather than a failure; 0 always is. */

@@ -10,7 +10,7 @@ import { machineStatuses, members } from "../../src/clients/talos/kinds.ts";
 import { downloadKubeconfig } from "../../src/clients/talos/kubeconfig.ts";
 import { serviceLog } from "../../src/clients/talos/logs.ts";
 import { bootstrap, reset, getVersion } from "../../src/clients/talos/machine.ts";
-import { getResource, listResources, watchResources } from "../../src/clients/talos/resources.ts";
+import { getResource, listResources } from "../../src/clients/talos/resources.ts";
 import { listServices } from "../../src/clients/talos/services.ts";
 import { machineState } from "../../src/clients/talos/stage.ts";
 import { queryOwnership } from "../../src/clients/talos/node-ownership.ts";
@@ -68,16 +68,10 @@ describe.skipIf(!canRunLab)("the machine API of a real node", () => {
     expect(await bootstrap(client)).toBe("already-bootstrapped");
   });
 
-  it("gets, lists and watches resources", async () => {
+  it("gets and lists resources", async () => {
     expect((await getResource(client, machineStatuses, "machine"))?.spec.stage).toBe("running");
     expect(await getResource(client, machineStatuses, "nothing")).toBeUndefined();
     expect((await listResources(client, members)).map(({ id }) => id)).toEqual([NODE]);
-    const seen: string[] = [];
-    for await (const change of watchResources(client, members, { deadline: 10_000 })) {
-      if (change.type === "set") seen.push(change.resource.id);
-      if (change.type === "current") break;
-    }
-    expect(seen).toEqual([NODE]);
   });
 
   it("streams events, logs and a kubeconfig", async () => {

@@ -148,8 +148,8 @@ function progressFraction({
   done,
   total,
 }: {
-  readonly done?: number;
-  readonly total?: number;
+  readonly done?: number | undefined;
+  readonly total?: number | undefined;
 }): number | undefined {
   return done === undefined || total === undefined || total <= 0 ? undefined : Math.min(done / total, 1);
 }

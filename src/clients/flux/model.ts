@@ -7,6 +7,7 @@ import {
   type Metadata,
   optionalText,
   strings,
+  struct,
   text,
   timestamp,
 } from "../kubernetes/model/meta.ts";
@@ -26,46 +27,42 @@ const attemptShape = z.object({
 
 /** Flux's kinds share these fields, and each leaves those of the others empty. */
 const fields = {
-  spec: z
-    .object({
-      suspend: flag,
-      sourceRef: referenceShape.optional(),
-      dependsOn: listOf(referenceShape),
-      // Sources:
-      url: text,
-      ref: z.object({ branch: optionalText }).optional(),
-      secretRef: referenceShape.optional(),
-      /** A HelmRepository of the type `oci` only holds settings, and never gets a status. */
-      type: optionalText,
-      // Kustomizations:
-      path: text,
-      prune: z.boolean().default(true),
-      deletionPolicy: z.string().default("MirrorPrune"),
-      decryption: z.object({ secretRef: referenceShape.optional() }).optional(),
-      // HelmReleases:
-      chartRef: referenceShape.optional(),
-      valuesFrom: listOf(z.unknown()),
-    })
-    .prefault({}),
-  status: z
-    .object({
-      conditions,
-      observedGeneration: z.number().optional(),
-      lastHandledReconcileAt: optionalText,
-      // Sources:
-      artifact: z.object({ revision: text, lastUpdateTime: timestamp }).optional(),
-      // Kustomizations and HelmReleases:
-      lastAppliedRevision: optionalText,
-      lastAttemptedRevision: optionalText,
-      lastAttemptedRevisionDigest: optionalText,
-      /** Newest first. */
-      history: listOf(attemptShape),
-      /** Each id is NAMESPACE_NAME_GROUP_KIND. */
-      inventory: z.object({ entries: listOf(z.object({ id: text })) }).prefault({}),
-      /** NAMESPACE/NAME */
-      helmChart: optionalText,
-    })
-    .prefault({}),
+  spec: struct({
+    suspend: flag,
+    sourceRef: referenceShape.optional(),
+    dependsOn: listOf(referenceShape),
+    // Sources:
+    url: text,
+    ref: z.object({ branch: optionalText }).optional(),
+    secretRef: referenceShape.optional(),
+    /** A HelmRepository of the type `oci` only holds settings, and never gets a status. */
+    type: optionalText,
+    // Kustomizations:
+    path: text,
+    prune: z.boolean().default(true),
+    deletionPolicy: z.string().default("MirrorPrune"),
+    decryption: z.object({ secretRef: referenceShape.optional() }).optional(),
+    // HelmReleases:
+    chartRef: referenceShape.optional(),
+    valuesFrom: listOf(z.unknown()),
+  }),
+  status: struct({
+    conditions,
+    observedGeneration: z.number().optional(),
+    lastHandledReconcileAt: optionalText,
+    // Sources:
+    artifact: z.object({ revision: text, lastUpdateTime: timestamp }).optional(),
+    // Kustomizations and HelmReleases:
+    lastAppliedRevision: optionalText,
+    lastAttemptedRevision: optionalText,
+    lastAttemptedRevisionDigest: optionalText,
+    /** Newest first. */
+    history: listOf(attemptShape),
+    /** Each id is NAMESPACE_NAME_GROUP_KIND. */
+    inventory: struct({ entries: listOf(z.object({ id: text })) }),
+    /** NAMESPACE/NAME */
+    helmChart: optionalText,
+  }),
 };
 
 const SOURCES = "source.toolkit.fluxcd.io/v1";

@@ -12,6 +12,7 @@ import {
   isReady,
   listOf,
   optionalText,
+  struct,
   text,
 } from "../kubernetes/model/meta.ts";
 import { find, list, listIfServed, remove } from "../kubernetes/model/read.ts";
@@ -29,12 +30,10 @@ import {
 } from "./remediation-policy.ts";
 import { requestReconcile } from "./request.ts";
 
-const actionShape = z
-  .object({
-    strategy: z.object({ name: text }).prefault({}),
-    remediation: z.object({ strategy: text }).prefault({}),
-  })
-  .prefault({});
+const actionShape = struct({
+  strategy: struct({ name: text }),
+  remediation: struct({ strategy: text }),
+});
 const Releases = defineKind(HelmReleases.apiVersion, HelmReleases.kind, {
   spec: z.object({
     suspend: flag,
@@ -42,14 +41,12 @@ const Releases = defineKind(HelmReleases.apiVersion, HelmReleases.kind, {
     install: actionShape,
     upgrade: actionShape,
   }),
-  status: z
-    .object({
-      conditions,
-      installFailures: count,
-      upgradeFailures: count,
-      history: listOf(z.object({ version: count, status: text })),
-    })
-    .prefault({}),
+  status: struct({
+    conditions,
+    installFailures: count,
+    upgradeFailures: count,
+    history: listOf(z.object({ version: count, status: text })),
+  }),
 });
 type Release = ObjectOf<typeof Releases>;
 

@@ -1,5 +1,6 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { withTemporaryFolder } from "../../support/scratch-folder.ts";
 import type { Secret } from "../../support/secret.ts";
 import { quoteAlways } from "../../support/quote.ts";
 
@@ -45,12 +46,9 @@ export async function withCredentials<T>(
   action: (access: GitAccess) => Promise<T>,
 ): Promise<T> {
   if (credentials === undefined) return action({ env: {}, settings: [] });
-  const work = await mkdtemp(join(folder, "access-"));
-  try {
-    return await action(await prepare(credentials, work));
-  } finally {
-    await rm(work, { recursive: true, force: true });
-  }
+  return withTemporaryFolder(join(folder, "access-"), async (work) =>
+    action(await prepare(credentials, work)),
+  );
 }
 
 async function prepare(credentials: GitCredentials, work: string): Promise<GitAccess> {

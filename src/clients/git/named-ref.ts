@@ -15,8 +15,8 @@ export interface RefContent {
   readonly text: string;
 }
 
-/** Milliseconds that the server has to answer. */
-const REQUEST_TIMEOUT_MS = 15_000;
+/** With the milliseconds that the server has to answer. */
+const REMOTE_CALL = { remote: true, timeout: 15_000 };
 /** A short text under one ref of a repository, changed by compare-and-swap alone. */
 export class NamedRef {
   readonly #options: NamedRefOptions;
@@ -40,18 +40,12 @@ export class NamedRef {
   /** Undefined: the ref is not there. @throws CastleError gitops/… */
   async read(): Promise<RefContent | undefined> {
     const { url, ref } = this.#options;
-    const found = await this.#git.call(["ls-remote", "--", url, ref], {
-      remote: true,
-      timeout: REQUEST_TIMEOUT_MS,
-    });
+    const found = await this.#git.call(["ls-remote", "--", url, ref], REMOTE_CALL);
     if (found.exitCode !== 0) throw toRemoteError(this.#remote, found);
     const [commit] = found.stdout.toString("utf8").split("\t");
     if (commit === undefined || commit === "") return undefined;
     const flags = ["--quiet", "--no-tags", "--no-write-fetch-head", "--depth=1"];
-    const fetched = await this.#git.call(["fetch", ...flags, "--", url, `+${ref}:${ref}`], {
-      remote: true,
-      timeout: REQUEST_TIMEOUT_MS,
-    });
+    const fetched = await this.#git.call(["fetch", ...flags, "--", url, `+${ref}:${ref}`], REMOTE_CALL);
     if (/couldn't find remote ref/i.test(fetched.stderr)) return undefined;
     if (fetched.exitCode !== 0) throw toRemoteError(this.#remote, fetched);
     const text = await this.#git.text(["log", "-1", "--format=%H%n%B", ref]);
@@ -80,10 +74,10 @@ export class NamedRef {
   async #push(refspec: string, expected: string | undefined): Promise<boolean> {
     const { url, ref } = this.#options;
     const lease = `--force-with-lease=${ref}:${expected ?? ""}`;
-    const result = await this.#git.call(["push", "--porcelain", "--no-verify", lease, "--", url, refspec], {
-      remote: true,
-      timeout: REQUEST_TIMEOUT_MS,
-    });
+    const result = await this.#git.call(
+      ["push", "--porcelain", "--no-verify", lease, "--", url, refspec],
+      REMOTE_CALL,
+    );
     const answer = parsePushResult(this.#remote, result);
     if (answer.kind === "declined") {
       throw new CastleError("gitops/declined", {

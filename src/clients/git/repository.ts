@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { withTemporaryFolder } from "../../support/scratch-folder.ts";
 import { blobId } from "./blob-id.ts";
 import { parseContents } from "./blobs.ts";
 import { isFile, parseTree, type TreeEntry, assertNoCollisions } from "./tree-entry.ts";
@@ -276,16 +277,13 @@ export class Repository {
 
   async #writeBlobs(contents: readonly Uint8Array[]): Promise<readonly string[]> {
     if (contents.length === 0) return [];
-    const work = await mkdtemp(join(this.#options.folder, "blobs-"));
-    try {
+    return withTemporaryFolder(join(this.#options.folder, "blobs-"), async (work) => {
       const paths = contents.map((_, index) => join(work, String(index)));
       for (const [index, content] of contents.entries()) await writeFile(paths[index] ?? "", content);
       const ids = await this.#git.text(["hash-object", "-w", "--no-filters", "--stdin-paths"], {
         input: paths.map((path) => `${path}\n`).join(""),
       });
       return ids.split("\n");
-    } finally {
-      await rm(work, { recursive: true, force: true });
-    }
+    });
   }
 }

@@ -72,7 +72,7 @@ export function assertNoCollisions(
 }
 
 /** a/b/c → a, a/b */
-function listParentFolders(path: string): string[] {
+export function listParentFolders(path: string): string[] {
   const parts = path.split("/").slice(0, -1);
   return parts.map((_, index) => parts.slice(0, index + 1).join("/"));
 }

@@ -17,8 +17,6 @@ export interface ApplyOptions {
   readonly force?: boolean;
   /** Defaults to castle. For other managers, unknown fields are dropped instead of rejected. */
   readonly fieldManager?: string;
-  /** How long to wait for a new CRD to be established, in milliseconds. Default: 20,000. */
-  readonly timeout?: number;
   readonly signal?: AbortSignal;
 }
 
@@ -46,7 +44,7 @@ export async function applyObjects(
   options: ApplyOptions = {},
 ): Promise<readonly Applied[]> {
   const resources = new Resources(api);
-  const { timeout = DEFINITION_TIMEOUT_MS, signal } = options;
+  const wait = { condition: "Established", timeout: DEFINITION_TIMEOUT_MS, signal: options.signal };
   const applied: Applied[] = [];
   for (const wave of waves(objects)) {
     const definitions = wave.filter(isDefinition);
@@ -56,8 +54,7 @@ export async function applyObjects(
     );
     if (options.dryRun === true) continue;
     // The API server establishes CRDs sequentially.
-    for (const definition of definitions)
-      await waitForCondition(api, definition, { condition: "Established", timeout, signal }, resources);
+    for (const definition of definitions) await waitForCondition(api, definition, wait, resources);
   }
   return applied;
 }

@@ -21,11 +21,11 @@ export interface CertificateProgress {
   readonly state: "pending" | "valid" | "failed";
   readonly notAfter?: string;
   /** What the order is waiting for or, for a valid certificate, why its renewal failed. */
-  readonly message?: string;
+  readonly message?: string | undefined;
   /** The error of the last order. */
-  readonly error?: string;
+  readonly error?: string | undefined;
   /** ISO 8601 */
-  readonly nextTry?: string;
+  readonly nextTry?: string | undefined;
 }
 
 /** Lists of cert-manager's objects, as the API returns them. */

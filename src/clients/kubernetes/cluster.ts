@@ -10,8 +10,6 @@ export interface ClusterNode {
   readonly name: string;
   readonly address: string | undefined;
   readonly ready: boolean;
-  readonly schedulable: boolean;
-  readonly controlPlane: boolean;
   /** With the leading v. */
   readonly kubeletVersion: string;
   /** The Kubernetes reason why it is not ready. */
@@ -20,16 +18,7 @@ export interface ClusterNode {
   readonly posted?: Date;
 }
 
-export interface Cluster {
-  /** @throws CastleError kubernetes/unreachable, kubernetes/refused */
-  nodes(signal?: AbortSignal): Promise<readonly ClusterNode[]>;
-  /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
-  reports(signal?: AbortSignal): Promise<ReadonlyMap<string, Date>>;
-  /** Whether the cluster admits a new node immediately: its token is known, and a controller signs its certificate. */
-  admitsNodes(signal?: AbortSignal): Promise<boolean>;
-  /** The API server's own version, with the leading v. */
-  version(signal?: AbortSignal): Promise<string>;
-}
+export type Cluster = ReturnType<typeof createClusterReader>;
 
 /** The timeout for one request. */
 const CALL_TIMEOUT_MS = 5_000;
@@ -43,11 +32,13 @@ const APPROVAL =
   "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/system-bootstrap-approve-node-client-csr";
 
 /** castle's queries to a cluster's nodes. */
-export function createClusterReader(api: KubernetesApi): Cluster {
+export function createClusterReader(api: KubernetesApi) {
   const timeout = CALL_TIMEOUT_MS;
   return {
-    nodes: async (signal) => (await list(api, Nodes, { signal, timeout })).map(clusterNode),
-    reports: async (signal) => {
+    /** @throws CastleError kubernetes/unreachable, kubernetes/refused */
+    nodes: async (signal?: AbortSignal) => (await list(api, Nodes, { signal, timeout })).map(clusterNode),
+    /** When each node's kubelet last reported, by the node's clock: the Node object says Ready long after a power cut. */
+    reports: async (signal?: AbortSignal) => {
       const leases = await list(api, Leases, { namespace: "kube-node-lease", signal, timeout });
       return new Map(
         leases.flatMap(({ metadata: { name }, spec: { renewTime } }) =>
@@ -55,13 +46,15 @@ export function createClusterReader(api: KubernetesApi): Cluster {
         ),
       );
     },
-    admitsNodes: async (signal) => {
+    /** Whether the cluster admits a new node immediately: its token is known, and a controller signs its certificate. */
+    admitsNodes: async (signal?: AbortSignal) => {
       const lease = await getIfExists(api, SIGNER, signal);
       if (lease === undefined || Leases.shape.parse(lease).spec.holderIdentity === "") return false;
       const found = await Promise.all([APPROVAL, AUTHORITY].map((path) => getIfExists(api, path, signal)));
       return !found.includes(undefined);
     },
-    version: (signal) => readServerVersion(api, { signal, timeout }),
+    /** The API server's own version, with the leading v. */
+    version: (signal?: AbortSignal) => readServerVersion(api, { signal, timeout }),
   };
 }
 
@@ -78,14 +71,12 @@ async function getIfExists(
 }
 
 function clusterNode(node: Node): ClusterNode {
-  const { metadata, spec, status } = node;
+  const { metadata, status } = node;
   const ready = findCondition(node, "Ready");
   return {
     name: metadata.name,
     address: status.addresses.find(({ type }) => type === "InternalIP")?.address,
     ready: ready?.status === "True",
-    schedulable: !spec.unschedulable,
-    controlPlane: metadata.labels["node-role.kubernetes.io/control-plane"] !== undefined,
     kubeletVersion: status.nodeInfo.kubeletVersion,
     reason: ready?.status === "True" ? undefined : ready?.message,
     ...(ready?.lastHeartbeatTime !== undefined && { posted: new Date(ready.lastHeartbeatTime) }),

@@ -28,8 +28,6 @@ export interface ConditionWait {
    * waits for something else is polled until the timeout.
    */
   readonly gracePeriod?: number;
-  /** An additional condition on the status, such as the applied revision. */
-  readonly also?: (status: Readonly<Record<string, unknown>>) => boolean;
 }
 
 /** Milliseconds. */
@@ -61,7 +59,7 @@ export async function waitForCondition(
   wait: ConditionWait,
   resources = new Resources(api),
 ): Promise<void> {
-  const { condition: type, timeout, signal, gracePeriod = FAILURE_GRACE_MS, also = () => true } = wait;
+  const { condition: type, timeout, signal, gracePeriod = FAILURE_GRACE_MS } = wait;
   const name = objectName(object);
   let last = "it does not exist";
   let unreachable: CastleError | undefined;
@@ -79,7 +77,7 @@ export async function waitForCondition(
       unreachable = undefined;
       const verdict = assessCondition(observed, type);
       last = verdict.words;
-      if (verdict.kind === "true" && also(observed.status ?? {})) return true;
+      if (verdict.kind === "true") return true;
       if (verdict.kind !== "false") {
         failingSince = undefined;
         return undefined;

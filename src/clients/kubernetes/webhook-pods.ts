@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { CLUSTER_WIDE, defineKind } from "./model/kind.ts";
-import { formatId, hasLabels, listOf, strings, text } from "./model/meta.ts";
+import { formatId, hasLabels, listOf, strings, struct, text } from "./model/meta.ts";
 import type { Pod } from "./model/pod.ts";
 import { type Api, tryList } from "./model/read.ts";
 
-const Services = defineKind("v1", "Service", { spec: z.object({ selector: strings }).prefault({}) });
+const Services = defineKind("v1", "Service", { spec: struct({ selector: strings }) });
 const webhooks = listOf(
   z.object({
     name: text,

@@ -37,7 +37,7 @@ async function versionOf(command: string, signal?: AbortSignal): Promise<string 
     const { stdout } = await run(command, ["version", "-json"], {
       timeout: 20_000,
       env: { CHECKPOINT_DISABLE: "1" },
-      ...(signal === undefined ? {} : { signal }),
+      signal,
     });
     return Version.parse(JSON.parse(stdout)).terraform_version;
   } catch (error) {

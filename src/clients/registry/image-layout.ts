@@ -9,11 +9,11 @@ import { sha256 } from "../../support/sha256.ts";
 export interface ImageRuntime {
   readonly architecture: "amd64" | "arm64";
   readonly entrypoint: readonly string[];
-  readonly command?: readonly string[];
-  readonly environment?: Readonly<Record<string, string>>;
+  readonly command?: readonly string[] | undefined;
+  readonly environment?: Readonly<Record<string, string>> | undefined;
   /** Numeric `uid` or `uid:gid`: a name does not satisfy runAsNonRoot. */
-  readonly user?: string;
-  readonly workingDirectory?: string;
+  readonly user?: string | undefined;
+  readonly workingDirectory?: string | undefined;
   /** The signal that stops the program, if it is not SIGTERM. */
   readonly stopSignal?: string;
   /** TCP ports that it listens on. */
@@ -60,7 +60,7 @@ export async function writeConfiguredLayout(
     mediaType: mediaTypes.manifest,
     config,
     layers: layers.map((layer) => layer.descriptor),
-    ...(documents.annotations === undefined ? {} : { annotations: documents.annotations }),
+    annotations: documents.annotations,
   });
   const index = { schemaVersion: 2, mediaType: mediaTypes.index, manifests: [manifest] };
   await writeFileAtomic(join(folder, "index.json"), JSON.stringify(index), 0o644);
@@ -74,17 +74,15 @@ function imageConfig(layers: readonly Layer[], runtime: ImageRuntime): object {
     architecture: runtime.architecture,
     os: "linux",
     config: {
-      ...(runtime.user === undefined ? {} : { User: runtime.user }),
+      User: runtime.user,
       Env: Object.entries({ PATH: DEFAULT_PATH, ...runtime.environment })
         .map(([key, value]) => `${key}=${value}`)
         .sort(),
-      ...(runtime.ports === undefined
-        ? {}
-        : { ExposedPorts: Object.fromEntries(runtime.ports.map((port) => [`${port}/tcp`, {}])) }),
+      ExposedPorts: runtime.ports && Object.fromEntries(runtime.ports.map((port) => [`${port}/tcp`, {}])),
       Entrypoint: runtime.entrypoint,
-      ...(runtime.command === undefined ? {} : { Cmd: runtime.command }),
+      Cmd: runtime.command,
       WorkingDir: runtime.workingDirectory ?? "/",
-      ...(runtime.stopSignal === undefined ? {} : { StopSignal: runtime.stopSignal }),
+      StopSignal: runtime.stopSignal,
     },
     rootfs: { type: "layers", diff_ids: layers.map((layer) => layer.diffId) },
     history: layers.map(() => ({ created: "1970-01-01T00:00:00Z", created_by: "castle" })),

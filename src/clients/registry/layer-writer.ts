@@ -1,4 +1,4 @@
-import { createHash, type Hash, randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,12 +29,11 @@ export async function writeLayer(
   const packed = meter();
   const source = Readable.from(tarStream(entries), { objectMode: false, highWaterMark: 1 << 20 });
   const sink = createWriteStream(temporary, { mode: 0o644 });
-  const options = signal === undefined ? {} : { signal };
   try {
     if (compression === "gzip") {
-      await pipeline(source, plain.through, createGzip({ level: 6 }), packed.through, sink, options);
+      await pipeline(source, plain.through, createGzip({ level: 6 }), packed.through, sink, { signal });
     } else {
-      await pipeline(source, packed.through, sink, options);
+      await pipeline(source, packed.through, sink, { signal });
     }
     const digest = packed.digest();
     const file = join(blobs, digest.slice("sha256:".length));
@@ -54,14 +53,8 @@ export async function writeLayer(
   }
 }
 
-interface Meter {
-  readonly through: Transform;
-  digest(): string;
-  size(): number;
-}
-
-function meter(): Meter {
-  const hash: Hash = createHash("sha256");
+function meter() {
+  const hash = createHash("sha256");
   let size = 0;
   return {
     through: new Transform({

@@ -4,10 +4,10 @@ export type RegistryChallenge =
   | {
       readonly scheme: "bearer";
       /** The token was valid, and its scope is too small. */
-      readonly isInsufficient?: true;
+      readonly isInsufficient?: true | undefined;
       readonly realm: string;
-      readonly service?: string;
-      readonly scope?: string;
+      readonly service?: string | undefined;
+      readonly scope?: string | undefined;
     };
 
 /** Reads a WWW-Authenticate header; undefined if neither Basic nor Bearer is in it. */
@@ -22,13 +22,6 @@ export function parseRegistryChallenge(header: string): RegistryChallenge | unde
   }
   const realm = values.get("realm");
   if (realm === undefined) return undefined;
-  const service = values.get("service");
-  const scope = values.get("scope");
-  return {
-    scheme,
-    realm,
-    ...(service === undefined ? {} : { service }),
-    ...(scope === undefined ? {} : { scope }),
-    ...(values.get("error") === "insufficient_scope" ? { isInsufficient: true } : {}),
-  };
+  const isInsufficient = values.get("error") === "insufficient_scope" || undefined;
+  return { scheme, realm, service: values.get("service"), scope: values.get("scope"), isInsufficient };
 }

@@ -177,7 +177,7 @@ async function runCredentialHelper(
     timeout: HELPER_TIMEOUT_MS,
     accept: [1],
     env: search.environment["PATH"] === undefined ? {} : { PATH: search.environment["PATH"] },
-    ...(search.signal === undefined ? {} : { signal: search.signal }),
+    signal: search.signal,
   }).catch((cause: unknown) => {
     if (!isFailure(cause)) throw cause;
     throw credentialsError(`The credential helper ${source} ${helperFault(cause)}`, cause);
@@ -206,6 +206,6 @@ function credentialsError(message: string, cause?: unknown): CastleError {
   return new CastleError("image/credentials", {
     message,
     hint: "docker login, or point REGISTRY_AUTH_FILE at a file with a login for this registry",
-    ...(cause === undefined ? {} : { cause }),
+    cause,
   });
 }

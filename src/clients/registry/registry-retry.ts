@@ -5,8 +5,6 @@ export interface RetryOptions {
   /** Attempts in all; 5 by default. */
   readonly attempts?: number;
   readonly signal?: AbortSignal | undefined;
-  /** Called before each further attempt, with text for the user. */
-  readonly onRetry?: ((why: string) => void) | undefined;
 }
 
 const MAX_ATTEMPTS = 5;
@@ -27,7 +25,7 @@ const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
  */
 export async function withRetries<T>(
   work: (attempt: number) => Promise<T>,
-  { attempts = MAX_ATTEMPTS, signal, onRetry }: RetryOptions = {},
+  { attempts = MAX_ATTEMPTS, signal }: RetryOptions = {},
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -36,7 +34,6 @@ export async function withRetries<T>(
       if (!(error instanceof CastleError && TRANSIENT_ERRORS.has(error.code)) || attempt >= attempts)
         throw error;
       if (error.details["isLasting"] === true) throw error;
-      onRetry?.(error.message);
       const backoffMs = FIRST_DELAY_MS * 2 ** (attempt - 1) * (0.5 + Math.random());
       const retryAfterMs = error.details["retryAfter"];
       const pause = Math.min(MAX_DELAY_MS, typeof retryAfterMs === "number" ? retryAfterMs : backoffMs);

@@ -29,8 +29,6 @@ interface ApplyConfigurationRequest {
 
 export interface AppliedConfiguration extends NodeResponse {
   readonly warnings: readonly string[];
-  readonly mode: ApplyMode;
-  readonly modeDetails: string;
 }
 
 export interface VersionResponse extends NodeResponse {
@@ -62,7 +60,6 @@ export interface EtcdMembersResponse extends NodeResponse {
     readonly id: string;
     readonly hostname: string;
     readonly peerUrls: readonly string[];
-    readonly clientUrls: readonly string[];
     readonly isLearner: boolean;
   }[];
 }
@@ -77,8 +74,6 @@ export interface EtcdStatusResponse extends NodeResponse {
     readonly dbSize: string;
     readonly dbSizeInUse: string;
     readonly raftIndex: string;
-    readonly raftTerm: string;
-    readonly raftAppliedIndex: string;
     readonly errors: readonly string[];
   } | null;
 }
@@ -92,11 +87,7 @@ export interface EtcdAlarmsResponse extends NodeResponse {
 
 export interface MemoryResponse extends NodeResponse {
   /** KiB */
-  readonly meminfo: {
-    readonly memtotal: string;
-    readonly memfree: string;
-    readonly memavailable: string;
-  } | null;
+  readonly meminfo: { readonly memtotal: string } | null;
 }
 
 export interface SystemStatResponse extends NodeResponse {
@@ -110,15 +101,12 @@ export interface ActorResponse extends NodeResponse {
 
 export interface WireEvent extends NodeResponse {
   readonly id: string;
-  readonly actorId: string;
   readonly data: { readonly type_url: string; readonly value: Buffer } | null;
 }
 
 interface EventsRequest {
-  readonly tailEvents?: number;
-  readonly tailId?: string;
-  readonly tailSeconds?: number;
-  readonly withActorId?: string;
+  readonly tailEvents: number | undefined;
+  readonly tailId: string | undefined;
 }
 
 interface LogsRequest {
@@ -202,7 +190,6 @@ interface NetstatRequest {
 
 export interface NetstatResponse extends NodeResponse {
   readonly connectrecord: readonly {
-    readonly l4proto: string;
     readonly localip: string;
     readonly localport: number;
     readonly state: string;
@@ -232,18 +219,6 @@ export interface WireResource {
 export interface ResourceKind {
   readonly namespace: string;
   readonly type: string;
-}
-
-interface WatchRequest extends ResourceKind {
-  readonly id?: string;
-  readonly options: { readonly bootstrapContents: boolean };
-  readonly apiVersion: number;
-}
-
-export interface WireChange {
-  readonly resource: WireResource | null;
-  readonly eventType: "CREATED" | "UPDATED" | "DESTROYED" | "BOOTSTRAPPED" | "ERRORED" | "NOOP";
-  readonly error?: string;
 }
 
 type Nothing = Record<string, never>;
@@ -327,5 +302,4 @@ export const calls = {
     ResourceKind & { readonly options: Nothing },
     { readonly resource: WireResource | null }
   >("resources", "List"),
-  watchResources: method<WatchRequest, { readonly event: readonly WireChange[] }>("resources", "Watch"),
 } as const;

@@ -26,7 +26,7 @@ export interface ConfigSecrets {
   /** As `talosctl gen secrets` wrote it. */
   readonly bundle: Secret;
   /** Opens disks that are encrypted with a static key. */
-  readonly diskKey?: Secret;
+  readonly diskKey?: Secret | undefined;
 }
 
 export interface CastleConfigs {
@@ -54,7 +54,7 @@ export async function renderConfigs(
       castle.nodes,
       availableParallelism(),
       async (node) =>
-        [node.name, await renderNode({ tool, castle, environment, folder, diskKey }, node)] as const,
+        [node.name, await renderNode({ tool, castle, environment, folder }, node, diskKey)] as const,
     );
     return {
       nodes: new Map(rendered),
@@ -114,17 +114,17 @@ export async function writeConfigs(folder: string, { nodes, talosconfig }: Castl
   );
 }
 
-interface Rendering {
+export interface Rendering {
   readonly tool: Talosctl;
   readonly castle: Castle;
   readonly environment: NodeEnvironment;
   readonly folder: string;
-  readonly diskKey: Secret | undefined;
 }
 
 async function renderNode(
-  { tool, castle, environment, folder, diskKey }: Rendering,
+  { tool, castle, environment, folder }: Rendering,
   node: CastleNode,
+  diskKey: Secret | undefined,
 ): Promise<Secret> {
   const patches = buildPatches(castle, node, environment, diskKey);
   const { stdout: patched, rejections } = await patchRole(tool, folder, node, patches);

@@ -27,7 +27,6 @@ export interface EtcdStatus {
   readonly size: number;
   readonly sizeInUse: number;
   readonly raftIndex: bigint;
-  readonly raftTerm: bigint;
   /** A missing leader, and the alarms of all members. `etcdAlarms` shows which member raised each. */
   readonly errors: readonly string[];
 }
@@ -76,7 +75,7 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
       message: `${client.name} sent an etcd status without a member`,
     });
   }
-  const { dbSize, dbSizeInUse, errors, isLearner, leader, raftIndex, raftTerm } = memberStatus;
+  const { dbSize, dbSizeInUse, errors, isLearner, leader, raftIndex } = memberStatus;
   return {
     id: memberId(memberStatus.memberId),
     leader: leader === "0" ? undefined : memberId(leader),
@@ -86,7 +85,6 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
     size: Number(dbSize),
     sizeInUse: Number(dbSizeInUse),
     raftIndex: BigInt(raftIndex),
-    raftTerm: BigInt(raftTerm),
     errors,
   };
 }
@@ -131,30 +129,24 @@ export async function etcdAlarms(client: TalosClient, settings: CallSettings = {
 }
 
 /** Checks that etcd would accept `etcdEnableDowngrade`, and changes nothing. @throws CastleError talos/… */
-export async function etcdValidateDowngrade(
-  client: TalosClient,
-  version: string,
-  settings: CallSettings,
-): Promise<void> {
-  await callNode(client, calls.etcdDowngradeValidate, { version }, settings);
-}
+export const etcdValidateDowngrade = requestDowngrade(calls.etcdDowngradeValidate);
 
 /**
  * Makes all members convert their data for the previous minor version, such as 3.6. They do so after this returns. The
  * downgrade ends by itself once all of them run that version.
  * @throws CastleError talos/…
  */
-export async function etcdEnableDowngrade(
-  client: TalosClient,
-  version: string,
-  settings: CallSettings,
-): Promise<void> {
-  await callNode(client, calls.etcdDowngradeEnable, { version }, settings);
-}
+export const etcdEnableDowngrade = requestDowngrade(calls.etcdDowngradeEnable);
 
 /** Does nothing if no downgrade is in progress. @throws CastleError talos/… */
 export async function etcdCancelDowngrade(client: TalosClient, settings: CallSettings): Promise<void> {
   await callNode(client, calls.etcdDowngradeCancel, {}, settings);
+}
+
+function requestDowngrade(method: typeof calls.etcdDowngradeEnable) {
+  return async (client: TalosClient, version: string, settings: CallSettings): Promise<void> => {
+    await callNode(client, method, { version }, settings);
+  };
 }
 
 function memberId(decimal: string): string {

@@ -1,42 +1,21 @@
 import { type WireEvent, calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { message } from "./schema.ts";
+import type { MachineState } from "./stage.ts";
 
 /** An event that a node emits while it boots, runs or stops. */
-export type MachineEvent = { readonly id: string; readonly actor: string } & MachineEventData;
-
-export type MachineEventData =
-  | {
-      readonly type: "sequence";
-      readonly sequence: string;
-      readonly action: string;
-      readonly error: string | undefined;
-    }
-  | { readonly type: "phase"; readonly phase: string; readonly action: string }
-  | { readonly type: "task"; readonly task: string; readonly action: string }
-  | { readonly type: "service"; readonly service: string; readonly action: string; readonly message: string }
-  | {
-      readonly type: "stage";
-      readonly stage: string;
-      readonly ready: boolean;
-      readonly unmet: readonly UnmetCondition[];
-    }
-  | { readonly type: "address"; readonly hostname: string; readonly addresses: readonly string[] }
-  | { readonly type: "config-error"; readonly error: string }
-  | { readonly type: "other"; readonly name: string };
-
-export interface UnmetCondition {
-  readonly name: string;
-  readonly reason: string;
+export interface MachineEvent {
+  readonly id: string;
+  readonly type: "sequence" | "phase" | "task" | "service" | "stage" | "address" | "config-error" | "other";
+  /** For example "service etcd running: up". */
+  readonly text: string;
 }
 
 export interface EventSettings extends CallSettings {
   /** How many past events come first; -1: all that the node still has. None by default. */
   readonly tail?: number;
   /** Resume after the event with this id. */
-  readonly after?: string;
-  /** Only events of the sequence that a call started, by the actor id that it returned. */
-  readonly actor?: string;
+  readonly after?: string | undefined;
 }
 
 /**
@@ -45,16 +24,12 @@ export interface EventSettings extends CallSettings {
  */
 export async function* watchEvents(
   client: TalosClient,
-  { tail, after, actor, ...settings }: EventSettings = {},
+  { tail, after, ...settings }: EventSettings = {},
 ): AsyncGenerator<MachineEvent, void, undefined> {
-  const request = {
-    ...(tail === undefined ? {} : { tailEvents: tail }),
-    ...(after === undefined ? {} : { tailId: after }),
-    ...(actor === undefined ? {} : { withActorId: actor }),
-  };
+  const request = { tailEvents: tail, tailId: after };
   for await (const event of client.stream(calls.events, request, settings)) {
     const data = decode(event);
-    if (data !== undefined) yield { id: event.id, actor: event.actorId, ...data };
+    if (data !== undefined) yield { id: event.id, ...data };
   }
 }
 
@@ -71,17 +46,19 @@ interface EventMessages {
     readonly stage: string;
     readonly status: { readonly ready: boolean; readonly unmetConditions: readonly UnmetCondition[] } | null;
   };
-  readonly "machine.AddressEvent": { readonly hostname: string; readonly addresses: readonly string[] };
+  readonly "machine.AddressEvent": { readonly addresses: readonly string[] };
   readonly "machine.ConfigLoadErrorEvent": { readonly error: string };
   readonly "machine.ConfigValidationErrorEvent": { readonly error: string };
 }
+
+type UnmetCondition = MachineState["unmet"][number];
 
 interface Action {
   readonly action: string;
 }
 
 /** Undefined: the empty message with which the node says that the stream is open. */
-function decode({ data }: WireEvent): MachineEventData | undefined {
+function decode({ data }: WireEvent): Omit<MachineEvent, "id"> | undefined {
   if (data === null || data.type_url === "") return undefined;
   const name = data.type_url.slice(data.type_url.lastIndexOf("/") + 1);
   const { value } = data;
@@ -90,33 +67,34 @@ function decode({ data }: WireEvent): MachineEventData | undefined {
       return undefined;
     case "machine.SequenceEvent": {
       const { sequence, action, error } = read(name, value);
-      return { type: "sequence", sequence, action, error: error?.message };
+      const failure = error ? `: ${error.message}` : "";
+      return { type: "sequence", text: `sequence ${sequence} ${action.toLowerCase()}${failure}` };
     }
     case "machine.PhaseEvent": {
       const { phase, action } = read(name, value);
-      return { type: "phase", phase, action };
+      return { type: "phase", text: `phase ${phase} ${action.toLowerCase()}` };
     }
     case "machine.TaskEvent": {
       const { task, action } = read(name, value);
-      return { type: "task", task, action };
+      return { type: "task", text: `task ${task} ${action.toLowerCase()}` };
     }
     case "machine.ServiceStateEvent": {
       const { service, action, message } = read(name, value);
-      return { type: "service", service, action, message };
+      return { type: "service", text: `service ${service} ${action.toLowerCase()}: ${message}` };
     }
     case "machine.MachineStatusEvent": {
       const { stage, status } = read(name, value);
-      return { type: "stage", stage, ready: status?.ready ?? false, unmet: status?.unmetConditions ?? [] };
+      const waits = status?.unmetConditions.map((unmet) => `${unmet.name} (${unmet.reason})`).join(", ");
+      const parts = [stage.toLowerCase(), status?.ready && "ready", waits && `waiting for ${waits}`];
+      return { type: "stage", text: parts.filter(Boolean).join(", ") };
     }
-    case "machine.AddressEvent": {
-      const { hostname, addresses } = read(name, value);
-      return { type: "address", hostname, addresses };
-    }
+    case "machine.AddressEvent":
+      return { type: "address", text: `addresses ${read(name, value).addresses.join(", ")}` };
     case "machine.ConfigLoadErrorEvent":
     case "machine.ConfigValidationErrorEvent":
-      return { type: "config-error", error: read(name, value).error };
+      return { type: "config-error", text: `configuration error: ${read(name, value).error}` };
     default:
-      return { type: "other", name };
+      return { type: "other", text: name };
   }
 }
 

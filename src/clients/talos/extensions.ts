@@ -1,15 +1,12 @@
 import { z } from "zod";
 import type { CallSettings, TalosClient } from "./client.ts";
-import { type Kind, listResources } from "./resources.ts";
+import { defineKind } from "./kinds.ts";
+import { listResources } from "./resources.ts";
 
 /** The system extensions of a node's image; the id is a number. */
-const extensionStatuses: Kind<{ metadata: { name: string; version: string; extraInfo: string } }> = {
-  namespace: "runtime",
-  type: "ExtensionStatuses.runtime.talos.dev",
-  spec: z.object({
-    metadata: z.object({ name: z.string(), version: z.string(), extraInfo: z.string().catch("") }),
-  }),
-};
+const extensionStatuses = defineKind("runtime", "ExtensionStatuses.runtime.talos.dev", {
+  metadata: z.object({ name: z.string(), version: z.string(), extraInfo: z.string().catch("") }),
+});
 
 /**
  * The schematic that a node's running system was built from: the Image Factory adds its id as an extension of that name.
@@ -52,11 +49,9 @@ export function schematicOfImage(image: string): string | undefined {
   return /\/([0-9a-f]{64})[:@]/.exec(image)?.[1];
 }
 
-const securityStates: Kind<{ secureBoot: boolean }> = {
-  namespace: "runtime",
-  type: "SecurityStates.talos.dev",
-  spec: z.object({ secureBoot: z.boolean().default(false) }),
-};
+const securityStates = defineKind("runtime", "SecurityStates.talos.dev", {
+  secureBoot: z.boolean().default(false),
+});
 
 /** Whether the firmware verified the running system. */
 export async function hasSecureBoot(client: TalosClient, settings: CallSettings): Promise<boolean> {

@@ -1,6 +1,7 @@
 import { gunzipSync } from "node:zlib";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
+import { tryCall } from "../../support/try-call.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { listTarFiles } from "../registry/tar-files.ts";
@@ -14,7 +15,7 @@ export async function downloadKubeconfig(client: TalosClient, settings: CallSett
   for await (const { bytes } of client.stream(calls.kubeconfig, {}, { deadline: 10_000, ...settings })) {
     chunks.push(bytes);
   }
-  const content = firstTarEntry(Buffer.concat(chunks));
+  const content = tryCall(() => firstTarEntry(Buffer.concat(chunks)));
   if (content === undefined) {
     throw new CastleError("talos/malformed", {
       message: `${client.name} sent a kubeconfig that cannot be unpacked`,
@@ -25,10 +26,6 @@ export async function downloadKubeconfig(client: TalosClient, settings: CallSett
 
 /** Talos sends a gzipped tar of one file. */
 function firstTarEntry(archive: Buffer): string | undefined {
-  try {
-    const [file] = listTarFiles(gunzipSync(archive));
-    return file === undefined || file.isCutShort ? undefined : file.content.toString() || undefined;
-  } catch {
-    return undefined;
-  }
+  const [file] = listTarFiles(gunzipSync(archive));
+  return file === undefined || file.isCutShort ? undefined : file.content.toString() || undefined;
 }

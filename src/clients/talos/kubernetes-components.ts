@@ -1,10 +1,11 @@
 import { z } from "zod";
 import type { CallSettings, TalosClient } from "./client.ts";
+import { defineKind } from "./kinds.ts";
 import { getResource, type Kind, type Resource } from "./resources.ts";
 
 // The Kubernetes components that Talos runs, read from its resources.
 
-const imageSpec = z.object({ image: z.string() });
+const imageFields = { image: z.string() };
 
 const componentConfigs = {
   "kube-apiserver": controlPlaneConfig("APIServerConfigs"),
@@ -13,7 +14,7 @@ const componentConfigs = {
 } as const;
 
 function controlPlaneConfig(type: string): Kind<{ image: string }> {
-  return { namespace: "controlplane", type: `${type}.kubernetes.talos.dev`, spec: imageSpec };
+  return defineKind("controlplane", `${type}.kubernetes.talos.dev`, imageFields);
 }
 
 /**
@@ -34,31 +35,18 @@ export async function readComponentConfig(
 }
 
 /** One per node, with the id `kubelet`. */
-export const kubeletSpecs: Kind<{ image: string }> = {
-  namespace: "k8s",
-  type: "KubeletSpecs.kubernetes.talos.dev",
-  spec: imageSpec,
-};
+export const kubeletSpecs = defineKind("k8s", "KubeletSpecs.kubernetes.talos.dev", imageFields);
+
+const objectShape = z.looseObject({
+  apiVersion: z.string(),
+  kind: z.string(),
+  metadata: z.looseObject({ name: z.string(), namespace: z.string().optional() }),
+});
+export type TalosObject = z.infer<typeof objectShape>;
 
 /** The objects that Talos creates in the cluster: kube-proxy, CoreDNS, flannel, access rules and a Secret. */
 export const bootstrapManifests: Kind<TalosObject[]> = {
   namespace: "controlplane",
   type: "Manifests.kubernetes.talos.dev",
-  spec: z.array(
-    z.looseObject({
-      apiVersion: z.string(),
-      kind: z.string(),
-      metadata: z.looseObject({ name: z.string(), namespace: z.string().optional() }),
-    }),
-  ),
+  spec: z.array(objectShape),
 };
-
-export interface TalosObject {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly metadata: {
-    readonly name: string;
-    readonly namespace?: string | undefined;
-    readonly [key: string]: unknown;
-  };
-}

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { addressPattern, cidrPattern } from "../../spec/address.ts";
 import { type CallSettings, TalosClient } from "./client.ts";
-import { addressStatuses } from "./kinds.ts";
+import { addressStatuses, defineKind } from "./kinds.ts";
 import { type Kind, listResources } from "./resources.ts";
 
 /** What a running node reports about its network. */
@@ -18,24 +18,22 @@ export interface NodeNetwork {
 
 const text = z.string().catch("");
 
-function defineKind<Shape extends z.ZodRawShape>(name: string, shape: Shape) {
-  return { namespace: "network", type: `${name}.net.talos.dev`, spec: z.object(shape) };
-}
-
-const links = defineKind("LinkStatuses", { hardwareAddr: text });
-const operators = defineKind("OperatorSpecs", {
+const links = defineKind("network", "LinkStatuses.net.talos.dev", { hardwareAddr: text });
+const operators = defineKind("network", "OperatorSpecs.net.talos.dev", {
   operator: text,
   linkName: text,
   vip: z.object({ ip: text }).optional(),
 });
-const routes = defineKind("RouteStatuses", {
+const routes = defineKind("network", "RouteStatuses.net.talos.dev", {
   dst: text,
   gateway: text,
   outLinkName: text,
   table: text,
   priority: z.number().catch(0),
 });
-const resolvers = defineKind("ResolverStatuses", { dnsServers: z.array(text).catch([]) });
+const resolvers = defineKind("network", "ResolverStatuses.net.talos.dev", {
+  dnsServers: z.array(text).catch([]),
+});
 
 /** @throws CastleError talos/… */
 export async function readNetwork(client: TalosClient, settings: CallSettings): Promise<NodeNetwork> {

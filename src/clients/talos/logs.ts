@@ -2,8 +2,6 @@ import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
 export interface LogSettings extends CallSettings {
-  /** Follow the log until `signal` aborts. */
-  readonly follow?: boolean;
   /** How many past lines; all by default. */
   readonly tail?: number;
 }
@@ -12,7 +10,7 @@ export interface LogSettings extends CallSettings {
 export async function logLines(
   client: TalosClient,
   service: string,
-  settings: Omit<LogSettings, "follow">,
+  settings: LogSettings,
 ): Promise<string[]> {
   const lines: string[] = [];
   for await (const line of serviceLog(client, service, settings)) lines.push(line);
@@ -26,13 +24,13 @@ export async function logLines(
 export async function* serviceLog(
   client: TalosClient,
   service: string,
-  { follow, tail, ...settings }: LogSettings = {},
+  { tail, ...settings }: LogSettings = {},
 ): AsyncGenerator<string, void, undefined> {
   const request = {
     namespace: "system",
     id: service,
     driver: "CONTAINERD" as const,
-    follow: follow ?? false,
+    follow: false,
     tailLines: tail ?? -1,
   };
   const decoder = new TextDecoder();

@@ -34,10 +34,6 @@ export interface ApplySettings extends CallSettings {
 
 export interface Applied {
   readonly warnings: readonly string[];
-  /** How Talos applies it: AUTO resolves to NO_REBOOT or REBOOT. Not reported in maintenance mode. */
-  readonly mode: ApplyMode;
-  /** The message from Talos. For a dry run it includes the diff, which may contain secrets. */
-  readonly details: Secret;
 }
 
 /**
@@ -56,7 +52,7 @@ export async function applyConfig(
     ...(tryTimeout !== undefined && { tryModeTimeout: { seconds: Math.ceil(tryTimeout / 1000) } }),
   };
   const answer = await callNode(client, calls.applyConfiguration, request, { deadline: 30_000, ...settings });
-  return { warnings: answer.warnings, mode: answer.mode, details: new Secret(answer.modeDetails) };
+  return { warnings: answer.warnings };
 }
 
 export interface BootstrapSettings extends CallSettings {

@@ -52,47 +52,6 @@ export async function listResources<Spec>(
   return found;
 }
 
-export type ResourceChange<Spec> =
-  | { readonly type: "set"; readonly resource: Resource<Spec> }
-  | { readonly type: "gone"; readonly id: string }
-  /** All resources that existed when the watch began have been sent. */
-  | { readonly type: "current" };
-
-/**
- * All resources of a kind, then every change, until `signal` fires or the node goes away.
- * @throws CastleError talos/malformed, talos/…
- */
-export async function* watchResources<Spec>(
-  client: TalosClient,
-  kind: Kind<Spec>,
-  settings: CallSettings = {},
-): AsyncGenerator<ResourceChange<Spec>, void, undefined> {
-  const { namespace, type } = kind;
-  const request = { namespace, type, options: { bootstrapContents: true }, apiVersion: 1 };
-  for await (const { event } of client.stream(calls.watchResources, request, settings)) {
-    for (const { eventType, resource, error } of event) {
-      switch (eventType) {
-        case "CREATED":
-        case "UPDATED":
-          yield { type: "set", resource: decode(client, kind, resource) };
-          break;
-        case "DESTROYED":
-          yield { type: "gone", id: resource?.metadata?.id ?? "" };
-          break;
-        case "BOOTSTRAPPED":
-          yield { type: "current" };
-          break;
-        case "ERRORED":
-          throw new CastleError("talos/call-failed", {
-            message: `${client.name} ended the watch of ${type}: ${error}`,
-          });
-        case "NOOP":
-          break;
-      }
-    }
-  }
-}
-
 function decode<Spec>(client: TalosClient, kind: Kind<Spec>, resource: WireResource | null): Resource<Spec> {
   const metadata = resource?.metadata;
   const text = resource?.spec?.yamlSpec ?? "";

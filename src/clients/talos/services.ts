@@ -49,30 +49,18 @@ export async function getService(
  * deadline.
  * @throws CastleError talos/…
  */
-export async function restartService(
-  client: TalosClient,
-  id: string,
-  settings: CallSettings = {},
-): Promise<void> {
-  await callNode(client, calls.serviceRestart, { id }, settings);
-}
+export const restartService = controlService(calls.serviceRestart);
 
 /** Starts a stopped service; does nothing if it is running. @throws CastleError talos/… */
-export async function startService(
-  client: TalosClient,
-  id: string,
-  settings: CallSettings = {},
-): Promise<void> {
-  await callNode(client, calls.serviceStart, { id }, settings);
-}
+export const startService = controlService(calls.serviceStart);
 
 /** Stops a service until the next boot. Talos allows this for the kubelet. @throws CastleError talos/… */
-export async function stopService(
-  client: TalosClient,
-  id: string,
-  settings: CallSettings = {},
-): Promise<void> {
-  await callNode(client, calls.serviceStop, { id }, settings);
+export const stopService = controlService(calls.serviceStop);
+
+function controlService(method: typeof calls.serviceStart) {
+  return async (client: TalosClient, id: string, settings: CallSettings = {}): Promise<void> => {
+    await callNode(client, method, { id }, settings);
+  };
 }
 
 /** Talos finishes booting when no service is pending, including those of extensions. */

@@ -7,7 +7,7 @@ import { type MachineEvent, watchEvents } from "./events.ts";
 import { members } from "./kinds.ts";
 import { downloadKubeconfig } from "./kubeconfig.ts";
 import { serviceLog } from "./logs.ts";
-import { listResources, watchResources } from "./resources.ts";
+import { listResources } from "./resources.ts";
 import { message } from "./schema.ts";
 import { holdsAddress } from "./vip.ts";
 import { connectedNodes } from "../../../test/fixtures/talos/connected.ts";
@@ -58,22 +58,30 @@ it("streams a node's events without the initial empty one", async () => {
             status: { unmetConditions: [{ name: "nodeReady" }] },
           }),
         },
+        {
+          id: "e",
+          data: any("machine.SequenceEvent", {
+            sequence: "boot",
+            action: "STOP",
+            error: { message: "disk full" },
+          }),
+        },
+        { id: "f", data: any("machine.MachineStatusEvent", { stage: "RUNNING", status: { ready: true } }) },
+        { id: "g", data: any("machine.AddressEvent", { addresses: ["192.0.2.1", "192.0.2.2"] }) },
+        { id: "h", data: any("machine.ConfigLoadErrorEvent", { error: "bad key" }) },
         { id: "d", data: { type_url: "talos/runtime/machine.NewEvent", value: Buffer.alloc(0) } },
       ),
     },
   });
   expect(await collect(watchEvents(client, { tail: -1 }))).toEqual([
-    { id: "a", actor: "x", type: "phase", phase: "startEverything", action: "STOP" },
-    { id: "b", actor: "", type: "service", service: "etcd", action: "RUNNING", message: "up" },
-    {
-      id: "c",
-      actor: "",
-      type: "stage",
-      stage: "BOOTING",
-      ready: false,
-      unmet: [{ name: "nodeReady", reason: "" }],
-    },
-    { id: "d", actor: "", type: "other", name: "machine.NewEvent" },
+    { id: "a", type: "phase", text: "phase startEverything stop" },
+    { id: "b", type: "service", text: "service etcd running: up" },
+    { id: "c", type: "stage", text: "booting, waiting for nodeReady ()" },
+    { id: "e", type: "sequence", text: "sequence boot stop: disk full" },
+    { id: "f", type: "stage", text: "running, ready" },
+    { id: "g", type: "address", text: "addresses 192.0.2.1, 192.0.2.2" },
+    { id: "h", type: "config-error", text: "configuration error: bad key" },
+    { id: "d", type: "other", text: "machine.NewEvent" },
   ] satisfies MachineEvent[]);
 });
 
@@ -89,7 +97,7 @@ it("cancels the call when the consumer stops reading the stream", async () => {
     },
   });
   for await (const event of watchEvents(client)) {
-    expect(event).toMatchObject({ type: "task", task: "first" });
+    expect(event).toMatchObject({ type: "task", text: "task first start" });
     break;
   }
   await cancelled;
@@ -194,27 +202,6 @@ it("names the resource type if a resource is malformed", async () => {
   const listing = listResources(client, members);
   await expect(listing).rejects.toMatchObject({ code: "talos/malformed" });
   await expect(listing).rejects.toThrow("Members.cluster.talos.dev");
-});
-
-it("a resource watch yields the existing resources, then changes, and throws on an error event", async () => {
-  const seen = resource("fortress-cp-1", MEMBER);
-  const client = await connected({
-    resources: {
-      Watch: send(
-        {},
-        { event: [{ eventType: "CREATED", resource: seen }] },
-        { event: [{ eventType: "BOOTSTRAPPED" }] },
-        { event: [{ eventType: "UPDATED", resource: seen }, { eventType: "NOOP" }] },
-        { event: [{ eventType: "DESTROYED", resource: seen }] },
-        { event: [{ eventType: "ERRORED", error: "buffer overrun" }] },
-      ),
-    },
-  });
-  const types: string[] = [];
-  await expect(async () => {
-    for await (const change of watchResources(client, members)) types.push(change.type);
-  }).rejects.toThrow("buffer overrun");
-  expect(types).toEqual(["set", "current", "set", "gone"]);
 });
 
 it("holdsAddress does not match an address by its prefix", async () => {

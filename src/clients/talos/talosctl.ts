@@ -1,7 +1,8 @@
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { run } from "../../support/run.ts";
+import { withTemporaryFolder } from "../../support/scratch-folder.ts";
 import { parseRejections } from "./rejections.ts";
 
 export interface Talosctl {
@@ -9,7 +10,7 @@ export interface Talosctl {
   readonly path: string | (() => Promise<string>);
   /** A folder that only its owner may read; secrets pass through a short-lived folder in it. */
   readonly folder: string;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Only ends a hang. `gen secrets` searches for RSA primes, so its time varies tenfold on the same processor. */
@@ -18,8 +19,8 @@ const TIMEOUT_MS = 300_000;
 /** @throws CastleError talos/render-failed, command/missing, command/timed-out, command/interrupted */
 export async function runTalosctl(tool: Talosctl, args: readonly string[]): Promise<string> {
   try {
-    const options = { timeout: TIMEOUT_MS, ...(tool.signal === undefined ? {} : { signal: tool.signal }) };
-    return (await run(await locate(tool.path), args, { ...options, explain: explainFailure })).stdout;
+    const options = { timeout: TIMEOUT_MS, signal: tool.signal, explain: explainFailure };
+    return (await run(await locate(tool.path), args, options)).stdout;
   } catch (error) {
     if (!(error instanceof CastleError) || error.code !== "command/failed") throw error;
     throw new CastleError("talos/render-failed", {
@@ -51,7 +52,7 @@ export async function tryTalosctl(
   args: readonly string[],
 ): Promise<TalosctlAnswer> {
   // Exit code 2 is a panic, which a key without a value can cause.
-  const options = { timeout: TIMEOUT_MS, accept: [1, 2], ...(signal === undefined ? {} : { signal }) };
+  const options = { timeout: TIMEOUT_MS, accept: [1, 2], signal };
   const { exitCode, stdout, stderr } = await run(await locate(path), args, options);
   // `run` drops the last line break, which may belong to a file or manifest.
   return { stdout: `${stdout}\n`, rejections: exitCode === 0 ? [] : parseRejections(stderr) };
@@ -63,10 +64,5 @@ export async function withScratchFolder<Result>(
   work: (folder: string) => Promise<Result>,
 ): Promise<Result> {
   await mkdir(tool.folder, { recursive: true, mode: 0o700 });
-  const folder = await mkdtemp(join(tool.folder, ".talosctl-"));
-  try {
-    return await work(folder);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  return withTemporaryFolder(join(tool.folder, ".talosctl-"), work);
 }

@@ -10,7 +10,7 @@ import { listUserPatches } from "../../spec/patch-translation.ts";
 import { mapLimit } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { patchRole } from "./apply-patches.ts";
-import { generateRoles } from "./config.ts";
+import { generateRoles, type Rendering } from "./config.ts";
 import { findConflicts, findNewerKinds } from "./conflicts.ts";
 import type { NodeEnvironment } from "./node-environment.ts";
 import { buildPatches } from "./patches.ts";
@@ -88,16 +88,9 @@ export function findConfigProblems(
   });
 }
 
-interface Validation {
-  readonly tool: Talosctl;
-  readonly folder: string;
-  readonly castle: Castle;
-  readonly environment: NodeEnvironment;
-}
-
 /** A string is talosctl's own message, which may quote values of patches. */
 async function validateNode(
-  { tool, folder, castle, environment }: Validation,
+  { tool, folder, castle, environment }: Rendering,
   node: CastleNode,
 ): Promise<readonly (Rejection | string)[]> {
   const newer = findNewerKinds(castle, node);
@@ -121,7 +114,7 @@ async function validateNode(
 }
 
 async function locateProblem(
-  validation: Validation,
+  validation: Rendering,
   node: CastleNode,
   rejection: Rejection | string,
 ): Promise<ConfigProblem> {

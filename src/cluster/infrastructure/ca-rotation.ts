@@ -20,27 +20,21 @@ import type { CastleRun } from "./castle-run.ts";
 export const PHASES = ["trust", "issue", "drop"] as const;
 export type Phase = (typeof PHASES)[number];
 
-/** An unfinished `castle rotate talos-ca` or `kubernetes-ca`, as the secret store records it. */
-export interface CaRotation {
-  /** The Talos cluster ID. */
-  readonly cluster: string;
-  readonly name: AuthorityName;
-  readonly phase: Phase;
-  readonly old: Authority;
-  readonly next: Authority;
-}
-
 const authorityShape = z.object({
   certificate: z.string(),
   key: z.string().transform((key) => new Secret(key)),
 });
 const rotationShape = z.object({
+  /** The Talos cluster ID. */
   cluster: z.string(),
   name: z.enum(AUTHORITY_NAMES),
   phase: z.enum(PHASES),
   old: authorityShape,
   next: authorityShape,
 });
+
+/** An unfinished `castle rotate talos-ca` or `kubernetes-ca`, as the secret store records it. */
+export type CaRotation = Readonly<z.infer<typeof rotationShape>>;
 
 /** @throws CastleError lifecycle/unfinished if the record cannot be read */
 export async function readCaRotation({ store }: Pick<CastleRun, "store">): Promise<CaRotation | undefined> {

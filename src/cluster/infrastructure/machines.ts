@@ -139,15 +139,11 @@ export async function updateEmptyMachine(
   const change = await planMachineChange(run, node);
   if (change?.machine === undefined || !change.attributes.includes("disk")) return;
   await machines;
-  const { manager, own } = await getManager(run, node);
-  const step = { id: `restart-${change.address}`, title: `${change.title}: ${describeChange(change)}` };
-  await runStep(run.report, step, () => manager.reset(own, node).then(() => undefined));
-}
-
-async function getManager(run: CastleRun, node: CastleNode) {
   const { provider, run: own } = await getShare(run, node);
-  if (provider.manager === undefined) throw unmanagedError("restart", node);
-  return { manager: provider.manager, own };
+  const { manager } = provider;
+  if (manager === undefined) throw unmanagedError("restart", node);
+  const step = { id: `restart-${change.address}`, title: `${change.title}: ${describeChange(change)}` };
+  await runStep(run.report, step, () => manager.reset(own, node));
 }
 
 /**

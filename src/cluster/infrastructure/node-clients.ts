@@ -10,16 +10,12 @@ type NodeAddress = Pick<CastleNode, "name" | "address">;
 /** Connections to the nodes' machine API, one for each node, which are reused and closed together. */
 export class NodeClients {
   readonly #run: { readonly infrastructure: Pick<Infrastructure, "reach"> };
-  readonly #credentials: Credentials;
+  readonly credentials: Credentials;
   readonly #clients = new Map<string, TalosClient>();
 
   constructor(run: { readonly infrastructure: Pick<Infrastructure, "reach"> }, credentials: Credentials) {
     this.#run = run;
-    this.#credentials = credentials;
-  }
-
-  get credentials(): Credentials {
-    return this.#credentials;
+    this.credentials = credentials;
   }
 
   endpoint(node: NodeAddress) {
@@ -30,7 +26,7 @@ export class NodeClients {
     const known = this.#clients.get(node.name);
     if (known !== undefined) return known;
     const endpoint = await this.endpoint(node);
-    const client = new TalosClient({ endpoint, name: node.name, credentials: this.#credentials });
+    const client = new TalosClient({ endpoint, name: node.name, credentials: this.credentials });
     this.#clients.set(node.name, client);
     return client;
   }

@@ -95,7 +95,6 @@ export async function restartSurvivors(
           timeout,
           guestAgent: (await runsGuestAgent(await clients.trusted(node), { signal })) || undefined,
         });
-        return undefined;
       },
     ),
   );

@@ -47,15 +47,12 @@ export async function readPlatformStatus(
       states.every(({ ready, applying }) => ready || applying) &&
       (takesAny ? address !== undefined : address === wanted) &&
       sites.every(({ certificate }) => certificate === "valid" || certificate === "none"),
-    ...(latest?.revision === undefined ? {} : { revision: latest.revision }),
+    revision: latest?.revision,
     source: (refused ?? latest)?.verdict.words ?? "not found",
     components: states,
-    ingress: {
-      ...(wanted === undefined ? {} : { wanted }),
-      ...(address === undefined ? {} : { address }),
-    },
+    ingress: { wanted, address },
     sites,
-    ...(applications === undefined ? {} : { applications }),
+    applications,
   };
 }
 
@@ -70,7 +67,7 @@ function assessComponent({ sources, components }: FluxState, name: string, now: 
     ready: health.kind !== "false" && current,
     // A controller that does not run reports no failure either.
     applying: isUpdating && sinceFetch < APPLY_TIMEOUT_MINUTES * 60_000,
-    ...(revision === undefined ? {} : { revision }),
+    revision,
     message: health.words,
   };
 }

@@ -46,14 +46,13 @@ export async function planTakeOver(run: CastleRun): Promise<TakeOverPlan> {
   }
   const unmarked = listAdopted({ nodes: unknown });
   if (unmarked.length > 0) {
-    await runStep(run.report, { id: "compare", title: "castle.yaml matches the running nodes" }, async () => {
-      await withIdentity(run, (identity, clients) =>
+    await runStep(run.report, { id: "compare", title: "castle.yaml matches the running nodes" }, () =>
+      withIdentity(run, (identity, clients) =>
         Promise.all(
           unmarked.map((node) => assertDescribed(run, clients, node, getNodeConfig(identity, node))),
         ),
-      );
-      return undefined;
-    });
+      ),
+    );
   }
   return { effects: affectNodes("tag", [...marks, ...listVirtual({ nodes: unmarked })]), marks, unmarked };
 }

@@ -72,7 +72,7 @@ function listUnreachableSources(readings: Readings): readonly UnreachableSource[
     // The verdict already reports that the cluster does not exist.
     if (failed === undefined || failed.isNotCreated === true) return [];
     const { reason, since, fix } = failed;
-    return [{ source, reason, since: since.toISOString(), ...(fix === undefined ? {} : { fix }) }];
+    return [{ source, reason, since: since.toISOString(), fix }];
   });
 }
 
@@ -97,16 +97,15 @@ function describeNode(
   const since = powerSince.get(name);
   if (power === "stopped" || power === "missing") {
     const off = { stage: "off", vip: false, kubernetes: "not-ready" } as const;
-    return { ...place, ...off, ...(since === undefined ? {} : { offSince: since.toISOString() }) };
+    return { ...place, ...off, offSince: since?.toISOString() };
   }
   if (since !== undefined && status.begun !== undefined && status.begun < since) {
     // The node's status predates its restart.
     return { ...place, stage: "booting", vip: false, kubernetes: "not-ready" };
   }
-  const { failed } = status;
   return {
     ...place,
-    ...(failed === undefined ? {} : { silentSince: failed.since.toISOString() }),
+    silentSince: status.failed?.since.toISOString(),
     stage: known?.talos ?? "unknown",
     ...describeRoles(name, status.value),
     kubernetes: known?.kubernetes ?? "unknown",
@@ -125,16 +124,8 @@ function describeRoles(
   return { ...(etcd !== undefined && { etcd }), vip, ...(unknown.length > 0 && { unknown }) };
 }
 
-function describeUsage(
-  name: string,
-  { machines, health }: Readings,
-): Pick<DashboardNode, "load" | "dataDisk"> {
-  const load = machines.value?.get(name)?.load;
-  const dataDisk = health.value?.dataDisks?.get(name);
-  return {
-    ...(load === undefined ? {} : { load }),
-    ...(dataDisk === undefined ? {} : { dataDisk }),
-  };
+function describeUsage(name: string, { machines, health }: Readings) {
+  return { load: machines.value?.get(name)?.load, dataDisk: health.value?.dataDisks?.get(name) };
 }
 
 function describePower(name: string, { machines, status }: Readings): DashboardNode["power"] {
@@ -143,14 +134,8 @@ function describePower(name: string, { machines, status }: Readings): DashboardN
   return known ?? (isNotCreated({ machines }) ? "missing" : "unknown");
 }
 
-function versionsOf(
-  node: CastleStatus["nodes"][number] | undefined,
-): Pick<DashboardNode, "talos" | "kubelet"> {
-  const { talosVersion, kubeletVersion } = node ?? {};
-  return {
-    ...(talosVersion === undefined ? {} : { talos: talosVersion.replace(/^v/, "") }),
-    ...(kubeletVersion === undefined ? {} : { kubelet: kubeletVersion.replace(/^v/, "") }),
-  };
+function versionsOf(node: CastleStatus["nodes"][number] | undefined) {
+  return { talos: node?.talosVersion?.replace(/^v/, ""), kubelet: node?.kubeletVersion?.replace(/^v/, "") };
 }
 
 function describeSite(
@@ -158,16 +143,14 @@ function describeSite(
   { status, health, pages }: Readings,
 ): DashboardSite {
   const known = status.value?.platform?.sites.find((site) => site.name === name);
-  const daysLeft = health.value?.certificates.get(host);
-  const release = health.value?.releases.get(name);
   const { url, ...page } = pages.value?.get(name)?.page ?? {};
   return {
     name,
     host,
     url: url ?? known?.url ?? `https://${host}/`,
     certificate: known?.certificate ?? "none",
-    ...(daysLeft === undefined ? {} : { daysLeft }),
-    ...(release === undefined ? {} : { release }),
+    daysLeft: health.value?.certificates.get(host),
+    release: health.value?.releases.get(name),
     ...(pages.value?.has(name) === true ? { page } : {}),
   };
 }

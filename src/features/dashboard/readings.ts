@@ -55,7 +55,7 @@ export interface Failure {
   readonly reason: string;
   readonly since: Date;
   /** The next command, or the change to make. */
-  readonly fix?: string;
+  readonly fix?: string | undefined;
   /** The cluster does not exist. */
   readonly isNotCreated?: boolean;
 }

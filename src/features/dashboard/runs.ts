@@ -65,24 +65,22 @@ export function describeRuns(
     if (ended?.outcome === "done") durations.set(first.verb, ended.elapsed / 1000);
     const state = ended?.outcome ?? (isAlive(run) ? "running" : "killed");
     const next = resume ?? (REPEATABLE.has(first.verb) ? `castle ${first.verb}` : undefined);
-    const warnings = lines.flatMap((line) => (line.type === "warning" ? [describeWarning(line)] : []));
+    const warnings = lines
+      .filter((line) => line.type === "warning")
+      .map(({ message, hint }) => ({ message, hint }));
     return {
       verb: first.verb,
       started: first.at,
       state,
-      ...(ended === undefined ? {} : { ended: ended.at }),
-      ...(ended?.error === undefined ? {} : { error: ended.error }),
-      ...(expected === undefined ? {} : { expected }),
+      ended: ended?.at,
+      error: ended?.error,
+      expected,
       ...(next === undefined || state === "running" || state === "done" ? {} : { resume: next }),
       ...(warnings.length === 0 ? {} : { warnings }),
       steps: describeSteps(lines, nodes),
     };
   });
   return described.toReversed();
-}
-
-function describeWarning({ message, hint }: Extract<JournalLine, { type: "warning" }>) {
-  return hint === undefined ? { message } : { message, hint };
 }
 
 function describeSteps(lines: readonly JournalLine[], nodes: readonly string[]): readonly DashboardStep[] {
@@ -101,7 +99,7 @@ function describeSteps(lines: readonly JournalLine[], nodes: readonly string[]):
         state: line.type === "started" ? "running" : "skipped",
         started: at,
         ...(line.type === "skipped" ? { message: line.reason } : {}),
-        ...(node === undefined ? {} : { node }),
+        node,
       });
     } else if (line.type === "progress") {
       const { id, message, done, total } = line;

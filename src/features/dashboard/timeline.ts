@@ -53,7 +53,7 @@ function joinSimultaneous(events: readonly DashboardEvent[]): readonly Dashboard
 function describeRun({ verb, started, ended, state, error }: DashboardRun): DashboardEvent {
   return {
     at: started,
-    ...(ended === undefined ? {} : { until: ended }),
+    until: ended,
     ...(state === "running" ? { ongoing: true } : {}),
     kind: RELEASES.has(verb) ? "release" : "run",
     object: `castle ${verb}`,

@@ -82,7 +82,7 @@ function judgeUnreachable(
 }
 
 function describeFailure({ reason, fix }: Failure): DashboardVerdict {
-  return { state: "unknown", text: reason, ...(fix === undefined ? {} : { fix }) };
+  return { state: "unknown", text: reason, fix };
 }
 
 function judgeFindings(findings: readonly Finding[]): DashboardVerdict | undefined {

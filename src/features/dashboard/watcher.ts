@@ -174,12 +174,7 @@ export class DashboardWatcher {
 function describeFailure(error: unknown, since: Date): Failure {
   if (!(error instanceof CastleError)) return { reason: String(error), since };
   const { message: reason, hint: fix, code } = error;
-  return {
-    reason,
-    since,
-    ...(fix === undefined ? {} : { fix }),
-    ...(code === "lifecycle/not-raised" ? { isNotCreated: true } : {}),
-  };
+  return { reason, since, fix, ...(code === "lifecycle/not-raised" && { isNotCreated: true }) };
 }
 
 /** Whether earlier readings are outdated because a machine's power or the cluster's health changed, or a run ended. */

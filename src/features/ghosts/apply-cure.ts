@@ -1,4 +1,5 @@
 import { saveValues } from "../../clients/secrets/values.ts";
+import { openGuest } from "../../cluster/infrastructure/guest.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Cure, AssessedGhost } from "./classify/ghost.ts";
 import type { MembershipReport } from "./classify/membership-report.ts";
@@ -6,7 +7,6 @@ import { runStep, type StepResult } from "../../support/journal/step.ts";
 import { deleteNode } from "../../clients/kubernetes/node-removal.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import { tryPoll } from "../../support/poll.ts";
-import { queryOwnership } from "../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { assertAddressesSurviveWipe } from "../../cluster/infrastructure/adopted-machines.ts";
 import { assertNoExtraDisks } from "../../cluster/infrastructure/data-disks.ts";
@@ -168,10 +168,8 @@ async function wipe(
     what: `Wiping ${node.name}`,
     step: () => ({ kind: "interrupt", member: node.name }),
   });
-  const endpoint = await clients.endpoint(node);
-  const { credentials } = clients;
-  const found = await queryOwnership({ endpoint, name: node.name, credentials, signal: run.signal });
-  if (found.kind === "ours") {
+  const guest = await openGuest(run, clients, node);
+  if ((await guest.readOwnership()) === "ours") {
     await assertAddressesSurviveWipe(run, [node]);
     await keepAddress(run, clients, node);
     await wipeNode({ run, clients, power }, node);

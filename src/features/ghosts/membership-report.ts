@@ -1,3 +1,4 @@
+import { logLines } from "../../clients/talos/logs.ts";
 import { secondsSinceAdded } from "./classify/log-findings.ts";
 import type {
   Affiliate,
@@ -23,7 +24,7 @@ import {
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
 import type { StatusSources } from "../status/status.ts";
-import { type NodeAnswers, queryNode, readLog } from "./query-node.ts";
+import { type NodeAnswers, queryNode } from "./query-node.ts";
 import { TimeBudget } from "./time-budget.ts";
 
 /** What a report is collected from. */
@@ -164,17 +165,16 @@ export async function buildEtcdReport(
   const healthy = new Map(voting);
   return {
     agreed: true,
-    members: chosen.members.map((member): Member => {
-      const isHealthy = healthy.get(member.id);
-      return {
+    members: chosen.members.map(
+      (member): Member => ({
         id: member.id,
         name: member.name,
         peers: listPeerHosts(member),
         learner: member.learner,
         seconds: ages?.get(member.id),
-        ...(isHealthy === undefined ? {} : { healthy: isHealthy }),
-      };
-    }),
+        healthy: healthy.get(member.id),
+      }),
+    ),
     contradictions: lists
       .filter(({ members }) => idsOf(members) !== idsOf(chosen.members))
       .map(({ node, members }) => ({ node: node.name, members: members.map(({ id }) => id) })),
@@ -220,7 +220,7 @@ async function readMemberAges(
   const client = await clients.trusted(reporter);
   const [now, log] = await Promise.all([
     getNodeTime(client, budget.settings()),
-    readLog(client, "etcd", budget, LOG_TAIL_LINES),
+    logLines(client, "etcd", { ...budget.settings(), tail: LOG_TAIL_LINES }),
   ]);
   return new Map(
     members.map(({ id }) => [id, now === undefined ? undefined : secondsSinceAdded(log, id, now)]),

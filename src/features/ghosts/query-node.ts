@@ -57,12 +57,7 @@ export async function queryNode(
   ]);
   return {
     node,
-    report: {
-      name,
-      answer,
-      ...(hostname === undefined ? {} : { hostname: hostname.spec.hostname }),
-      ...(etcd === undefined ? {} : { etcd: etcd.service }),
-    },
+    report: { name, answer, hostname: hostname?.spec.hostname, etcd: etcd?.service },
     members: etcd?.members,
     discovery,
   };
@@ -165,17 +160,7 @@ async function readLogFindings(
   budget: TimeBudget,
 ): Promise<LogFinding[]> {
   const lines = async (service: string) =>
-    (await budget.waitFor(readLog(client, service, budget, LOG_TAIL_LINES))) ?? [];
+    (await budget.waitFor(logLines(client, service, { ...budget.settings(), tail: LOG_TAIL_LINES }))) ?? [];
   const [talos, etcd] = await Promise.all([lines("machined"), lines("etcd")]);
   return [...new Set([...parseTalosFindings(talos), ...parseEtcdFindings(etcd, started)])];
-}
-
-/** @param tail number of last lines */
-export async function readLog(
-  client: TalosClient,
-  service: string,
-  budget: TimeBudget,
-  tail: number,
-): Promise<string[]> {
-  return logLines(client, service, { ...budget.settings(), tail });
 }

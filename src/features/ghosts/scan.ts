@@ -1,9 +1,10 @@
+import { known } from "../../spec/known.ts";
 import { classify } from "./classify/classify.ts";
 import type { AssessedGhost } from "./classify/ghost.ts";
 import { type Quorum, assessQuorum } from "./classify/quorum.ts";
 import type { MembershipReport } from "./classify/membership-report.ts";
 import { findRecoveryOptions } from "./classify/recovery-options.ts";
-import { poll } from "../../support/poll.ts";
+import { tryPoll } from "../../support/poll.ts";
 import { type ReportSources, collectReport } from "./membership-report.ts";
 import type { RecoveryOption } from "./documents.ts";
 
@@ -30,18 +31,11 @@ export async function scanForGhosts(
   elections = ELECTION_TIMEOUT_MS,
 ): Promise<GhostScan> {
   const start = performance.now();
-  const report = await poll(
-    async () => {
-      const latest = await collectReport(sources);
-      return hasLeader(latest) || performance.now() - start > elections ? latest : undefined;
-    },
-    {
-      interval: 200,
-      timeout: Infinity,
-      signal: sources.signal,
-      onTimeout: () => new Error("unexpected timeout"),
-    },
-  );
+  const collect = async () => {
+    const latest = await collectReport(sources);
+    return hasLeader(latest) || performance.now() - start > elections ? latest : undefined;
+  };
+  const report = known(await tryPoll(collect, { interval: 200, timeout: Infinity, signal: sources.signal }));
   const ghosts = classify(report);
   const quorum = assessQuorum(report);
   const milliseconds = Math.round(performance.now() - start);

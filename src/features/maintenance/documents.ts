@@ -72,3 +72,7 @@ export const maintenanceDocuments = {
 
 /** A workload with pods that cannot run while a host is in maintenance. */
 export type Outage = Infer<typeof maintenanceDocuments.MaintenanceStarted>["outages"][number];
+
+export type CredentialCheck = NonNullable<
+  Infer<typeof maintenanceDocuments.CastleStopped>["credentials"]
+>[number];

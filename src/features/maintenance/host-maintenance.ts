@@ -3,7 +3,7 @@ import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
-import { type Api, find } from "../../clients/kubernetes/model/read.ts";
+import { find } from "../../clients/kubernetes/model/read.ts";
 import {
   formatQuorum,
   getQuorumStatus,
@@ -90,11 +90,8 @@ export async function planMaintenance(run: CastleRun, name: string): Promise<Mai
   const plan = await findHost(run, name);
   const quorum = await withClusterAccess(run, ({ clients }) => assertQuorumWithout(run, clients, plan));
   const names = plan.nodes.map((node) => node.name);
-  return {
-    ...plan,
-    quorum,
-    outages: await withApiWithout(run, plan, (api) => findOutages(api, names, run.signal)),
-  };
+  const placement = await withApiWithout(run, plan, (api) => readPlacement(api, run.signal));
+  return { ...plan, quorum, outages: listOutages(placement, names) };
 }
 
 /** A control plane in maintenance does not count even while it runs, because its host may go down at any time. */
@@ -188,7 +185,6 @@ async function markHost(run: CastleRun, api: KubernetesApi, { host, nodes }: Hos
           await patchNode(api, name, { annotations: { [MAINTENANCE_ANNOTATION]: host } }, signal);
       });
     }
-    return undefined;
   });
 }
 
@@ -201,7 +197,6 @@ async function cancelMaintenance(
     await setMarks(run, nodes, false);
     await returnToService(api, nodes, run.signal);
     await forgetBaseline(api, nodes, run.signal);
-    return undefined;
   });
 }
 
@@ -242,7 +237,6 @@ export async function endMaintenance(
         nodes.map(({ name }) => name),
       ),
     );
-    return undefined;
   });
   await startNodes(run, nodes, environment);
   await withDirectApi(run, controlPlanes(run.castle), async (api) => {
@@ -250,14 +244,6 @@ export async function endMaintenance(
     if (baseline !== undefined) await waitForRecovery(run, api, baseline, "warning");
     await withApiRetry(run, () => forgetBaseline(api, nodes, run.signal));
   });
-}
-
-async function findOutages(
-  api: Api,
-  leaving: readonly string[],
-  signal: AbortSignal,
-): Promise<readonly Outage[]> {
-  return listOutages(await readPlacement(api, signal), leaving);
 }
 
 /** Considers volumes, taints and node selectors, but not the capacity of the remaining nodes. */

@@ -107,7 +107,7 @@ async function powerOn(run: CastleRun, { clients, power }: ClusterAccess, node: 
       return undefined;
     }
     if ((await readStartablePower(run, node)) === "running") return { detail: "was running" };
-    return power.on(node).then(() => undefined);
+    return power.on(node);
   });
 }
 
@@ -202,14 +202,13 @@ async function cordonStopped(
   run: CastleRun,
   { api, power }: ClusterAccess & { readonly api: KubernetesApi },
   workers: readonly CastleNode[],
-): Promise<undefined> {
+): Promise<void> {
   const { signal } = run;
   const patient = { signal, timeout: 2 * run.timeout };
   await withApiRetry(patient, () => list(api, Nodes, { signal }));
   for (const node of workers)
     if ((await power.state(node).catch(ignoreFailure)) === "stopped")
       await withApiRetry(run, () => cordonNode(api, node.name, signal));
-  return undefined;
 }
 
 /** Milliseconds for which the workers stay cordoned while a node is late. */

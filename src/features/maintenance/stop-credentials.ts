@@ -12,19 +12,9 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { openNodeClients } from "../../cluster/infrastructure/cluster-access.ts";
 import { withDirectApi } from "../../cluster/infrastructure/direct-api.ts";
 import { askProviders } from "../../cluster/infrastructure/providers.ts";
+import type { CredentialCheck } from "./documents.ts";
 
-interface TestResult {
-  /** `unavailable`: missing or unreadable. `unknown`: no response. */
-  readonly status: "ok" | "refused" | "unavailable" | "unknown";
-  readonly reason?: string;
-  readonly hint?: string | undefined;
-}
-
-export interface CredentialCheck extends TestResult {
-  readonly name: "secret-store" | "proxmox-token" | "talosconfig" | "kubeconfig";
-  /** What `castle stop` does without it. */
-  readonly consequence?: string;
-}
+type TestResult = Omit<CredentialCheck, "name" | "consequence">;
 
 /** Proxmox takes 3 s to reject a token. */
 const TEST_TIMEOUT_MS = 10_000;
@@ -129,8 +119,5 @@ export const CREDENTIAL_TITLES = {
 
 export function toCredentialWarning({ name, status, reason, consequence, hint }: CredentialCheck) {
   const finding = status === "unknown" ? "could not be tested" : `is ${status}`;
-  return {
-    message: `${CREDENTIAL_TITLES[name]} ${finding}: ${reason}. ${consequence}`,
-    ...(hint !== undefined && { hint }),
-  };
+  return { message: `${CREDENTIAL_TITLES[name]} ${finding}: ${reason}. ${consequence}`, hint };
 }

@@ -1,9 +1,9 @@
-import { CastleError } from "../../support/errors/castle-error.ts";
+import { openGuest } from "../../cluster/infrastructure/guest.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
-import { queryOwnership } from "../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { affectNodes, listWipes } from "../../cluster/infrastructure/effects.ts";
 import { type ClusterAccess, withClusterAccess } from "../../cluster/infrastructure/cluster-access.ts";
+import { requireTalosconfig } from "./reset.ts";
 import { foreignNodeError } from "./wipe-node.ts";
 import { listCreations } from "../up/effects.ts";
 import { planVotesLost } from "../../cluster/node/votes.ts";
@@ -29,12 +29,7 @@ export function describeWipe({ name, nodes }: Castle): string {
 /** The plan of `castle reset`. */
 export async function planReset(run: CastleRun): Promise<NodeChangePlan> {
   const { castle } = run;
-  if ((await run.store.get("talosconfig")) === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `Cluster ${castle.name} has no credentials in ${run.store.description}, so its nodes cannot be reset`,
-      hint: "run castle secrets recover if the store's file was lost; otherwise castle down deletes the machines with their system disks",
-    });
-  }
+  await requireTalosconfig(run);
   return withClusterAccess(run, async (access) => {
     const [states, votes] = await Promise.all([
       Promise.all(castle.nodes.map((node) => readState(run, access, node))),
@@ -81,7 +76,5 @@ export function planRebuild(castle: Castle, wipe: NodeChangePlan, hasNewSecrets:
 async function readState({ signal }: CastleRun, { clients, power }: ClusterAccess, node: CastleNode) {
   const state = await power.state(node);
   if (state === "missing" || state === "stopped") return state;
-  const { credentials } = clients;
-  const endpoint = await clients.endpoint(node);
-  return (await queryOwnership({ endpoint, name: node.name, credentials, signal })).kind;
+  return (await openGuest({ signal }, clients, node)).readOwnership();
 }

@@ -43,10 +43,7 @@ export async function changeIdentity(run: CastleRun): Promise<void> {
       if (former === undefined) return { detail: "no previous secrets" };
       const tool = { path: programs.talosctl, folder: home.talos, signal };
       const bundle = await generateSecrets(tool, castle.talos.version);
-      const { talosconfig } = await renderConfigs(tool, castle, infrastructure.nodes, {
-        bundle,
-        ...(diskKey === undefined ? {} : { diskKey }),
-      });
+      const { talosconfig } = await renderConfigs(tool, castle, infrastructure.nodes, { bundle, diskKey });
       const name = formerName(former);
       await store.put({
         [name]: former,

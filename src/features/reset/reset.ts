@@ -26,13 +26,7 @@ const OUTCOMES = { ours: "wiped", empty: "was empty", "no machine": "no machine"
  * @throws CastleError lifecycle/foreign-node, lifecycle/not-raised, lifecycle/timed-out
  */
 export async function reset(original: CastleRun): Promise<ResetOutcome> {
-  const talosconfig = await original.store.get("talosconfig");
-  if (talosconfig === undefined) {
-    throw new CastleError("lifecycle/not-raised", {
-      message: `Cluster ${original.castle.name} has no credentials in ${original.store.description}, so its nodes cannot be reset`,
-      hint: "run castle secrets recover if the store's file was lost; otherwise castle down deletes the machines with their system disks",
-    });
-  }
+  const talosconfig = await requireTalosconfig(original);
   const { run, all } = failFast(original);
   const { castle, report } = run;
   const clients = new NodeClients(run, readCredentials(talosconfig));
@@ -45,7 +39,6 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
           found.set(node.name, await waitForNode({ run, clients, power }, node));
         }),
       );
-      return undefined;
     });
     await runStep(report, { id: "quorum", title: "etcd members to be removed" }, async () => {
       const membership = await readEtcdMembership(run, clients);
@@ -76,4 +69,14 @@ export async function reset(original: CastleRun): Promise<ResetOutcome> {
   // The owner of an empty physical machine may give it another address.
   await changeLedger(original.home, (ledger) => releaseLeases(clearLedger(ledger), listPhysical(castle)));
   return Object.fromEntries([...found].map(([name, content]) => [name, OUTCOMES[content]]));
+}
+
+/** @throws CastleError lifecycle/not-raised */
+export async function requireTalosconfig({ castle, store }: CastleRun) {
+  const talosconfig = await store.get("talosconfig");
+  if (talosconfig !== undefined) return talosconfig;
+  throw new CastleError("lifecycle/not-raised", {
+    message: `Cluster ${castle.name} has no credentials in ${store.description}, so its nodes cannot be reset`,
+    hint: "run castle secrets recover if the store's file was lost; otherwise castle down deletes the machines with their system disks",
+  });
 }

@@ -1,8 +1,9 @@
+import { known } from "../../spec/known.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { isContainer } from "../../spec/driver.ts";
-import { poll } from "../../support/poll.ts";
+import { poll, tryPoll } from "../../support/poll.ts";
 import type { TalosClient } from "../../clients/talos/client.ts";
 import { SEPARABLE_VOLUMES } from "../../clients/talos/disk-encryption.ts";
 import { discoveredVolumes, volumeStatuses } from "../../clients/talos/kinds.ts";
@@ -201,12 +202,7 @@ async function readNodeState(
   try {
     return await Promise.race([
       queryOwnership({ endpoint, name: node.name, credentials: clients.credentials, signal }),
-      poll(findStopped, {
-        interval: POLL_INTERVAL_MS,
-        timeout: Infinity,
-        signal,
-        onTimeout: () => new Error("unexpected timeout"),
-      }),
+      tryPoll(findStopped, { interval: POLL_INTERVAL_MS, timeout: Infinity, signal }).then(known),
     ]);
   } finally {
     done.abort();

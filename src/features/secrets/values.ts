@@ -13,6 +13,7 @@ import { detectEncoding } from "../../support/decode-text.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { Secret } from "../../support/secret.ts";
+import { tryCall } from "../../support/try-call.ts";
 import { readCurrentVersion } from "./recover.ts";
 import { withStoreLock } from "./store-lock.ts";
 import { readSavedVersions } from "./versions.ts";
@@ -134,11 +135,7 @@ const BINARY = /[^\P{Cc}\t\r\n]/u;
 /** Drops a byte order mark. Unlike `decodeText`, it repairs nothing, because a key must stay exact. */
 function decodeValue(bytes: Uint8Array): string | undefined {
   const decode = (encoding: string) => {
-    try {
-      return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    } catch {
-      return undefined;
-    }
+    return tryCall(() => new TextDecoder(encoding, { fatal: true }).decode(bytes));
   };
   const encoding = detectEncoding(bytes);
   const wide = encoding === "utf-8" ? undefined : decode(encoding);

@@ -66,10 +66,7 @@ export async function followNodeEvents(
   while (!signal.aborted) {
     try {
       const client = await clients.trusted(node);
-      for await (const event of watchEvents(client, {
-        ...(last === undefined ? {} : { after: last }),
-        signal,
-      })) {
+      for await (const event of watchEvents(client, { after: last, signal })) {
         last = event.id;
         onEvent(toCastleEvent(node.name, event));
       }
@@ -123,32 +120,6 @@ function formatJournalLine(line: JournalLine, title: string): string | undefined
   }
 }
 
-function toCastleEvent(from: string, event: MachineEvent): CastleEvent {
-  const at = (eventTime(event.id) ?? new Date(0)).toISOString();
-  return { at, from, type: event.type, text: formatNodeEvent(event) };
-}
-
-function formatNodeEvent(event: MachineEvent): string {
-  switch (event.type) {
-    case "sequence":
-      return `sequence ${event.sequence} ${event.action.toLowerCase()}${event.error === undefined ? "" : `: ${event.error}`}`;
-    case "phase":
-      return `phase ${event.phase} ${event.action.toLowerCase()}`;
-    case "task":
-      return `task ${event.task} ${event.action.toLowerCase()}`;
-    case "service":
-      return `service ${event.service} ${event.action.toLowerCase()}: ${event.message}`;
-    case "stage": {
-      const waits = event.unmet.map(({ name, reason }) => `${name} (${reason})`).join(", ");
-      return `${event.stage.toLowerCase()}${event.ready ? ", ready" : ""}${waits === "" ? "" : `, waiting for ${waits}`}`;
-    }
-    case "address":
-      return `addresses ${event.addresses.join(", ")}`;
-    case "config-error":
-      return `configuration error: ${event.error}`;
-    case "other":
-      return event.name;
-    default:
-      return event satisfies never;
-  }
+function toCastleEvent(from: string, { id, type, text }: MachineEvent): CastleEvent {
+  return { at: (eventTime(id) ?? new Date(0)).toISOString(), from, type, text };
 }

@@ -9,7 +9,7 @@ import type { CastleNode } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { minorOf } from "../../spec/versions.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import { openDirectApi } from "../../cluster/infrastructure/direct-api.ts";
+import { withDirectApi } from "../../cluster/infrastructure/direct-api.ts";
 
 /** A version of a kind that was requested, and that a newer Kubernetes no longer serves. */
 export interface RemovedApi {
@@ -65,8 +65,7 @@ async function queryApiServer(
   minor: number,
 ): Promise<readonly RequestedApi[]> {
   const { signal } = run;
-  const api = await openDirectApi(run, [node]);
-  try {
+  return withDirectApi(run, [node], async (api) => {
     const path = "/metrics";
     const { status, body } = await api.call({ path, signal });
     if (status !== 200 || typeof body !== "string") throw unexpectedResponseError(path, { status, body });
@@ -81,9 +80,7 @@ async function queryApiServer(
         users: [...(await listWriters(api, one, signal)), ...findUserAgents(log, one)],
       })),
     );
-  } finally {
-    api.close();
-  }
+  });
 }
 
 /**

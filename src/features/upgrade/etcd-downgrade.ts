@@ -122,7 +122,6 @@ export async function downgradeEtcd(
       await waitForStorage(from);
       await etcdEnableDowngrade(client, to, { signal });
       await waitForStorage(to);
-      return undefined;
     },
   );
 }

@@ -1,6 +1,7 @@
-import { access, rm, writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
 import { findLockHolder } from "../../support/process-lock.ts";
 import type { CastleHome } from "../../cluster/infrastructure/home.ts";
 
@@ -30,11 +31,7 @@ export async function forgetPause(home: Home): Promise<void> {
 
 /** Called while all nodes are in service. @throws CastleError command/interrupted */
 export async function assertNotPaused(home: Home): Promise<void> {
-  const isPaused = await access(pauseFile(home)).then(
-    () => true,
-    () => false,
-  );
-  if (!isPaused) return;
+  if (!(await exists(pauseFile(home)))) return;
   await forgetPause(home);
   throw new CastleError("command/interrupted", {
     message: "The upgrade is paused, and all nodes are in service",

@@ -102,23 +102,27 @@ async function findQuorumProblems(
   });
 }
 
-async function findFullDisks(run: DrainingRun, { clients }: Access): Promise<readonly Finding[]> {
-  const { castle, signal } = run;
-  const found = await Promise.all(
-    castle.nodes.map(async (node): Promise<readonly Finding[]> => {
-      const free = (await readDiskSpace(await clients.trusted(node), VAR, { signal }))?.free;
-      if (free === undefined || free >= MIN_FREE_BYTES) return [];
-      return [
-        {
-          severity: "critical",
-          object: node.name,
-          message: `${VAR} has ${formatBytes(free)} free, but an upgrade needs ${formatBytes(MIN_FREE_BYTES)} for new images`,
-          fix: "give the node a larger disk in castle.yaml, then: castle up",
-        },
-      ];
-    }),
-  );
-  return found.flat();
+/** Checks the nodes in parallel. `check` returns undefined for one that passes. */
+async function checkNodes(
+  nodes: readonly CastleNode[],
+  check: (node: CastleNode) => Promise<{ readonly message: string; readonly fix: string } | undefined>,
+): Promise<readonly Finding[]> {
+  const found = nodes.map(async (node): Promise<Finding | []> => {
+    const problem = await check(node);
+    return problem === undefined ? [] : { severity: "critical", object: node.name, ...problem };
+  });
+  return (await Promise.all(found)).flat();
+}
+
+function findFullDisks({ castle, signal }: DrainingRun, { clients }: Access): Promise<readonly Finding[]> {
+  return checkNodes(castle.nodes, async (node) => {
+    const free = (await readDiskSpace(await clients.trusted(node), VAR, { signal }))?.free;
+    if (free === undefined || free >= MIN_FREE_BYTES) return undefined;
+    return {
+      message: `${VAR} has ${formatBytes(free)} free, but an upgrade needs ${formatBytes(MIN_FREE_BYTES)} for new images`,
+      fix: "give the node a larger disk in castle.yaml, then: castle up",
+    };
+  });
 }
 
 /** The nodes' settings must fit every step, and castle.yaml must stay valid with the last one. */
@@ -143,18 +147,13 @@ async function findIgnoredKernelArgs(
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
   if (!steps.some(({ product, from }) => product === "talos" && from.some(hasSplitUpgrade))) return [];
-  const found = await Promise.all(
-    castle.nodes.map(async (node): Promise<readonly Finding[]> => {
-      const config = await activeConfig(await clients.trusted(node), { signal });
-      const passed = await selectKernelArgs({ run: { castle, signal }, clients }, node);
-      if (!ignoresKernelArgs(config ?? "", passed ?? [])) return [];
-      const message =
-        "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
-      const fix = "move them to talos.kernelArgs, then: castle up";
-      return [{ severity: "critical", object: node.name, message, fix }];
-    }),
-  );
-  return found.flat();
+  return checkNodes(castle.nodes, async (node) => {
+    const config = await activeConfig(await clients.trusted(node), { signal });
+    const passed = await selectKernelArgs({ run: { castle, signal }, clients }, node);
+    if (!ignoresKernelArgs(config ?? "", passed ?? [])) return undefined;
+    const message = "Talos drops machine.install.extraKernelArgs during this upgrade and boots without them";
+    return { message, fix: "move them to talos.kernelArgs, then: castle up" };
+  });
 }
 
 /** The firmware would refuse an installer's unsigned kernel, and the TPM would not release its keys. */
@@ -167,15 +166,12 @@ async function findSecureBootChanges(
   const unsigned = castle.nodes.filter(
     (node) => installed.has(node.name) && !node.secureBoot && !isContainer(castle, node),
   );
-  const found = await Promise.all(
-    unsigned.map(async (node): Promise<readonly Finding[]> => {
-      if (!(await hasSecureBoot(await clients.trusted(node), { signal }))) return [];
-      const message =
-        "it runs with secure boot, so it would not boot the unsigned Talos that castle.yaml selects";
-      return [{ severity: "critical", object: node.name, message, fix: "set secureBoot: true for its pool" }];
-    }),
-  );
-  return found.flat();
+  return checkNodes(unsigned, async (node) => {
+    if (!(await hasSecureBoot(await clients.trusted(node), { signal }))) return undefined;
+    const message =
+      "it runs with secure boot, so it would not boot the unsigned Talos that castle.yaml selects";
+    return { message, fix: "set secureBoot: true for its pool" };
+  });
 }
 
 async function findDrainProblems(

@@ -138,13 +138,12 @@ async function recoverStranded(run: CastleRun, { api, clients, power }: Access):
         assertAllowed: () => Promise.resolve(),
         begin: () => bootNewerTalos(run, clients, one),
       });
-      return undefined;
     });
   }
 }
 
 /** The node may be restarting, or off for a change of the guest agent's device. */
-async function waitForNode(run: CastleRun, { clients, power }: Access, node: CastleNode): Promise<undefined> {
+async function waitForNode(run: CastleRun, { clients, power }: Access, node: CastleNode): Promise<void> {
   const lacksDevice = await waitsForAgentDevice(await clients.trusted(node), { signal: run.signal }).catch(
     ignoreFailure,
   );
@@ -160,7 +159,7 @@ async function bootDefaultSlot(
   { api, clients, power }: Access,
   node: CastleNode,
   { before }: PreviousSystem,
-): Promise<undefined> {
+): Promise<void> {
   const installer = createInstaller(run, clients);
   const context = { run, clients, api, powerCycle: () => powerCycle(power, node) };
   const assertAllowed = async () => {

@@ -85,7 +85,6 @@ export async function restoreQuorum(
       }
       for (const [node, before] of boots)
         await waitForSystem({ run, clients }, node, { before, to: undefined });
-      return undefined;
     },
   );
 }

@@ -205,7 +205,6 @@ export async function undoUpgrade(
         async () => {
           await rollBackNode(context, node, kept);
           await context.assertHealthy();
-          return undefined;
         },
       );
     }

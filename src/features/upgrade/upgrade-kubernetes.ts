@@ -90,7 +90,6 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
           await upgradeComponents(context, node, Object.fromEntries(wanted));
           await waitForHealthyNodes(run, clients, stablePeriod);
         });
-        return undefined;
       });
     }
   } finally {

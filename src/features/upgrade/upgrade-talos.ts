@@ -75,7 +75,6 @@ export async function upgradeTalos(context: TalosContext, step: TalosStep): Prom
     await runStep(run.report, { id: `${step.id}-${name}`, title: `${name}: Talos ${step.to}` }, async () => {
       await upgradeNode(context, node, { to: step.to, image });
       await context.assertHealthy();
-      return undefined;
     });
   }
   await recordInstallers(context, step.to);

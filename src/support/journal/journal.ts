@@ -23,6 +23,7 @@ const lineShape = z.discriminatedUnion("type", [
     error: z.string().optional(),
     verb: z.string(),
   }),
+  // `parent` is the id of the parent step.
   z.object({ ...stamp, type: z.literal("started"), id, title: z.string(), parent: id.optional() }),
   z.object({
     ...stamp,
@@ -88,8 +89,7 @@ export function openJournal({ folder, verb, castle, pid, now }: JournalOptions):
       }
       append(event);
     },
-    end: (outcome, error) =>
-      append({ type: "run-ended", verb, outcome, ...(error === undefined ? {} : { error }) }),
+    end: (outcome, error) => append({ type: "run-ended", verb, outcome, error }),
   };
 }
 

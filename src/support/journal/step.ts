@@ -1,32 +1,11 @@
 import { CastleError } from "../errors/castle-error.ts";
 import { isFailure } from "../errors/failure.ts";
+import type { JournalLine } from "./journal.ts";
 
 /** A progress event of a long operation. `id` is stable (kebab-case), and `title` is for display. */
-export type StepEvent =
-  | {
-      readonly type: "started";
-      readonly id: string;
-      readonly title: string;
-      /** The id of the parent step. */
-      readonly parent?: string;
-    }
-  | {
-      readonly type: "progress";
-      readonly id: string;
-      readonly message: string;
-      readonly done?: number;
-      readonly total?: number;
-    }
-  | {
-      readonly type: "finished";
-      readonly id: string;
-      readonly milliseconds: number;
-      readonly detail?: string;
-      readonly incomplete?: true;
-    }
-  | { readonly type: "skipped"; readonly id: string; readonly title: string; readonly reason: string }
-  | { readonly type: "failed"; readonly id: string; readonly milliseconds: number; readonly error: string }
-  | { readonly type: "warning"; readonly message: string; readonly hint?: string };
+export type StepEvent = Unstamped<Exclude<JournalLine, { readonly type: "run-started" | "run-ended" }>>;
+
+type Unstamped<Line> = Line extends unknown ? Omit<Line, "at" | "elapsed"> : never;
 
 /** Receives the events of one run: the terminal, the journal file, a test. */
 export type Report = (event: StepEvent) => void;
@@ -52,7 +31,7 @@ export interface StepResult {
  * Runs one step of an operation and reports its start, its end and its time. The work may return a `StepResult`;
  * its error is reported and rethrown.
  */
-export async function runStep<T extends Partial<StepResult> | undefined>(
+export async function runStep<T extends Partial<StepResult> | void>(
   report: Report,
   { id, title }: Step,
   work: () => Promise<T>,
@@ -62,14 +41,8 @@ export async function runStep<T extends Partial<StepResult> | undefined>(
   report({ type: "started", id, title });
   try {
     const result = await work();
-    const detail = result?.detail;
-    report({
-      type: "finished",
-      id,
-      milliseconds: milliseconds(),
-      ...(detail === undefined ? {} : { detail }),
-      ...(result?.incomplete === true ? { incomplete: true } : {}),
-    });
+    const { detail, incomplete }: Partial<StepResult> = result ?? {};
+    report({ type: "finished", id, milliseconds: milliseconds(), detail, ...(incomplete && { incomplete }) });
     return result;
   } catch (error) {
     const text = error instanceof CastleError ? `${error.code}: ${error.message}` : String(error);
@@ -84,7 +57,6 @@ export async function warnOnFailure(report: Report, work: Promise<unknown>): Pro
     await work;
   } catch (error) {
     if (!isFailure(error)) throw error;
-    const { message, hint } = error;
-    report({ type: "warning", message, ...(hint === undefined ? {} : { hint }) });
+    report({ type: "warning", message: error.message, hint: error.hint });
   }
 }

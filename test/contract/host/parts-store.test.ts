@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { StepEvent } from "../../../src/support/journal/step.ts";
 import { exportParts, importParts } from "../../../src/parts/archive.ts";
-import { ensureParts, startPlan } from "../../../src/parts/builder.ts";
+import { startPlan } from "../../../src/parts/builder.ts";
 import { planParts } from "../../../src/parts/plan.ts";
 import { partsCatalogue } from "../../../src/parts/catalogue.ts";
 import type { Part } from "../../../src/parts/part.ts";
@@ -15,6 +15,7 @@ import { allPartSets } from "../../../src/parts/part-sets.ts";
 import { PartsStore } from "../../../src/parts/store.ts";
 import { identify } from "../../../src/support/process-identity.ts";
 import { withStoreLock } from "../../../src/parts/store-lock.ts";
+import { ensureParts } from "../../fixtures/ensure-parts.ts";
 
 const execute = promisify(execFile);
 let home: string;

@@ -15,8 +15,6 @@ export interface WantedImage {
   readonly name: string;
   /** Whether a name in a manifest refers to this image. */
   readonly isOurs: (name: string, place: ImagePlace) => boolean;
-  /** Returns a new name to write. It applies only where name and tag are in one field. */
-  readonly rename?: (place: ImagePlace) => string | undefined;
 }
 
 export interface Release {

@@ -8,11 +8,12 @@ import {
   optionalText,
   selectorShape,
   strings,
+  struct,
   text,
   timestamp,
 } from "./meta.ts";
 
-const conditioned = { status: z.object({ conditions }).prefault({}) };
+const conditioned = { status: struct({ conditions }) };
 
 export const Namespaces = defineKind("v1", "Namespace", conditioned, CLUSTER_WIDE);
 
@@ -20,36 +21,30 @@ export const Nodes = defineKind(
   "v1",
   "Node",
   {
-    spec: z
-      .object({
-        unschedulable: flag,
-        /** With all their fields, because a patch replaces the whole list. */
-        taints: listOf(z.looseObject({ key: text, value: optionalText, effect: text })),
-      })
-      .prefault({}),
-    status: z
-      .object({
-        conditions,
-        addresses: listOf(z.object({ type: text, address: text })),
-        allocatable: z.object({ memory: optionalText }).optional(),
-        nodeInfo: z
-          .object({
-            kubeletVersion: text,
-            containerRuntimeVersion: text,
-            architecture: text,
-            machineID: text,
-            osImage: text,
-          })
-          .prefault({}),
-      })
-      .prefault({}),
+    spec: struct({
+      unschedulable: flag,
+      /** With all their fields, because a patch replaces the whole list. */
+      taints: listOf(z.looseObject({ key: text, value: optionalText, effect: text })),
+    }),
+    status: struct({
+      conditions,
+      addresses: listOf(z.object({ type: text, address: text })),
+      allocatable: z.object({ memory: optionalText }).optional(),
+      nodeInfo: struct({
+        kubeletVersion: text,
+        containerRuntimeVersion: text,
+        architecture: text,
+        machineID: text,
+        osImage: text,
+      }),
+    }),
   },
   CLUSTER_WIDE,
 );
 export type Node = ObjectOf<typeof Nodes>;
 
 export const Leases = defineKind("coordination.k8s.io/v1", "Lease", {
-  spec: z.object({ holderIdentity: text, renewTime: timestamp }).prefault({}),
+  spec: struct({ holderIdentity: text, renewTime: timestamp }),
 });
 
 /** The values are base64. */
@@ -74,9 +69,13 @@ export const Events = defineKind("v1", "Event", {
   /** The number of occurrences. */
   count: z.number().default(1).catch(1),
   lastTimestamp: timestamp,
-  involvedObject: z
-    .object({ kind: text, namespace: text, name: text, uid: optionalText, fieldPath: optionalText })
-    .prefault({}),
+  involvedObject: struct({
+    kind: text,
+    namespace: text,
+    name: text,
+    uid: optionalText,
+    fieldPath: optionalText,
+  }),
 });
 export type Event = ObjectOf<typeof Events>;
 
@@ -87,22 +86,20 @@ export function selectEvents(kind: string, { namespace, name }: { namespace: str
 
 export const PodDisruptionBudgets = defineKind("policy/v1", "PodDisruptionBudget", {
   /** Without a selector, a budget covers no pods. */
-  spec: z.object({ selector: selectorShape.optional() }).prefault({}),
-  status: z.object({ currentHealthy: count, desiredHealthy: count, expectedPods: count }).prefault({}),
+  spec: struct({ selector: selectorShape.optional() }),
+  status: struct({ currentHealthy: count, desiredHealthy: count, expectedPods: count }),
 });
 
 export const CustomResourceDefinitions = defineKind(
   "apiextensions.k8s.io/v1",
   "CustomResourceDefinition",
   {
-    spec: z
-      .object({
-        group: text,
-        names: z.object({ plural: text }).prefault({}),
-        versions: listOf(z.object({ name: text, served: flag, storage: flag })),
-        conversion: z.object({ strategy: text }).prefault({}),
-      })
-      .prefault({}),
+    spec: struct({
+      group: text,
+      names: struct({ plural: text }),
+      versions: listOf(z.object({ name: text, served: flag, storage: flag })),
+      conversion: struct({ strategy: text }),
+    }),
   },
   CLUSTER_WIDE,
 );

@@ -18,6 +18,12 @@ export function listOf<Item extends z.ZodType>(item: Item) {
     .transform((items) => items ?? []);
 }
 
+/** A missing struct is read as one without fields, so each of them needs a default or has to be optional. */
+export function struct<Fields extends z.ZodRawShape>(fields: Fields) {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- see above
+  return z.object(fields).prefault({} as never);
+}
+
 export const metadataShape = z.object({
   name: text,
   /** Empty for a cluster-wide object. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { defineKind, type ObjectOf } from "./kind.ts";
-import { conditions, count, flag, listOf, optionalText, strings, text, timestamp } from "./meta.ts";
+import { conditions, count, flag, listOf, optionalText, strings, struct, text, timestamp } from "./meta.ts";
 
 const securityContext = z
   .object({ runAsUser: z.number(), runAsGroup: z.number(), fsGroup: z.number() })
@@ -20,43 +20,39 @@ const containerShape = z.object({
 });
 export type Container = z.infer<typeof containerShape>;
 
-export const podSpecShape = z
-  .object({
-    nodeName: optionalText,
-    nodeSelector: strings,
-    /** An empty key or effect matches any. */
-    tolerations: listOf(
-      z.object({ key: text, operator: z.string().default("Equal"), value: text, effect: text }),
-    ),
-    hostNetwork: flag,
-    securityContext,
-    restartPolicy: z.string().default("Always"),
-    terminationGracePeriodSeconds: z.number().default(30),
-    serviceAccountName: optionalText,
-    imagePullSecrets: listOf(z.object({ name: text })),
-    initContainers: listOf(containerShape),
-    containers: listOf(containerShape),
-    volumes: listOf(
-      z.object({
-        name: text,
-        persistentVolumeClaim: z.object({ claimName: text }).optional(),
-        ephemeral: z.object({}).optional(),
-        hostPath: z.object({ path: text }).optional(),
-      }),
-    ),
-  })
-  .prefault({});
+export const podSpecShape = struct({
+  nodeName: optionalText,
+  nodeSelector: strings,
+  /** An empty key or effect matches any. */
+  tolerations: listOf(
+    z.object({ key: text, operator: z.string().default("Equal"), value: text, effect: text }),
+  ),
+  hostNetwork: flag,
+  securityContext,
+  restartPolicy: z.string().default("Always"),
+  terminationGracePeriodSeconds: z.number().default(30),
+  serviceAccountName: optionalText,
+  imagePullSecrets: listOf(z.object({ name: text })),
+  initContainers: listOf(containerShape),
+  containers: listOf(containerShape),
+  volumes: listOf(
+    z.object({
+      name: text,
+      persistentVolumeClaim: z.object({ claimName: text }).optional(),
+      ephemeral: z.object({}).optional(),
+      hostPath: z.object({ path: text }).optional(),
+    }),
+  ),
+});
 export type PodSpec = z.infer<typeof podSpecShape>;
 
-const stateShape = z
-  .object({
-    waiting: z.object({ reason: text, message: text }).optional(),
-    running: z.object({ startedAt: timestamp }).optional(),
-    terminated: z
-      .object({ exitCode: count, reason: text, message: text, startedAt: timestamp, finishedAt: timestamp })
-      .optional(),
-  })
-  .prefault({});
+const stateShape = struct({
+  waiting: z.object({ reason: text, message: text }).optional(),
+  running: z.object({ startedAt: timestamp }).optional(),
+  terminated: z
+    .object({ exitCode: count, reason: text, message: text, startedAt: timestamp, finishedAt: timestamp })
+    .optional(),
+});
 
 const containerStatusShape = z.object({
   name: text,
@@ -75,16 +71,14 @@ export type ContainerStatus = z.infer<typeof containerStatusShape>;
 
 export const Pods = defineKind("v1", "Pod", {
   spec: podSpecShape,
-  status: z
-    .object({
-      phase: text,
-      podIP: text,
-      startTime: timestamp,
-      conditions,
-      initContainerStatuses: listOf(containerStatusShape),
-      containerStatuses: listOf(containerStatusShape),
-    })
-    .prefault({}),
+  status: struct({
+    phase: text,
+    podIP: text,
+    startTime: timestamp,
+    conditions,
+    initContainerStatuses: listOf(containerStatusShape),
+    containerStatuses: listOf(containerStatusShape),
+  }),
 });
 export type Pod = ObjectOf<typeof Pods>;
 

@@ -1,18 +1,16 @@
 import { z } from "zod";
 import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
-import { listOf, matchesSelector, type Metadata, optionalText, selectorShape, text } from "./meta.ts";
+import { listOf, matchesSelector, type Metadata, optionalText, selectorShape, struct, text } from "./meta.ts";
 
 export const PersistentVolumeClaims = defineKind("v1", "PersistentVolumeClaim", {
-  spec: z
-    .object({
-      storageClassName: optionalText,
-      volumeName: optionalText,
-      volumeMode: optionalText,
-      accessModes: listOf(z.string()),
-      resources: z.object({ requests: z.object({ storage: text }).prefault({}) }).prefault({}),
-    })
-    .prefault({}),
-  status: z.object({ phase: text, capacity: z.object({ storage: optionalText }).optional() }).prefault({}),
+  spec: struct({
+    storageClassName: optionalText,
+    volumeName: optionalText,
+    volumeMode: optionalText,
+    accessModes: listOf(z.string()),
+    resources: struct({ requests: struct({ storage: text }) }),
+  }),
+  status: struct({ phase: text, capacity: z.object({ storage: optionalText }).optional() }),
 });
 export type PersistentVolumeClaim = ObjectOf<typeof PersistentVolumeClaims>;
 
@@ -52,7 +50,7 @@ export function matchesAffinity(spec: VolumeSpec, { metadata }: { readonly metad
 export const PersistentVolumes = defineKind(
   "v1",
   "PersistentVolume",
-  { spec: volumeSpecShape.prefault({}), status: z.object({ phase: text }).prefault({}) },
+  { spec: volumeSpecShape.prefault({}), status: struct({ phase: text }) },
   CLUSTER_WIDE,
 );
 
@@ -66,6 +64,6 @@ export const StorageClasses = defineKind(
 export const VolumeAttachments = defineKind(
   STORAGE,
   "VolumeAttachment",
-  { spec: z.object({ attacher: text, nodeName: text }).prefault({}) },
+  { spec: struct({ attacher: text, nodeName: text }) },
   CLUSTER_WIDE,
 );

@@ -1,38 +1,32 @@
 import { z } from "zod";
 import { defineKind, type ObjectOf, type ResourceKind } from "./kind.ts";
-import { conditions, count, flag, selectorShape, text, timestamp } from "./meta.ts";
+import { conditions, count, flag, selectorShape, struct, text, timestamp } from "./meta.ts";
 import { podSpecShape } from "./pod.ts";
 
 /** The kinds of apps/v1 share these fields, and each leaves those of the others empty. */
 const workloadFields = {
-  spec: z
-    .object({
-      replicas: z.number().default(1),
-      paused: flag,
-      selector: selectorShape.prefault({}),
-      template: z.object({ spec: podSpecShape }).prefault({}),
-      updateStrategy: z
-        .object({ type: text, rollingUpdate: z.object({ partition: count }).prefault({}) })
-        .prefault({}),
-    })
-    .prefault({}),
-  status: z
-    .object({
-      observedGeneration: count,
-      conditions,
-      replicas: count,
-      updatedReplicas: count,
-      readyReplicas: count,
-      availableReplicas: count,
-      currentRevision: text,
-      updateRevision: text,
-      desiredNumberScheduled: count,
-      currentNumberScheduled: count,
-      updatedNumberScheduled: count,
-      numberReady: count,
-      numberAvailable: count,
-    })
-    .prefault({}),
+  spec: struct({
+    replicas: z.number().default(1),
+    paused: flag,
+    selector: selectorShape.prefault({}),
+    template: struct({ spec: podSpecShape }),
+    updateStrategy: struct({ type: text, rollingUpdate: struct({ partition: count }) }),
+  }),
+  status: struct({
+    observedGeneration: count,
+    conditions,
+    replicas: count,
+    updatedReplicas: count,
+    readyReplicas: count,
+    availableReplicas: count,
+    currentRevision: text,
+    updateRevision: text,
+    desiredNumberScheduled: count,
+    currentNumberScheduled: count,
+    updatedNumberScheduled: count,
+    numberReady: count,
+    numberAvailable: count,
+  }),
 };
 
 export const Deployments = defineKind("apps/v1", "Deployment", workloadFields);
@@ -47,9 +41,9 @@ export type Workload = ObjectOf<typeof Deployments | typeof StatefulSets | typeo
 export const WORKLOAD_KINDS: readonly ResourceKind<Workload>[] = [Deployments, StatefulSets, DaemonSets];
 
 export const Jobs = defineKind("batch/v1", "Job", {
-  status: z.object({ conditions, active: count }).prefault({}),
+  status: struct({ conditions, active: count }),
 });
 export const CronJobs = defineKind("batch/v1", "CronJob", {
-  spec: z.object({ suspend: flag }).prefault({}),
-  status: z.object({ lastSuccessfulTime: timestamp }).prefault({}),
+  spec: struct({ suspend: flag }),
+  status: struct({ lastSuccessfulTime: timestamp }),
 });

@@ -1,9 +1,9 @@
 import type { CastleNode } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
+import type { HostCheck } from "./datastore-faults.ts";
 import { parseParts } from "./option-parts.ts";
 import { BUSES, holdsAny, MAPPING_USE } from "./privileges.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
-import { type InterfaceResponse, MappingsResponse, type Permissions } from "./proxmox-responses.ts";
+import { type InterfaceResponse, MappingsResponse } from "./proxmox-responses.ts";
 import type { Card } from "./virtual-machine.ts";
 
 // Proxmox accepts all of these faults in a configuration. The machine then fails to start.
@@ -42,17 +42,11 @@ export function findCardFaults(
   return faults;
 }
 
-interface MappingQuery {
-  readonly client: ProxmoxClient;
-  readonly permissions: Permissions;
-  readonly signal: AbortSignal | undefined;
-}
-
 /** @param nodes those on the host */
 export async function findMappingFaults(
   host: string,
   nodes: readonly CastleNode[],
-  { client, permissions, signal }: MappingQuery,
+  { client, permissions, signal }: HostCheck,
 ): Promise<readonly PreflightFault[]> {
   const faults = BUSES.map(async (bus) => {
     const uses = nodes

@@ -1,7 +1,8 @@
-import { kill, pid, platform } from "node:process";
+import { pid, platform } from "node:process";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { poll } from "../../../support/poll.ts";
+import { tryPoll } from "../../../support/poll.ts";
+import { tryKill } from "../../../support/program.ts";
 import { run } from "../../../support/run.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 
@@ -36,7 +37,7 @@ export async function clearEarlierRun(directory: string, grace = SAVE_TIMEOUT_MS
     await endOrphan(terraform, grace);
   }
   for (const member of await processGroup(terraform)) {
-    if (member.command.includes("terraform-provider-proxmox")) send(member.pid, "SIGKILL");
+    if (member.command.includes("terraform-provider-proxmox")) tryKill(member.pid, "SIGKILL");
   }
   await rm(join(directory, LOCK_FILE), { force: true });
   await clearRunRecord(directory);
@@ -44,18 +45,12 @@ export async function clearEarlierRun(directory: string, grace = SAVE_TIMEOUT_MS
 }
 
 async function endOrphan(terraform: number, grace: number): Promise<void> {
-  send(terraform, "SIGINT");
+  tryKill(terraform, "SIGINT");
   const gone = async (): Promise<true | undefined> => {
     const group = await processGroup(terraform);
     return group.some((member) => member.pid === terraform) ? undefined : true;
   };
-  const stuck = new Error("the process did not exit");
-  try {
-    await poll(gone, { interval: 100, timeout: grace, onTimeout: () => stuck });
-  } catch (error) {
-    if (error !== stuck) throw error;
-    send(-terraform, "SIGKILL");
-  }
+  if ((await tryPoll(gone, { interval: 100, timeout: grace })) === undefined) tryKill(-terraform, "SIGKILL");
 }
 
 interface Member {
@@ -94,12 +89,4 @@ async function readGroupFromPs(leader: number): Promise<readonly Member[]> {
     if (Number(group) !== leader || stat.startsWith("Z")) return [];
     return [{ pid: Number(member), parent: Number(parent), command }];
   });
-}
-
-function send(target: number, signal: "SIGINT" | "SIGKILL"): void {
-  try {
-    kill(target, signal);
-  } catch {
-    // The process has already exited.
-  }
 }

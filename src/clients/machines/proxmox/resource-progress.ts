@@ -34,39 +34,27 @@ export class ResourceProgress {
   }
 
   show(message: TerraformMessage): void {
+    if (message.type === "planned_change") return;
+    if (message.type === "diagnostic") {
+      const text = oneLine(message.diagnostic);
+      if (message.diagnostic.severity !== "warning" || EXPECTED_WARNINGS.test(text)) return;
+      return this.#report({ type: "warning", message: text });
+    }
+    const { resource, action = "", elapsed_seconds: seconds = 0 } = message.hook;
+    const id = stepId(message.type.startsWith("refresh") ? "refresh" : action, resource.addr);
+    const [title, doing] = [titleOf(resource.addr), describeAction(action, resource.addr)];
     switch (message.type) {
-      case "apply_start": {
-        const { resource, action = "" } = message.hook;
-        return this.#start(
-          stepId(action, resource.addr),
-          `${titleOf(resource.addr)}: ${describeAction(action, resource.addr)}`,
-        );
-      }
-      case "apply_progress": {
-        const { resource, action = "", elapsed_seconds: seconds = 0 } = message.hook;
-        const text = `still ${describeAction(action, resource.addr)} after ${seconds} s`;
-        return this.#report({ type: "progress", id: stepId(action, resource.addr), message: text });
-      }
-      case "apply_complete": {
-        const { resource, action = "" } = message.hook;
-        return this.#finish(stepId(action, resource.addr));
-      }
-      case "apply_errored": {
-        const { resource, action = "" } = message.hook;
-        return this.#fail(stepId(action, resource.addr), `${titleOf(resource.addr)}: ${action} failed`);
-      }
-      case "refresh_start": {
-        const { addr } = message.hook.resource;
-        return this.#start(stepId("refresh", addr), `${titleOf(addr)}: refreshing`);
-      }
+      case "apply_start":
+        return this.#start(id, `${title}: ${doing}`);
+      case "refresh_start":
+        return this.#start(id, `${title}: refreshing`);
+      case "apply_progress":
+        return this.#report({ type: "progress", id, message: `still ${doing} after ${seconds} s` });
+      case "apply_errored":
+        return this.#fail(id, `${title}: ${action} failed`);
+      case "apply_complete":
       case "refresh_complete":
-        return this.#finish(stepId("refresh", message.hook.resource.addr));
-      case "diagnostic":
-        if (message.diagnostic.severity !== "warning" || EXPECTED_WARNINGS.test(oneLine(message.diagnostic)))
-          return;
-        return this.#report({ type: "warning", message: oneLine(message.diagnostic) });
-      case "planned_change":
-        return;
+        return this.#finish(id);
     }
   }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreMissingFile } from "../../../support/errors/failure.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { IMAGE_TYPE, MACHINE_TYPE } from "../address.ts";
 
@@ -54,10 +55,7 @@ export interface StateResource {
  */
 export async function readState(directory: string): Promise<readonly StateResource[]> {
   const path = join(directory, "terraform.tfstate");
-  const text = await readFile(path, "utf8").catch((error: unknown) => {
-    if (isMissing(error)) return "";
-    throw error;
-  });
+  const text = (await readFile(path, "utf8").catch(ignoreMissingFile)) ?? "";
   if (text === "") return [];
   try {
     return StateFile.parse(JSON.parse(text)).resources.flatMap((resource) =>
@@ -90,10 +88,7 @@ export async function prepareState(
   unpurged: readonly number[] = [],
 ): Promise<void> {
   const path = join(directory, "terraform.tfstate");
-  const text = await readFile(path, "utf8").catch((error: unknown) => {
-    if (isMissing(error)) return "";
-    throw error;
-  });
+  const text = (await readFile(path, "utf8").catch(ignoreMissingFile)) ?? "";
   const state = WritableState.parse(text === "" ? {} : JSON.parse(text));
   const provider = await providerAddress(directory);
   const added = machines.map(({ address, machine: { vmid, host, name } }) => ({
@@ -157,9 +152,7 @@ async function providerAddress(directory: string): Promise<string> {
 /** Terraform writes its state with default permissions. Until this call, the folder's mode protects it. */
 export async function protectState(directory: string): Promise<void> {
   for (const name of ["terraform.tfstate", "terraform.tfstate.backup", "castle.tfplan"]) {
-    await chmod(join(directory, name), 0o600).catch((error: unknown) => {
-      if (!isMissing(error)) throw error;
-    });
+    await chmod(join(directory, name), 0o600).catch(ignoreMissingFile);
   }
 }
 
@@ -177,8 +170,4 @@ function imageOf(type: string, attributes: unknown): Pick<StateResource, "image"
   if (type !== IMAGE_TYPE) return {};
   const parsed = ImageAttributes.safeParse(attributes);
   return parsed.success ? { image: `${parsed.data.node_name}/${parsed.data.id}` } : {};
-}
-
-function isMissing(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "ENOENT";
 }

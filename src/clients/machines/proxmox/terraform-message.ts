@@ -23,12 +23,11 @@ export type Diagnostic = z.infer<typeof Diagnostic>;
 
 /** The messages that castle uses from Terraform's machine-readable UI. Format 1.x is backward compatible. */
 const Message = z.discriminatedUnion("type", [
-  z.object({ type: z.literal("apply_start"), hook: Hook }),
-  z.object({ type: z.literal("apply_progress"), hook: Hook }),
-  z.object({ type: z.literal("apply_complete"), hook: Hook }),
-  z.object({ type: z.literal("apply_errored"), hook: Hook }),
-  z.object({ type: z.literal("refresh_start"), hook: Hook }),
-  z.object({ type: z.literal("refresh_complete"), hook: Hook }),
+  z.object({
+    type: z.enum(["apply_start", "apply_progress", "apply_complete", "apply_errored"]),
+    hook: Hook,
+  }),
+  z.object({ type: z.enum(["refresh_start", "refresh_complete"]), hook: Hook }),
   z.object({
     type: z.literal("planned_change"),
     change: PlannedChange,

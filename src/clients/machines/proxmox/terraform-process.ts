@@ -1,7 +1,7 @@
 import { execa } from "execa";
 import { createInterface } from "node:readline";
-import { kill } from "node:process";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { tryKill } from "../../../support/program.ts";
 import { Secret } from "../../../support/secret.ts";
 import { terraformMissingError } from "../terraform-program.ts";
 import {
@@ -61,7 +61,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
     if (stopped !== undefined || pid === undefined) return;
     stopped = why;
     child.kill("SIGINT");
-    killer = setTimeout(() => killGroup(pid), KILL_DELAY_MS);
+    killer = setTimeout(() => tryKill(-pid, "SIGKILL"), KILL_DELAY_MS);
   };
   const interrupt = (): void => stop("interrupted");
   const timer = setTimeout(() => stop("timed out"), call.timeout);
@@ -85,7 +85,7 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
     if (pid !== undefined) await call.onStart?.(pid);
     const [result] = await Promise.all([child, reading]);
     // An orphaned provider would keep creating machines that no state tracks.
-    if (result.signal !== undefined && pid !== undefined) killGroup(pid);
+    if (result.signal !== undefined && pid !== undefined) tryKill(-pid, "SIGKILL");
     if (result.code === "ENOENT") throw terraformMissingError(call.program);
     const command = `${call.program} ${call.args[0] ?? ""}`;
     if (stopped === "interrupted") {
@@ -101,15 +101,6 @@ export async function callTerraform(call: TerraformCall): Promise<TerraformOutco
     clearTimeout(timer);
     clearTimeout(killer);
     call.signal?.removeEventListener("abort", interrupt);
-  }
-}
-
-/** Ends Terraform together with the provider that it started. */
-function killGroup(leader: number): void {
-  try {
-    kill(-leader, "SIGKILL");
-  } catch {
-    // The process has already exited.
   }
 }
 

@@ -186,10 +186,9 @@ export class Terraform {
         id: `infra-update-${spec.node.name}`,
         title: `${change.title}: ${describeChange(change)}`,
       };
-      await runStep(this.#options.report, step, async () => {
-        await withProxmox(spec.connection, (client) => updateMachine(client, spec, signal));
-        return undefined;
-      });
+      await runStep(this.#options.report, step, () =>
+        withProxmox(spec.connection, (client) => updateMachine(client, spec, signal)),
+      );
     });
     await Promise.allSettled(updating);
     await Promise.all(updating);

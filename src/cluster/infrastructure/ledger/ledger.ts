@@ -1,64 +1,63 @@
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
+import type { Infer } from "../../../support/documents.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import type { Castle, CastleNode, Role } from "../../../spec/castle.ts";
+import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { parseJson } from "../../../support/json.ts";
 import { quoteForShell } from "../../../support/quote.ts";
 import type { CastleHome } from "../home.ts";
 import { API_PORT, apiAddress, apiEndpoint } from "../../../spec/control-planes.ts";
 
-/** The identifiers that are exclusive to one node. */
-export interface Lease {
-  readonly name: string;
-  readonly role: Role;
-  readonly address: string;
-  readonly mac: string;
-  readonly vmid: number;
-}
+const leaseShape = z.object({
+  name: z.string(),
+  role: z.enum(["controlplane", "worker"]),
+  address: z.string(),
+  mac: z.string(),
+  vmid: z.int(),
+});
 
-/** The lease of a removed node. It must not be reused while another machine could be mistaken for that node. */
-export interface QuarantinedLease extends Lease {
-  /** ISO 8601, UTC. */
-  readonly since: string;
-}
+const unfinishedShape = z.discriminatedUnion("verb", [
+  // A node that is being removed.
+  z.object({ verb: z.literal("replace"), node: z.string() }),
+  z.object({
+    verb: z.literal("scale"),
+    controlPlanes: z.int(),
+    workers: z.int(),
+    /** The other pools that change. */
+    pools: z.record(z.string(), z.int()).optional(),
+    prune: z.boolean().optional(),
+    leaving: z.array(z.string()),
+  }),
+  // A node that is being wiped because its etcd data is useless.
+  z.object({ verb: z.literal("ghosts"), node: z.string() }),
+]);
 
-/** An operation that was started, so that the next run after an interruption knows what is half done. */
-export type UnfinishedOperation =
-  /** A node that is being removed. */
-  | { readonly verb: "replace"; readonly node: string }
-  | {
-      readonly verb: "scale";
-      readonly controlPlanes: number;
-      readonly workers: number;
-      /** The other pools that change. */
-      readonly pools?: Readonly<Record<string, number>> | undefined;
-      readonly prune?: boolean | undefined;
-      readonly leaving: readonly string[];
-    }
-  /** A node that is being wiped because its etcd data is useless. */
-  | { readonly verb: "ghosts"; readonly node: string };
-
-/** One edit of castle.yaml that castle made. */
-export interface SpecChange {
-  readonly before: string;
-  readonly after: string;
-}
+const ledgerShape = z.object({
+  leases: z.array(leaseShape),
+  /** `since` is ISO 8601, UTC. */
+  quarantine: z.array(leaseShape.extend({ since: z.string() })),
+  /** The address of the API; undefined: the cluster is not created. */
+  vip: z.string().optional(),
+  /** network.endpoint, if the cluster has one. */
+  endpoint: z.string().optional(),
+  unfinished: unfinishedShape.optional(),
+  /** Names of removed nodes whose new machines are not created yet. */
+  missing: z.array(z.string()).default([]),
+  /** The newest last. Undoing an edit restores the exact text that its author wrote. */
+  edits: z.array(z.object({ before: z.string(), after: z.string() })).optional(),
+});
 
 /** The current and former assignments of names, addresses, MACs and VM IDs to nodes. */
-export interface Ledger {
-  readonly leases: readonly Lease[];
-  readonly quarantine: readonly QuarantinedLease[];
-  /** The address of the API; undefined: the cluster is not created. */
-  readonly vip?: string | undefined;
-  /** network.endpoint, if the cluster has one. */
-  readonly endpoint?: string | undefined;
-  readonly unfinished?: UnfinishedOperation | undefined;
-  /** Names of removed nodes whose new machines are not created yet. */
-  readonly missing: readonly string[];
-  /** The newest last. Undoing an edit restores the exact text that its author wrote. */
-  readonly edits?: readonly SpecChange[] | undefined;
-}
+export type Ledger = Infer<typeof ledgerShape>;
+/** The identifiers that are exclusive to one node. */
+export type Lease = Infer<typeof leaseShape>;
+/** The lease of a removed node. It must not be reused while another machine could be mistaken for that node. */
+export type QuarantinedLease = Ledger["quarantine"][number];
+/** An operation that was started, so that the next run after an interruption knows what is half done. */
+export type UnfinishedOperation = Infer<typeof unfinishedShape>;
+/** One edit of castle.yaml that castle made. */
+export type SpecChange = NonNullable<Ledger["edits"]>[number];
 
 export const EMPTY_LEDGER: Ledger = { leases: [], quarantine: [], missing: [] };
 
@@ -220,37 +219,7 @@ export function previousTexts({ edits = [] }: Pick<Ledger, "edits">, text: strin
   return former;
 }
 
-const lease = z.object({
-  name: z.string(),
-  role: z.enum(["controlplane", "worker"]),
-  address: z.string(),
-  mac: z.string(),
-  vmid: z.int(),
-});
-
-const fileShape = z.object({
-  version: z.literal(1),
-  leases: z.array(lease),
-  quarantine: z.array(lease.extend({ since: z.string() })),
-  vip: z.string().optional(),
-  endpoint: z.string().optional(),
-  unfinished: z
-    .discriminatedUnion("verb", [
-      z.object({ verb: z.literal("replace"), node: z.string() }),
-      z.object({
-        verb: z.literal("scale"),
-        controlPlanes: z.int(),
-        workers: z.int(),
-        pools: z.record(z.string(), z.int()).optional(),
-        prune: z.boolean().optional(),
-        leaving: z.array(z.string()),
-      }),
-      z.object({ verb: z.literal("ghosts"), node: z.string() }),
-    ])
-    .optional(),
-  missing: z.array(z.string()).default([]),
-  edits: z.array(z.object({ before: z.string(), after: z.string() })).optional(),
-});
+const fileShape = z.object({ version: z.literal(1), ...ledgerShape.shape });
 
 /**
  * Reads the cluster's ledger. A missing file counts as empty, and etcd, discovery and Kubernetes are queried instead.

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { FINISHED, readRecord, unreadableRecordError } from "../../../clients/secrets/record.ts";
+import type { Infer } from "../../../support/documents.ts";
 import { Secret } from "../../../support/secret.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { CastleHome } from "../home.ts";
@@ -13,19 +14,18 @@ import {
   readLedger,
 } from "./ledger.ts";
 
-/**
- * etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose its data.
- */
-export interface InterruptedRestore {
-  readonly verb: "restore";
-  readonly backup: string;
+const noteShape = z.object({
+  backup: z.string(),
   /** etcd has not been started from the snapshot yet. Data that a control plane still has may be removed at any moment. */
-  readonly etcd?: boolean | undefined;
+  etcd: z.boolean().optional(),
   /** NAMESPACE/NAME of the claims that start empty, which a later run could no longer tell. */
-  readonly emptyClaims?: readonly string[] | undefined;
+  emptyClaims: z.array(z.string()).optional(),
   /** The data disks do not have all of the backup's volumes yet. */
-  readonly volumes?: boolean | undefined;
-}
+  volumes: z.boolean().optional(),
+});
+
+/** etcd has to be restored from this backup. Creating the cluster with an empty etcd would lose its data. */
+export type InterruptedRestore = { readonly verb: "restore" } & Infer<typeof noteShape>;
 
 /** The command that resumes the operation. */
 export function resumeCommand(unfinished: UnfinishedOperation | InterruptedRestore): string {
@@ -46,13 +46,6 @@ export function resumeCommand(unfinished: UnfinishedOperation | InterruptedResto
       return unfinished satisfies never;
   }
 }
-
-const noteShape = z.object({
-  backup: z.string(),
-  etcd: z.boolean().optional(),
-  emptyClaims: z.array(z.string()).optional(),
-  volumes: z.boolean().optional(),
-});
 
 /** Assumes that nothing is restored yet, so that only a restore or a rebuild goes on, and replaces the record. */
 const UNREADABLE_RESTORE: InterruptedRestore = {

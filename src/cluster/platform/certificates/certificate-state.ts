@@ -103,16 +103,9 @@ function describeIssued(
   if (progress === undefined)
     return { secret, state: "pending", message: "cert-manager has not processed it yet" };
   const { state, message, error, nextTry, notAfter } = progress;
-  return {
-    secret,
-    state,
-    ...(message === undefined ? {} : { message }),
-    ...(error === undefined ? {} : { error }),
-    ...(nextTry === undefined ? {} : { nextTry }),
-    ...(notAfter === undefined
-      ? {}
-      : { notAfter, daysLeft: Math.floor((Date.parse(notAfter) - now.getTime()) / DAY_MS) }),
-  };
+  const issued = { secret, state, message, error, nextTry };
+  if (notAfter === undefined) return issued;
+  return { ...issued, notAfter, daysLeft: Math.floor((Date.parse(notAfter) - now.getTime()) / DAY_MS) };
 }
 
 /** The common name of the authority that signed it. */

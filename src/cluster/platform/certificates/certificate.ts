@@ -16,29 +16,23 @@ import {
 } from "../../../manifests/platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../../manifests/platform/site-names.ts";
 
-/** A host's certificate with its key, as stored in the cluster and in the secret store. */
-export interface Certificate {
-  readonly host: string;
+const savedShape = z.object({
+  host: z.string(),
   /** The address of the ACME directory that issued it. */
-  readonly directory: string;
+  directory: z.string(),
   /** PEM, leaf certificate first. */
-  readonly chain: string;
+  chain: z.string(),
   /** PEM. */
-  readonly key: Secret;
+  key: z.string(),
   /**
    * PEM of the authority's roots if they are not publicly known: a lab's authority is deleted with its lab, but a
    * certificate may remain.
    */
-  readonly roots?: string | undefined;
-}
-
-const savedShape = z.object({
-  host: z.string(),
-  directory: z.string(),
-  chain: z.string(),
-  key: z.string(),
   roots: z.string().optional(),
 });
+
+/** A host's certificate with its key, as stored in the cluster and in the secret store. */
+export type Certificate = Readonly<Omit<z.infer<typeof savedShape>, "key"> & { key: Secret }>;
 
 /** The format in the secret store. */
 export function serializeCertificate({ host, directory, chain, key, roots }: Certificate): Secret {

@@ -203,7 +203,6 @@ export async function waitForKustomizations(
             };
           },
         });
-        return undefined;
       }),
     ),
   );

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { defineKind, type KindLocation, objectPath } from "../../../clients/kubernetes/model/kind.ts";
-import { formatId } from "../../../clients/kubernetes/model/meta.ts";
+import { formatId, struct } from "../../../clients/kubernetes/model/meta.ts";
 import { type Deployment, Deployments } from "../../../clients/kubernetes/model/workload.ts";
 import { GitRepositories, type Kustomization, Kustomizations } from "../../../clients/flux/model.ts";
 import { list, listIfServed, type Api } from "../../../clients/kubernetes/model/read.ts";
@@ -10,7 +10,7 @@ import { SYNC_NAME } from "../../../manifests/platform/flux-sync.ts";
 import { servesCluster } from "./kept-controllers.ts";
 
 const FluxInstances = defineKind("fluxcd.controlplane.io/v1", "FluxInstance", {
-  spec: z.object({ sync: z.unknown().optional() }).prefault({}),
+  spec: struct({ sync: z.unknown().optional() }),
 });
 
 /** With all settings, and not only those that castle usually reads. */

@@ -26,8 +26,11 @@ const savedShape = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("deploy-key"),
     address: z.string(),
+    /** In OpenSSH's own format. */
     privateKey: z.string(),
+    /** One line, for the server. */
     publicKey: z.string(),
+    /** Lines as in a known_hosts file. */
     knownHosts: z.string(),
   }),
 ]);
@@ -243,15 +246,7 @@ export function openRepository(
   });
 }
 
-export interface DeployKey {
-  readonly kind: "deploy-key";
-  /** In OpenSSH's own format. */
-  readonly privateKey: string;
-  /** One line, for the server. */
-  readonly publicKey: string;
-  /** Lines as in a known_hosts file. */
-  readonly knownHosts: string;
-}
+export type DeployKey = Omit<Extract<SavedCredentials, { kind: "deploy-key" }>, "address">;
 
 /**
  * Creates a key for one repository. The server's host key is taken from the user's known hosts: one that comes over the

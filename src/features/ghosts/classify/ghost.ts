@@ -47,3 +47,13 @@ export interface AssessedGhost extends Ghost {
   readonly quorum: readonly AssessedMemberStep[];
   readonly curable: boolean;
 }
+
+/** A member may still join for `ghostAt` seconds. After that, it is a ghost and has to be removed. */
+export function assessJoining(
+  member: string,
+  seconds: number,
+  ghostAt: number,
+): Pick<Ghost, "state" | "cures"> {
+  if (seconds >= ghostAt) return { state: { kind: "ghost" }, cures: [{ kind: "remove-member", member }] };
+  return { state: { kind: "joining", seconds, ghostAt }, cures: [{ kind: "wait", seconds: ghostAt }] };
+}

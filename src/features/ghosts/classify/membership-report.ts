@@ -1,4 +1,4 @@
-import type { Role } from "../../../spec/castle.ts";
+import type { CastleNode, Role } from "../../../spec/castle.ts";
 
 /**
  * A snapshot of cluster membership as reported by the nodes, etcd, discovery and Kubernetes. It is plain data, so a
@@ -16,11 +16,7 @@ export interface MembershipReport {
   readonly kubernetes: readonly RegisteredNode[] | undefined;
 }
 
-export interface ExpectedNode {
-  readonly name: string;
-  readonly address: string;
-  readonly role: Role;
-}
+export type ExpectedNode = Pick<CastleNode, "name" | "address" | "role">;
 
 export interface NodeReport {
   readonly name: string;
@@ -34,9 +30,9 @@ export interface NodeReport {
    */
   readonly kubelet?: "trusted" | "foreign";
   /** The node's hostname, which is also its etcd member name; undefined: unknown. */
-  readonly hostname?: string;
+  readonly hostname?: string | undefined;
   /** Its etcd; undefined on workers and if the machine API did not report it. */
-  readonly etcd?: EtcdService;
+  readonly etcd?: EtcdService | undefined;
 }
 
 export interface EtcdService {
@@ -89,7 +85,7 @@ export interface Member {
   /** Since it was added, according to the leader's log or castle's own record; undefined: unknown. */
   readonly seconds: number | undefined;
   /** Its own machine API says that it follows a leader. Queried only for members that no node of the spec owns. */
-  readonly healthy?: boolean;
+  readonly healthy?: boolean | undefined;
 }
 
 /** A node as discovery's Members list it. */

@@ -65,7 +65,6 @@ export async function runPhases(run: PhaseRun, cluster: CaCluster, recorded: CaR
     await runStep(run.report, { id: `ca-${phase}`, title: TITLES[phase] }, async () => {
       await changeNodes(run, cluster, rotation, [...configs.keys()]);
       if (failures[0] !== undefined) throw failures[0];
-      return undefined;
     });
     if (phase !== "trust") await replaceBundle(run, rotation);
     if (phase === "issue") await cluster.moveClients(rotation);

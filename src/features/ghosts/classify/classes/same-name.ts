@@ -1,4 +1,4 @@
-import type { Ghost } from "../ghost.ts";
+import { assessJoining, type Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import {
   findExpectedByName,
@@ -22,21 +22,16 @@ export function findSameName(membership: MembershipReport): Ghost[] {
     if (node.etcd.logFindings.includes("removed")) return [];
     // With a different hostname, Talos does not recognize the member as its own.
     if (node.hostname !== undefined && node.hostname !== member.name) return [];
-    const seconds = node.etcd.seconds ?? 0;
-    const waiting = seconds < SAME_NAME_TIMEOUT_S;
     return {
       class: "G1",
       title: "A node with an empty disk joins under the name of its own old member",
       subject: expected.name,
-      state: waiting ? { kind: "joining", seconds, ghostAt: SAME_NAME_TIMEOUT_S } : { kind: "ghost" },
+      ...assessJoining(member.id, node.etcd.seconds ?? 0, SAME_NAME_TIMEOUT_S),
       evidence: [
         { source: "spec", fact: `${expected.name} is a control plane on ${expected.address}` },
         { source: "etcd", fact: formatMember(member) },
         { source: "machine", fact: `${expected.name}: ${formatEtcdService(node.etcd)}` },
       ],
-      cures: waiting
-        ? [{ kind: "wait", seconds: SAME_NAME_TIMEOUT_S }]
-        : [{ kind: "remove-member", member: member.id }],
     };
   });
 }

@@ -1,5 +1,5 @@
-import type { Cure, Ghost } from "../ghost.ts";
-import type { ExpectedNode, Member, NodeReport, MembershipReport } from "../membership-report.ts";
+import { assessJoining, type Ghost } from "../ghost.ts";
+import type { ExpectedNode, NodeReport, MembershipReport } from "../membership-report.ts";
 import {
   findExpectedByAddress,
   formatMember,
@@ -31,7 +31,8 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
       class: "G2",
       title: "A member with a different name uses the address of a node in castle.yaml",
       subject: unstarted ? member.id : member.name,
-      ...(unstarted ? joiningState(member) : { state: { kind: "ghost" }, cures: [removeMemberCure(member)] }),
+      // A voter that never started may just have been added by hand, and start soon.
+      ...assessJoining(member.id, unstarted ? (member.seconds ?? 0) : Infinity, UNSTARTED_TIMEOUT_S),
       evidence: [
         { source: "etcd", fact: formatMember(member) },
         ownership(expected, caller),
@@ -39,20 +40,6 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
       ],
     };
   });
-}
-
-/** A voter that never started; it may just have been added by hand, and start soon. */
-function joiningState(member: Member): Pick<Ghost, "state" | "cures"> {
-  const seconds = member.seconds ?? 0;
-  if (seconds >= UNSTARTED_TIMEOUT_S) return { state: { kind: "ghost" }, cures: [removeMemberCure(member)] };
-  return {
-    state: { kind: "joining", seconds, ghostAt: UNSTARTED_TIMEOUT_S },
-    cures: [{ kind: "wait", seconds: UNSTARTED_TIMEOUT_S }],
-  };
-}
-
-function removeMemberCure({ id }: Member): Cure {
-  return { kind: "remove-member", member: id };
 }
 
 function ownership({ address, name }: ExpectedNode, caller: string): Evidence {

@@ -1,4 +1,4 @@
-import type { Ghost } from "../ghost.ts";
+import { assessJoining, type Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import {
   findExpectedByAddress,
@@ -18,8 +18,6 @@ export function findStuckLearners(membership: MembershipReport): Ghost[] {
     if (!member.learner || member.name !== "") return [];
     const expected = findExpectedByAddress(membership, member.peers);
     const node = expected && findNodeReport(membership, expected.name);
-    const seconds = member.seconds ?? node?.etcd?.seconds ?? 0;
-    const waiting = seconds < UNSTARTED_TIMEOUT_S;
     const owner: Evidence =
       expected === undefined
         ? { source: "spec", fact: `no node has ${member.peers.join(", ")}` }
@@ -32,11 +30,8 @@ export function findStuckLearners(membership: MembershipReport): Ghost[] {
       class: "G4",
       title: "A learner that never started blocks other members from joining",
       subject: expected?.name ?? member.id,
-      state: waiting ? { kind: "joining", seconds, ghostAt: UNSTARTED_TIMEOUT_S } : { kind: "ghost" },
+      ...assessJoining(member.id, member.seconds ?? node?.etcd?.seconds ?? 0, UNSTARTED_TIMEOUT_S),
       evidence: [{ source: "etcd", fact: formatMember(member) }, owner, ...service],
-      cures: waiting
-        ? [{ kind: "wait", seconds: UNSTARTED_TIMEOUT_S }]
-        : [{ kind: "remove-member", member: member.id }],
     };
   });
 }
