@@ -15,12 +15,19 @@ import { restartMachine } from "./restart-machine.ts";
 const QUERY_TIMEOUT_MS = 3_000;
 
 /**
- * Call this when no control plane has etcd data. Asks first if the cluster has had some, unless castle wiped it or
- * the agreed plan deletes it.
+ * Call this when no control plane has etcd data. Asks first if the cluster has had some or is to be restored, unless
+ * castle wiped it or the agreed plan deletes it.
  * @throws CastleError lifecycle/needs-yes
  */
 export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
   if (hasEffect(run.effects ?? [], "delete-etcd")) return;
+  const { awaitedRestore } = await readLedger(run.home);
+  if (awaitedRestore !== undefined)
+    return requireAgreement(
+      run,
+      `create an empty cluster, although castle.yaml comes from a backup, which castle restore ${awaitedRestore} brings back`,
+      "run that command instead",
+    );
   const evidence = await findEarlierLife(run, run.castle.nodes);
   if (evidence === undefined) return;
   await requireAgreement(
@@ -35,6 +42,12 @@ export async function confirmEmptyEtcd(run: CastleRun): Promise<void> {
  * @param configured the nodes that run with a configuration
  */
 export async function planEmptyEtcd(run: CastleRun, configured: readonly CastleNode[]) {
+  const { awaitedRestore } = await readLedger(run.home);
+  if (awaitedRestore !== undefined)
+    return {
+      survivors: [],
+      note: `castle.yaml comes from a backup. castle asks before it creates an empty cluster; castle restore ${awaitedRestore} brings back the backup instead.`,
+    };
   const evidence = await findEarlierLife(run, configured);
   if (evidence === undefined) return undefined;
   return {

@@ -1,11 +1,14 @@
 import { requireSecret } from "../../clients/secrets/require-secret.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { applyRetention, readRetentionPlan } from "../../cluster/backup/files/apply-retention.ts";
+import { endWaiting } from "../../cluster/backup/files/awaited-copies.ts";
 import { completeBackups } from "../../cluster/backup/files/complete-backups.ts";
 import {
   describeSize,
   findLostCopy,
+  isLackedAt,
   listCopies,
+  nameMoved,
   type StoredCopy,
 } from "../../cluster/backup/files/copies.ts";
 import { nameData } from "../../cluster/backup/files/data-loss.ts";
@@ -116,7 +119,10 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
   const current = findCurrent(copies, newest);
   // The newest copy under a former ID is not current once the claim has lost its data under the new one.
   for (const { snapshot } of listLostOf(index)) current.delete(snapshot);
-  const releasable = new Map([...listLostOf(index), ...before.kept].map((copy) => [copy.snapshot, copy]));
+  const lacked = copies.filter((copy) => isLackedAt(copy, run.writer));
+  const releasable = new Map(
+    [...listLostOf(index), ...before.kept, ...lacked].map((copy) => [copy.snapshot, copy]),
+  );
   const released =
     release === undefined
       ? []
@@ -136,6 +142,11 @@ async function planPrune(context: CastleContext, options: PruneOptions) {
   const apply = async (): Promise<number> => {
     const restic = repository && (await findRestic(context));
     await applyRetention(run, plan, deleted);
+    // The snapshots of former hosts stay, because their cluster may still need them.
+    await endWaiting(
+      place,
+      released.map((copy) => nameMoved(copy, run.writer)),
+    );
     if (repository === undefined || restic === undefined) return 0;
     return freeRepository(
       { ...context, repository, restic, identity, writer: run.writer, yes },

@@ -10,7 +10,7 @@ import { known } from "../../spec/known.ts";
 import { summarizeDrill } from "../backup/verify/verify-backup.ts";
 import { watchApplications } from "./drill.ts";
 import { judgeApplications, type TwinObservation } from "./judge-applications.ts";
-import { listSnapshotPods } from "./snapshot-pods.ts";
+import { listSnapshotPods } from "../../cluster/backup/files/snapshot/pods.ts";
 import type { Twin } from "./twin.ts";
 import { NOT_BACKED_UP, type TwinVolume } from "./twin-volumes.ts";
 

@@ -1,12 +1,12 @@
 import { listWaiting } from "../../clients/kubernetes/container-state.ts";
 import { isReady, isTerminating } from "../../clients/kubernetes/model/meta.ts";
-import { hasFinished, listClaimNames, type Pod } from "../../clients/kubernetes/model/pod.ts";
+import { nameWorkload, hasFinished, listClaimNames, type Pod } from "../../clients/kubernetes/model/pod.ts";
 import { STORAGE_NAMESPACE } from "../../manifests/platform/storage/layout.ts";
 import { quoteMessage } from "../../support/quote.ts";
 import type { DrilledApplication } from "../backup/documents.ts";
-import type { SnapshotPod } from "./snapshot-pods.ts";
+import type { SnapshotPod } from "../../cluster/backup/files/snapshot/pods.ts";
 import { NOT_BACKED_UP, type TwinVolume } from "./twin-volumes.ts";
-import { explainNotReady, nameWorkload } from "./workloads.ts";
+import { explainNotReady } from "./workloads.ts";
 
 export interface TwinObservation {
   /** The backup's pods. The twin may lack one, for example if its operator has deleted it. */

@@ -3,7 +3,7 @@ import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import type { StepEvent } from "../../support/journal/step.ts";
 import type { Api } from "../../clients/kubernetes/model/read.ts";
 import { encodeField as field } from "../../cluster/backup/files/snapshot/protobuf.ts";
-import { listSnapshotPods } from "./snapshot-pods.ts";
+import { listSnapshotPods } from "../../cluster/backup/files/snapshot/pods.ts";
 import { assertTwinFits, estimatePodMemory, measurePodMemory } from "./twin-memory.ts";
 
 const GIB = 1024 ** 3;

@@ -11,7 +11,7 @@ import { readResource } from "../../clients/kubernetes/read-resource.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { formatBytes } from "../../support/format.ts";
-import type { SnapshotPod } from "./snapshot-pods.ts";
+import type { SnapshotPod } from "../../cluster/backup/files/snapshot/pods.ts";
 
 /** Every kubelet serves this, so it needs no metrics-server. */
 const summaryShape = z.object({

@@ -2,7 +2,7 @@ import { join, posix } from "node:path";
 import { z } from "zod";
 import { defineKind, type ObjectOf } from "../../clients/kubernetes/model/kind.ts";
 import { formatId, isTerminating, listOf, text } from "../../clients/kubernetes/model/meta.ts";
-import { findOwner } from "../../clients/kubernetes/model/pod.ts";
+import { nameWorkload, findOwner } from "../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../clients/kubernetes/model/read.ts";
 import { PersistentVolumes, StorageClasses } from "../../clients/kubernetes/model/storage.ts";
 import { createObject, patchObject } from "../../clients/kubernetes/model/write.ts";
@@ -11,7 +11,6 @@ import { findFolder, isOnDataDisk, listAllVolumes } from "../../cluster/volumes/
 import { STORAGE_CLASS } from "../../manifests/platform/storage/layout.ts";
 import { ANY_NODE } from "./twin-volumes-snapshot.ts";
 import { createEmptyVolume, type TwinVolume } from "./twin-volumes.ts";
-import { nameWorkload } from "./workloads.ts";
 
 export interface TwinStorage {
   readonly api: Api;

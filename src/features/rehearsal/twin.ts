@@ -36,7 +36,12 @@ import {
   withThrowawayCastle,
 } from "../backup/verify/throwaway-castle.ts";
 import type { LocalRestic } from "../../cluster/backup/verify-volumes.ts";
-import { listSnapshotPods, measureImages, NODE_KEYS, type SnapshotPod } from "./snapshot-pods.ts";
+import {
+  listSnapshotPods,
+  measureImages,
+  NODE_KEYS,
+  type SnapshotPod,
+} from "../../cluster/backup/files/snapshot/pods.ts";
 import { type OpenRegistry, supplyImages } from "./supply-images.ts";
 import { assertTwinFits, estimatePodMemory } from "./twin-memory.ts";
 import { waitForTwinNetwork } from "./twin-network.ts";

@@ -86,12 +86,6 @@ export async function readWorkloads(
   return workloads;
 }
 
-/** Also for a pod without an owner, or with one that does not replace it. */
-export function nameWorkload(pod: Pick<Pod, "metadata">): string {
-  const { kind, name } = findOwner(pod) ?? { kind: "Pod", name: pod.metadata.name };
-  return `${kind} ${pod.metadata.namespace}/${name}`;
-}
-
 export function isSteady(pod: Pod): boolean {
   const ready = findCondition(pod, "Ready", "True");
   if (ready === undefined) return false;

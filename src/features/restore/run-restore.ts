@@ -2,6 +2,8 @@ import type { ChangeFlags } from "../../cluster/change/change.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { isolateRestoredLab } from "../../cluster/context/lab-uplink.ts";
 import { ensurePrerequisites } from "../../cluster/context/prerequisites.ts";
+import { castleHome } from "../../cluster/infrastructure/home.ts";
+import { changeLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
@@ -56,16 +58,24 @@ export async function runRestore(host: HostContext, name: string, given: Restore
 
 /** `castle restore --config-only`. @returns the files that were missing, and the arguments that restore the cluster */
 export async function restoreConfig(host: HostContext, name: string, given: RestoreRequest) {
-  const { spec, location, missing } = await openRestore(host, name, given);
-  if (!given.dryRun) await writeMissingFiles(missing);
-  return { spec, files: [...missing.keys()], repeat: formatArguments(location.argument, given) };
+  const opened = await openRestore(host, name, given);
+  const repeat = formatArguments(opened.location.argument, given);
+  if (!given.dryRun) await writeConfig(opened, repeat);
+  return { spec: opened.spec, files: [...opened.missing.keys()], repeat };
 }
 
-async function restoreOpened(
-  host: HostContext,
-  opened: Awaited<ReturnType<typeof openRestore>>,
-  given: RestoreRequest,
-) {
+type OpenedRestore = Awaited<ReturnType<typeof openRestore>>;
+
+/** With the backup's castle.yaml alone, `castle up` would take the cluster for a new one. */
+async function writeConfig({ spec, missing }: OpenedRestore, awaitedRestore: string): Promise<void> {
+  if (missing.has(spec.path)) {
+    const home = await castleHome(spec.folder, spec.castle.name);
+    await changeLedger(home, (ledger) => ({ ...ledger, awaitedRestore }));
+  }
+  await writeMissingFiles(missing);
+}
+
+async function restoreOpened(host: HostContext, opened: OpenedRestore, given: RestoreRequest) {
   const { spec, location, contents, missing, restored } = opened;
   const context = { ...host, ...spec, restored };
   const { castle, report, signal } = context;
@@ -98,7 +108,7 @@ async function restoreOpened(
     planWithoutLab: () => planWithoutLab(context, source, options),
     checksFirst: missing.size > 0,
     prepare: async () => {
-      await writeMissingFiles(missing);
+      await writeConfig(opened, source.repeat);
       await (await ensurePrerequisites(context, options.installTools)).platform;
       await isolateRestoredLab(context, castle.hypervisor, contents.spec);
     },

@@ -119,6 +119,12 @@ export function findOwner({
   return { kind: owner.kind, name: owner.name };
 }
 
+/** Also for a pod without an owner, or with one that does not replace it. */
+export function nameWorkload(pod: Pick<Pod, "metadata">): string {
+  const { kind, name } = findOwner(pod) ?? { kind: "Pod", name: pod.metadata.name };
+  return `${kind} ${pod.metadata.namespace}/${name}`;
+}
+
 /** The workload that replaces the pod when it is deleted. */
 export function findWorkload(pod: Pod): ReturnType<typeof findOwner> {
   const owner = findOwner(pod);

@@ -128,6 +128,8 @@ function createManager(
     connection,
     guestAgent,
   });
+  // A restore restarts all machines at once, and each would create the same missing disks.
+  let diskCreation = Promise.resolve();
   return {
     assertStartable: (query, stopped) => assertStartable(connect(query), stopped),
     assertAccess: async ({ castle, signal }) => {
@@ -172,7 +174,10 @@ function createManager(
       restartMachine(client, specify(run.castle, node, guestAgent), {
         ...options,
         // An upgrade restarts machines without `apply`.
-        prepare: () => ensureDataDisks(connect(run), run.report),
+        prepare: () =>
+          (diskCreation = diskCreation
+            .catch(() => undefined)
+            .then(() => ensureDataDisks(connect(run), run.report))),
         warn: (message) => run.report({ type: "warning", message }),
       }),
     reset: ({ castle, signal }, node) => resetMachine(client, { castle, node, connection }, signal),

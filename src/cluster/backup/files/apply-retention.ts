@@ -1,3 +1,4 @@
+import { parseClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { describeSize, listCopies, mergeCopies } from "./copies.ts";
 import { readRecords, removeRecord, type StoredCopy, writeRecord } from "./kept-copies.ts";
@@ -69,9 +70,10 @@ export function warnOfKept(
     const { claim, backup } = copy;
     if (!removed.includes(backup) && !keptWhole.includes(backup)) continue;
     const reason =
-      copy.awaitedBy === undefined
-        ? "newer backups may lack"
-        : "was chosen for a restore that has not finished";
+      // The entries of a move are no claims.
+      copy.awaitedBy?.some((entry) => parseClaim(entry) !== undefined)
+        ? "was chosen for a restore that has not finished"
+        : "newer backups may lack";
     const what = `${describeSize(copy)} of ${claim}, which ${reason}`;
     report({
       type: "warning",

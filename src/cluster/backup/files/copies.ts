@@ -2,7 +2,7 @@ import { formatBytes } from "../../../support/format.ts";
 import type { HeldVolume } from "./contents.ts";
 import { findLastFull, hasShrunk, nameData } from "./data-loss.ts";
 import { readRecords, type StoredCopy, writeRecord } from "./kept-copies.ts";
-import { isSameOrigin } from "./origin.ts";
+import { isSameOrigin, type Origin } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { readBackups, readFileless, type StoredBackup } from "./stored-backups.ts";
 
@@ -21,8 +21,11 @@ export async function listCopies(
   ]);
   const stored = new Set(files.map(({ name }) => name));
   const kept = records.filter(
-    ({ origin }) =>
-      origin !== undefined && backups.some((backup) => backup.origin?.hypervisor === origin.hypervisor),
+    (copy) =>
+      copy.origin !== undefined &&
+      backups.some(
+        ({ origin }) => origin?.hypervisor === copy.origin?.hypervisor || isLackedAt(copy, origin),
+      ),
   );
   // A renamed backup may have the last full copy. If the newest one is gone, the owner may have deleted it on purpose.
   const renamed = mergeCopies(fileless).filter(
@@ -42,7 +45,9 @@ export async function listCopies(
 
 /** Newest first. */
 export function mergeCopies(
-  backups: readonly Pick<StoredBackup, "name" | "taken" | "origin" | "volumes">[],
+  backups: readonly (Pick<StoredBackup, "name" | "taken" | "volumes"> & {
+    readonly origin?: Origin | undefined;
+  })[],
   records: readonly StoredCopy[] = [],
 ): readonly StoredCopy[] {
   const listed = backups.flatMap(({ name, taken, origin, volumes }) =>
@@ -74,16 +79,29 @@ export interface DataLoss {
   readonly hint: string;
 }
 
+/** The entry in `awaitedBy` for a claim that has moved to other hosts without the copy's data. */
+export function nameMoved(copy: HeldVolume, { hypervisor }: Origin): string {
+  return `${nameData(copy)} on ${hypervisor}`;
+}
+
+export function isLackedAt(copy: StoredCopy, origin: Origin | undefined): boolean {
+  return origin !== undefined && copy.awaitedBy?.includes(nameMoved(copy, origin)) === true;
+}
+
 /**
- * `findFullerCopy` among the copies that the owner can release: those of the same cluster, and those from which its data
- * comes if it has a new cluster ID.
+ * The copies that the owner can release: those of the same cluster, those from which its data comes if it has a new
+ * cluster ID, and those that it has lacked since a move.
  */
-export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy) {
+export function selectHistory(copies: readonly StoredCopy[], newest: StoredCopy): readonly StoredCopy[] {
   const isOwn = ({ origin, disk, snapshot }: StoredCopy) =>
     origin !== undefined &&
     origin.hypervisor === newest.origin?.hypervisor &&
     (origin.cluster === newest.origin.cluster || disk === newest.disk || snapshot === newest.restoredFrom);
-  return findFullerCopy(copies.filter(isOwn), newest);
+  return copies.filter((copy) => isOwn(copy) || isLackedAt(copy, newest.origin));
+}
+
+export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy) {
+  return findFullerCopy(selectHistory(copies, newest), newest);
 }
 
 /** `findLostCopy` as a finding, with a hint for the running claim. */

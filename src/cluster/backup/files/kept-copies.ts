@@ -18,7 +18,7 @@ const recordShape = heldShape.extend({
   lostAt: z.iso.datetime().optional(),
   /** `replaced`: the owner has restored an older copy over this data. `released`: it expires with its backup. */
   decision: z.enum(["replaced", "released"]).optional(),
-  /** The claims to which a restore of it has begun, and not ended. */
+  /** The claims to which a restore of it has begun, and not ended, and those from `nameMoved` that lack its data. */
   awaitedBy: z.array(z.string()).optional(),
 });
 

@@ -32,6 +32,7 @@ import { withApiRetry } from "../../infrastructure/cluster-access.ts";
 import { createFolder, findDisk } from "./claim-folders.ts";
 import { type FillSession, fillMembers } from "./fill-claims.ts";
 import { moveVolume } from "./move-volume.ts";
+import { fitAccessModes, retainInOtherClass } from "./other-class.ts";
 import { recoverDatabase } from "./recover-database.ts";
 import type { ClaimRecovery } from "./recovery-run.ts";
 
@@ -183,6 +184,7 @@ async function openMember(session: FillSession, given: RecoveryHold): Promise<Me
     if (!isLost) stuckClasses.add(storageClass);
     throw error;
   }
+  await retainInOtherClass(session, recovery, mounted);
   return inspectMember(session, hold, mounted, copy);
 }
 
@@ -225,7 +227,7 @@ async function provideClaim(session: RecoverySession, hold: RecoveryHold): Promi
     await dropClaim(session, claim, true);
   }
   if (await waitsForOtherSource(api, saved, signal)) await dropClaim(session, claim, true);
-  await createClaim(api, saved, signal);
+  await createClaim(api, replaces === undefined ? saved : await fitAccessModes(session, saved), signal);
   const created = await find(api, Claims, { ...claim, signal });
   if (created !== undefined) warnOfDroppedSource(session.report, created);
   if (replaces !== undefined) {

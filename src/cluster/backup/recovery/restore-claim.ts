@@ -6,7 +6,7 @@ import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { isReady } from "../../../clients/kubernetes/model/meta.ts";
 import { listClaimNames, Pods, UNFINISHED } from "../../../clients/kubernetes/model/pod.ts";
 import { type Api, list } from "../../../clients/kubernetes/model/read.ts";
-import { StorageClasses } from "../../../clients/kubernetes/model/storage.ts";
+import { matchesAffinity, StorageClasses } from "../../../clients/kubernetes/model/storage.ts";
 import { known } from "../../../spec/known.ts";
 import { findCopy } from "../volumes/claims/copies.ts";
 import { nameSaved, readDefinitions, renewDefinition } from "../volumes/claims/definitions.ts";
@@ -29,6 +29,7 @@ import {
   parseClaim,
   STORAGE_CLASS,
 } from "../../../manifests/platform/storage/layout.ts";
+import { listAllVolumes, volumeShape } from "../../volumes/foreign.ts";
 import { isSameClaim } from "../../volumes/names.ts";
 import { parseHeldClaim, type VolumeRestore } from "../volumes/restore-plan.ts";
 import { findDatabase } from "../volumes/selection.ts";
@@ -125,6 +126,7 @@ export async function planClaimRestore(
   for (const { saved } of recoveries) {
     if (saved.claim.spec.volumeName === undefined)
       await assertClassExists(api, saved.claim.spec.storageClassName ?? "", signal);
+    else await assertNotStranded({ api, signal }, request, saved);
   }
   const overlapping = listOverlapping(live, storageClass === undefined ? targets : [])
     .filter((one) => targets.every((target) => nameSaved(target) !== nameSaved(one)))
@@ -144,6 +146,32 @@ export async function planClaimRestore(
   const archive = targets[0]?.walArchive;
   if (database && archive !== undefined) notes.push(describeArchive(database, archive, { isRestored: true }));
   return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
+}
+
+/** A volume on a node that is gone is replaced by another one of its class, which a class of static volumes may not have. */
+async function assertNotStranded(
+  { api, signal }: Omit<VolumeAccess, "report">,
+  { source, backup, as }: ClaimRequest,
+  saved: SavedClaim,
+): Promise<void> {
+  const spec = volumeShape.safeParse(saved.volume).data?.spec;
+  if (spec?.nodeAffinity === undefined || spec.csi !== undefined) return;
+  if ((await list(api, Nodes, { signal })).some((node) => matchesAffinity(spec, node))) return;
+  const { storageClassName = "" } = saved.claim.spec;
+  const dynamic = (await list(api, StorageClasses, { signal }))
+    .filter(({ provisioner }) => provisioner !== "kubernetes.io/no-provisioner")
+    .map(({ metadata }) => metadata.name);
+  const spare = (await listAllVolumes(api, signal)).filter(({ claim }) => claim === "unclaimed");
+  if ([...dynamic, ...spare.map(({ storageClass }) => storageClass)].includes(storageClassName)) return;
+  const command = `castle volumes restore ${source.claim}${as === undefined ? "" : ` --as ${as}`} --from ${backup}`;
+  throw new CastleError("volume/unreachable", {
+    message: `The volume of ${nameSaved(saved)} is on ${saved.node}, which is not in the cluster, and its class creates no volumes`,
+    hint: [
+      ...(dynamic.length === 0 ? [] : [`${command} --class CLASS gives it one of ${dynamic.join(", ")}`]),
+      `create a PersistentVolume of the class ${JSON.stringify(storageClassName)} on another node, and run the same command again`,
+    ].join("; or "),
+    details: { node: saved.node },
+  });
 }
 
 /** A node that is down neither stops its pods nor mounts its volumes. @param mounted the claims that keep their volumes */

@@ -1,5 +1,6 @@
 import { applyRetention, readRetentionPlan, warnOfKept } from "../files/apply-retention.ts";
 import { type BackupDraft, sealBackup } from "../files/archive.ts";
+import { awaitFormerCopies } from "../files/awaited-copies.ts";
 import type { BackupVolumes } from "../files/contents.ts";
 import { type DataLoss, listCopies, listLosses } from "../files/copies.ts";
 import { backupFileName } from "../files/file-name.ts";
@@ -204,6 +205,9 @@ async function commit(
 ): Promise<WrittenBackup> {
   const { storage, report, recipient, hypervisor } = target;
   const origin = { cluster: draft.manifest.cluster, hypervisor };
+  const { castle, taken } = draft.manifest;
+  if (volumes !== undefined)
+    await awaitFormerCopies({ storage, castle }, { name, taken: new Date(taken), origin, volumes });
   let fileKey: Secret | undefined;
   const { bytes } = await runStep(
     report,
@@ -225,7 +229,7 @@ async function commit(
     fileKey,
     bytes,
     volumes,
-    ...(await expireBackups(target, draft.manifest.castle, origin, name)),
+    ...(await expireBackups(target, castle, origin, name)),
   };
 }
 

@@ -42,6 +42,8 @@ const ledgerShape = z.object({
   /** network.endpoint, if the cluster has one. */
   endpoint: z.string().optional(),
   unfinished: unfinishedShape.optional(),
+  /** castle.yaml comes from a backup, and the cluster is not up yet: the arguments of `castle restore`. */
+  awaitedRestore: z.string().optional(),
   /** Names of removed nodes whose new machines are not created yet. */
   missing: z.array(z.string()).default([]),
   /** The newest last. Undoing an edit restores the exact text that its author wrote. */
@@ -94,7 +96,7 @@ export function markRemoved(ledger: Ledger, node: string): Ledger {
 
 /** The ledger after `up`: no operation is unfinished, and addresses in use leave the quarantine. */
 export function recordCompletion(
-  { quarantine, unfinished: _done, ...ledger }: Ledger,
+  { quarantine, unfinished: _done, awaitedRestore: _over, ...ledger }: Ledger,
   { network, nodes }: Castle,
 ): Ledger {
   const leases = nodes.map(toLease);

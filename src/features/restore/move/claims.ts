@@ -21,7 +21,7 @@ export interface ClaimPlace {
   readonly isOwn: boolean;
   /** The class of its new volume, if the owner has mapped it. */
   readonly mapped: string | undefined;
-  /** It cannot stay on its former node. */
+  /** It cannot stay on its former node, or its affinity no longer selects that node. */
   readonly moves: boolean;
   /** Undefined: its storage system chooses, or it moves and no node can take it. */
   readonly node: string | undefined;
@@ -37,19 +37,21 @@ export function getCapacity(node: CastleNode, isOwn: boolean): number {
   return GIB * (isOwn ? (node.storage?.size ?? 0) : sumDisks(node));
 }
 
-/**
- * The claims of a node that is gone stay together if they can, because one pod may need several.
- * @param classes the new class by claim or former class
- * @param omitted the claims whose data is left out. They get no place, but keep their folders for a later restore
- */
+interface Choices {
+  /** The new class by claim or former class. */
+  readonly classes: ReadonlyMap<string, string>;
+  /** The claims whose data is left out. They get no place, but keep their folders for a later restore. */
+  readonly omitted: readonly string[];
+  /** The nodes that keep their names in another zone. */
+  readonly rezoned: readonly string[];
+}
+
+/** The claims of a node that is gone stay together if they can, because one pod may need several. */
 export function placeClaims(
   castle: Castle,
   { volumes, folders }: VolumeLayout,
   held: readonly HeldVolume[],
-  {
-    classes,
-    omitted,
-  }: { readonly classes: ReadonlyMap<string, string>; readonly omitted: readonly string[] },
+  { classes, omitted, rezoned }: Choices,
 ): readonly ClaimPlace[] {
   const [disks, working] = [listStorageNodes(castle), listWorkloadNodes(castle)];
   // A base backup also covers the claims with a database's WAL and its replicas.
@@ -62,13 +64,14 @@ export function placeClaims(
       const wasOwn = volume.place === "data-disk";
       const { mapped, isOwn, isLocal } = classify(volume, folders, isOmitted(volume) ? new Map() : classes);
       const hosts = [
-        ...(isLocal && mapped === undefined ? (volume.copies?.flat() ?? []) : []),
         copy?.node ?? [],
+        ...(isLocal && mapped === undefined ? (volume.copies?.flat() ?? []) : []),
       ].flat();
       const node = hosts.find((host) => (isOwn ? disks : castle.nodes).some(({ name }) => name === host));
       // Without a backup, a claim of the class castle waits for castle volumes restore or delete.
       const mayMove = wasOwn && isOwn ? backedUp.has(volume.claim) : hosts.length > 0 || isOwn;
-      const moves = isLocal && node === undefined && mayMove;
+      const isByZone = volume.path !== undefined && volume.comparedNodes !== undefined;
+      const moves = isLocal && (node === undefined ? mayMove : isByZone && rezoned.includes(node));
       return {
         volume,
         copy,
@@ -82,9 +85,9 @@ export function placeClaims(
     });
   const found = all.filter(({ volume }) => !isOmitted(volume));
   const reserved = all.filter(({ volume }) => isOmitted(volume));
-  const placed = found.filter(({ moves }) => !moves);
+  const placed = found.filter(({ moves, node }) => !moves || node !== undefined);
   const groups = groupBy(
-    found.filter(({ moves }) => moves),
+    found.filter((one) => !placed.includes(one)),
     ({ former }) => former,
   );
   for (const group of [...groups.values()].toSorted((one, other) => measure(other) - measure(one))) {

@@ -4,8 +4,9 @@ import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { groupBy } from "../../../support/group-by.ts";
+import type { SnapshotPod } from "../../../cluster/backup/files/snapshot/pods.ts";
 import type { VolumeLayout } from "../empty-claims.ts";
-import type { LonghornVolume } from "../storage/longhorn-objects.ts";
+import { DEGRADED_SETTING, type LonghornObjects } from "../storage/longhorn-objects.ts";
 import { type ClaimPlace, getCapacity, measure } from "./claims.ts";
 
 /** Longhorn reserves 30% of a system disk, and the kubelet deletes images at 85%. */
@@ -22,12 +23,13 @@ const format = ({ volume, copy }: ClaimPlace) =>
 export function describePlaces(
   places: readonly ClaimPlace[],
   { folders }: VolumeLayout,
+  pods: readonly SnapshotPod[],
   hasNewHosts: boolean,
 ): string[] {
-  const describe = ({ volume, isLocal, mapped, moves, node }: ClaimPlace) => {
+  const describe = ({ volume, former, isLocal, mapped, node }: ClaimPlace) => {
     if (mapped !== undefined)
       return `On new volumes of the class ${mapped}${node === undefined ? "" : ` on ${node}`}`;
-    if (node !== undefined) return moves ? `Moved to ${node}` : `Still on ${node}`;
+    if (node !== undefined) return node === former ? `Still on ${node}` : `Moved to ${node}`;
     if (isLocal) return "Without a node";
     if (hasNewHosts && folders.get(volume.volume)?.isProxmoxDisk === true)
       return "On disks of the former Proxmox, so they need --map-class";
@@ -36,6 +38,11 @@ export function describePlaces(
       : "Placed by their storage system";
   };
   const mapped = places.filter((one) => one.mapped !== undefined);
+  const sets = pods.flatMap(({ workload, claims }) =>
+    workload.startsWith("StatefulSet ") && mapped.some(({ volume }) => claims.includes(volume.claim))
+      ? workload
+      : [],
+  );
   const pinned = places.flatMap(({ volume: { volume, isProvisioned, path }, moves, isOwn }) =>
     moves && !isOwn && path !== undefined && isProvisioned !== true && folders.get(volume)?.hasAffinity
       ? (volume ?? [])
@@ -47,8 +54,12 @@ export function describePlaces(
       ? []
       : [
           `The new volumes of ${join(mapped)} get the backup's data, even if the former ones have survived with newer data.`,
-          `Change the storage class in the manifests of ${join(mapped)} too. Kubernetes rejects the old one, and a tool that then replaces a claim deletes its data.`,
+          `Change the storage class in the manifests of ${join(mapped)} too. Kubernetes rejects the old one, and a tool that then replaces a claim gives it an empty volume.`,
         ]),
+    ...[...new Set(sets)].map(
+      (name) =>
+        `The claim template of ${name} cannot change. Its old class matters only for new replicas. Before you apply another, delete the StatefulSet with --cascade=orphan, which keeps its pods and claims.`,
+    ),
     ...(pinned.length === 0
       ? []
       : [`Change the node affinity in the manifests of the PersistentVolumes ${pinned.join(", ")} too.`]),
@@ -56,7 +67,11 @@ export function describePlaces(
 }
 
 /** Compares the data with the disks in castle.yaml. It refuses only what cannot work. */
-export function checkFit(castle: Castle, places: readonly ClaimPlace[], longhorn: readonly LonghornVolume[]) {
+export function checkFit(
+  castle: Castle,
+  places: readonly ClaimPlace[],
+  longhorn: LonghornObjects | undefined,
+) {
   const notes: string[] = [];
   const refusals: CastleError[] = [];
   const compare = (disks: string, nodes: Castle["nodes"], own: readonly ClaimPlace[], reserved = 0) => {
@@ -87,11 +102,16 @@ export function checkFit(castle: Castle, places: readonly ClaimPlace[], longhorn
       (one) => one.isOwn,
     ))
       compare(`the ${isOwn ? "data disk" : "disks"} of ${node.name}`, [node], own);
-  const findSize = ({ volume }: ClaimPlace) =>
-    longhorn.find(({ claim }) => claim === volume.claim)?.size ?? 0;
-  const replicated = places.filter((one) => !one.isLocal && one.mapped === undefined && findSize(one) > 0);
-  const reserved = replicated.reduce((sum, one) => sum + findSize(one), 0);
-  compare("the nodes that run pods", listWorkloadNodes(castle), replicated, reserved);
+  const find = ({ volume }: ClaimPlace) => longhorn?.volumes.find(({ claim }) => claim === volume.claim);
+  const replicated = places.filter((one) => !one.isLocal && one.mapped === undefined && find(one));
+  const reserved = replicated.reduce((sum, one) => sum + (find(one)?.size ?? 0), 0);
+  const working = listWorkloadNodes(castle);
+  compare("the nodes that run pods", working, replicated, reserved);
+  const degraded = replicated.filter((one) => (find(one)?.replicas.length ?? 0) > working.length);
+  if (longhorn?.needsAllReplicas && degraded.length > 0)
+    notes.push(
+      `Longhorn does not attach ${join(degraded)} with fewer nodes than replicas. Add nodes, or use --map-class, or run this while the restore waits: castle kubectl -- patch settings.longhorn.io ${DEGRADED_SETTING} -n longhorn-system --type merge -p '{"value":"true"}'`,
+    );
   const stranded = places.filter(
     ({ moves, node, copy }) => moves && node === undefined && copy !== undefined,
   );

@@ -3,6 +3,7 @@ import { partial } from "../../../../test/fixtures/partial.ts";
 import { PROXMOX_SPEC, parseCastle } from "../../../../test/fixtures/proxmox-spec.ts";
 import type { BackupContents, HeldVolume, Manifest } from "../../../cluster/backup/files/contents.ts";
 import { encodeField } from "../../../cluster/backup/files/snapshot/protobuf.ts";
+import { ZONE_LABEL } from "../../../spec/node-labels.ts";
 import { GIB } from "../../../support/units.ts";
 import type { VolumeFlags } from "../check-volumes.ts";
 import { readLayout } from "../empty-claims.ts";
@@ -21,6 +22,7 @@ interface Volume {
   readonly path?: string;
   readonly mountPoint?: string;
   readonly isOwn?: boolean;
+  readonly zone?: string;
 }
 
 /** @param objects by their keys; a buffer is protobuf */
@@ -31,14 +33,16 @@ async function plan(
   objects: Record<string, object> = {},
 ) {
   const all = {
-    ...objects,
     "minions/home-worker-1": {},
     "minions/home-worker-2": {},
     "storageclasses/nfs": {},
+    ...objects,
   };
   const held = volumes.map(
-    ({ name, node = "home-worker-2", gib = 1, path = `/var/${name}`, mountPoint, isOwn }) => {
-      const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }];
+    ({ name, node = "home-worker-2", gib = 1, path = `/var/${name}`, mountPoint, isOwn, zone }) => {
+      const matchExpressions = [
+        { key: zone ? ZONE_LABEL : "kubernetes.io/hostname", operator: "In", values: [zone ?? node] },
+      ];
       const [storageClassName, nodeAffinity] = [
         isOwn ? "castle" : "by-hand",
         { required: { nodeSelectorTerms: [{ matchExpressions }] } },
@@ -193,6 +197,89 @@ it("names the DNS records, devices, settings, and objects that it cannot move", 
     "Change your DNS records and port forwardings: photos.example.org to 10.0.0.230.",
     "Pods that need these find no node with them: the PCI device gpu.",
     "castle.yaml or its patches still name these old addresses: 192.168.1.53.",
-    "These objects name an old node or address, and castle does not change them: deployments/family/photos (home-worker-2), services/family/dns (192.168.1.235), helm.toolkit.fluxcd.io/helmreleases/family/films (192.168.1.5).",
+    "These objects name an old node, zone, or address, and castle does not change them: deployments/family/photos (home-worker-2), services/family/dns (192.168.1.235), helm.toolkit.fluxcd.io/helmreleases/family/films (192.168.1.5).",
   ]);
 });
+
+const encodePod = (name: string, { owner = "", claim = "", node = "home-worker-2" }) => ({
+  [`pods/family/${name}`]: encode(
+    [
+      encodeField(1, name),
+      encodeField(3, "family"),
+      ...(owner ? [encodeField(13, encodeField(1, "StatefulSet"), encodeField(3, owner))] : []),
+    ],
+    encodeField(1, encodeField(2, encodeField(10, encodeField(1, claim)))),
+    encodeField(10, node),
+  ),
+});
+
+it("says how to change the class of a StatefulSet without losing its claims", async () => {
+  const pods = {
+    ...encodePod("db-0", { owner: "db", claim: "photos" }),
+    ...encodePod("mail-0", { owner: "mail", claim: "mail" }),
+  };
+  const volumes = [{ name: "photos" }, { name: "mail" }];
+  const { notes } = await plan(FORMER, volumes, { mapClass: ["family/photos=nfs"] }, pods);
+  expect(notes.filter((note) => note.includes("StatefulSet"))).toEqual([
+    expect.stringMatching(/StatefulSet family\/db cannot change.*--cascade=orphan/),
+  ]);
+});
+
+it("names the pods that nothing creates again", async () => {
+  const pods = {
+    ...encodePod("shell", {}),
+    ...encodePod("stays", { node: "home-worker-1" }),
+    ...encodePod("held", { claim: "photos" }),
+    ...encodePod("db-0", { owner: "db" }),
+  };
+  expect((await plan(withWorkers("count: 1"), [{ name: "photos" }], {}, pods)).notes).toContain(
+    "These pods are deleted with their nodes, and no controller creates them again: family/shell.",
+  );
+});
+
+it("pins a folder to its node if that has left the volume's zone, and names what selects the zone", async () => {
+  const objects = {
+    "minions/home-worker-1": { metadata: { name: "home-worker-1", labels: { [ZONE_LABEL]: "pve" } } },
+    "minions/home-worker-2": { metadata: { name: "home-worker-2", labels: { [ZONE_LABEL]: "pve" } } },
+    "deployments/family/photos": encode(
+      [],
+      encodeField(7, encodeField(1, ZONE_LABEL), encodeField(2, "pve")),
+    ),
+  };
+  const spec = FORMER.replace("node: pve", "node: nuc");
+  const { claims, notes } = await plan(
+    spec,
+    [{ name: "photos", zone: "pve" }, { name: "mail" }],
+    {},
+    objects,
+  );
+  expect(claims).toMatchObject([{ volume: { claim: "family/photos" }, node: "home-worker-2", moves: true }]);
+  expect(notes.join("\n")).toMatch(
+    /affinity .* PersistentVolumes photos too[^]*deployments\/family\/photos \(pve\)/,
+  );
+});
+
+it.each([
+  ["false", "count: 1", true],
+  ["false", "count: 2, names: [a, b]", false],
+  ["true", "count: 1", false],
+])(
+  "with degraded volumes allowed: %s, and %s, warns that Longhorn will wait: %s",
+  async (value, workers, warns) => {
+    const name = "allow-volume-creation-with-degraded-availability";
+    const [metadata, csi] = [{ name: "v" }, { driver: "driver.longhorn.io", volumeHandle: "v" }];
+    const objects = {
+      "persistentvolumes/v": { metadata, spec: { csi, claimRef: { namespace: "family", name: "films" } } },
+      "longhorn.io/settings/x/one": { metadata: { name }, value },
+      "longhorn.io/volumes/x/v": {
+        metadata,
+        spec: { size: GIB },
+        status: { kubernetesStatus: { namespace: "family", pvcName: "films" } },
+      },
+      "longhorn.io/replicas/x/a": { metadata, spec: { volumeName: "v" } },
+      "longhorn.io/replicas/x/b": { metadata, spec: { volumeName: "v" } },
+    };
+    const { notes } = await plan(withWorkers(workers), [], {}, objects);
+    expect(notes.some((note) => note.startsWith("Longhorn does not attach family/films"))).toBe(warns);
+  },
+);

@@ -10,11 +10,13 @@ import { isUsable, parseAddress, parseCidr } from "../../../spec/address.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { apiAddress } from "../../../spec/control-planes.ts";
 import type { VolumeBytes } from "../../../spec/edit/other-hardware.ts";
+import { ZONE_LABEL } from "../../../spec/node-labels.ts";
 import { listUserPatches } from "../../../spec/patch-translation.ts";
 import { formatSize } from "../../../spec/size.ts";
 import { toSuccessor } from "../../../spec/successor.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { listSnapshotPods } from "../../../cluster/backup/files/snapshot/pods.ts";
 import type { VolumeFlags } from "../check-volumes.ts";
 import type { VolumeLayout } from "../empty-claims.ts";
 import type { StorageSource } from "../storage/check-storage.ts";
@@ -51,7 +53,10 @@ export function planRelocation(
   const classes = parseClasses(castle, keys, layout, flags);
   const { held = [] } = contents.manifest.volumes ?? {};
   assertOmissible(held, flags);
-  const places = placeClaims(castle, layout, held, { classes, omitted });
+  const [before, after] = [listZones(former ?? castle), listZones(castle)];
+  const rezoned = [...before].flatMap(([name, zone]) => ((after.get(name) ?? zone) === zone ? [] : name));
+  const zones = [...new Set(before.values())].filter((zone) => ![...after.values()].includes(zone));
+  const places = placeClaims(castle, layout, held, { classes, omitted, rezoned });
   const claims = places.filter(
     ({ mapped, moves, node }) => mapped !== undefined || (moves && node !== undefined),
   );
@@ -67,8 +72,20 @@ export function planRelocation(
     ),
   ];
   const move = { former, gone, claims, effects, notes: [], refusals: [] };
-  if (!hasNewHosts && gone.length + changed.length + claims.length === 0) return move;
-  const fit = checkFit(castle, places, backup.longhorn?.volumes ?? []);
+  if (!hasNewHosts && gone.length + changed.length + claims.length + zones.length === 0) return move;
+  const fit = checkFit(castle, places, backup.longhorn);
+  const pods = listSnapshotPods(keys);
+  // The hold of a claim creates its pods again.
+  const bare = pods.flatMap(({ workload, nodeName, hasFinished, claims: used }) =>
+    workload.startsWith("Pod ") &&
+    gone.includes(nodeName) &&
+    !hasFinished &&
+    !held.some(
+      ({ claim, source }) => source !== undefined && used.includes(claim) && !omitted.includes(claim),
+    )
+      ? workload.slice("Pod ".length)
+      : [],
+  );
   const notes = [
     ...formatList(
       "New machines",
@@ -78,10 +95,11 @@ export function planRelocation(
       "Addresses that change",
       changed.map(({ who, from, to }) => `${who} from ${from} to ${to}`),
     ),
-    ...describePlaces(places, layout, hasNewHosts),
+    ...formatList("These pods are deleted with their nodes, and no controller creates them again", bare),
+    ...describePlaces(places, layout, pods, hasNewHosts),
     ...fit.notes,
     ...describeUnmovable(former ?? castle, castle, keys, {
-      nodes: gone,
+      nodes: [...gone, ...zones],
       isAddress: selectOutdated(former ?? castle, castle),
     }),
   ];
@@ -145,6 +163,12 @@ function describeMachine({ hypervisor }: Castle, node: CastleNode): string {
   if (node.metal !== undefined) return `${node.name} (physical, ${node.address})`;
   const { name, host, memory, disk, storage, datastore = hypervisor.datastore } = node;
   return `${name} (${host}, ${formatSize(memory)} memory, ${disk}${storage ? ` + ${storage.size}` : ""}GiB on ${datastore})`;
+}
+
+function listZones({ nodes }: Castle): ReadonlyMap<string, string> {
+  return new Map(
+    nodes.flatMap(({ name, labels: { [ZONE_LABEL]: zone } }) => (zone === undefined ? [] : [[name, zone]])),
+  );
 }
 
 function listAddresses(castle: Castle): ReadonlyMap<string, string | undefined> {
@@ -214,7 +238,7 @@ function describeUnmovable(
       listOutdated(settings, { ...outdated, nodes: [] }),
     ),
     ...formatList(
-      "These objects name an old node or address, and castle does not change them",
+      "These objects name an old node, zone, or address, and castle does not change them",
       findReferences(keys, outdated),
     ),
   ];

@@ -6,6 +6,7 @@ import { parseJson } from "../../../support/json.ts";
 
 /** What the restored cluster no longer has. */
 export interface Outdated {
+  /** Names of nodes and zones. */
   readonly nodes: readonly string[];
   readonly isAddress: (address: string) => boolean;
 }

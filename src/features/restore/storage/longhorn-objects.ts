@@ -4,6 +4,7 @@ import { flag, objectShape, text } from "../../../clients/kubernetes/model/meta.
 import { readStored, type Stored } from "./stored-objects.ts";
 
 export const DEFAULT_PATH = "/var/lib/longhorn/";
+export const DEGRADED_SETTING = "allow-volume-creation-with-degraded-availability";
 
 const replicaShape = objectShape.extend({
   spec: z.object({
@@ -67,6 +68,8 @@ export interface LonghornObjects {
   readonly defaultPath: string | undefined;
   /** Longhorn deletes the folders that no Replica names. */
   readonly deletesOrphans: boolean;
+  /** Longhorn does not attach a new volume before each of its replicas has a node. */
+  readonly needsAllReplicas: boolean;
 }
 
 /** Has no nodes if Longhorn is not installed. @returns undefined if its objects are not readable */
@@ -82,6 +85,7 @@ export function readLonghorn(keys: Keys): LonghornObjects | undefined {
   return {
     nodes,
     orphans,
+    needsAllReplicas: getSetting(DEGRADED_SETTING) === "false",
     defaultPath:
       getSetting("create-default-disk-labeled-nodes") === "true"
         ? undefined

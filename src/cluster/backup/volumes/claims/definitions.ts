@@ -163,6 +163,11 @@ export async function reserveVolume(
   return true;
 }
 
+export async function retainVolume(api: Api, name: string, signal: AbortSignal): Promise<void> {
+  const spec = { persistentVolumeReclaimPolicy: "Retain" };
+  await patchObject(api, PersistentVolumes, { name, signal }, { spec });
+}
+
 /** Deletes a claim that has a hold. @param retains its volume stays, whatever its reclaim policy is */
 export async function dropClaim(
   {
@@ -174,13 +179,7 @@ export async function dropClaim(
   retains: boolean,
 ): Promise<void> {
   const name = retains ? (await find(api, Claims, { ...claim, signal }))?.spec.volumeName : undefined;
-  if (name !== undefined)
-    await patchObject(
-      api,
-      PersistentVolumes,
-      { name, signal },
-      { spec: { persistentVolumeReclaimPolicy: "Retain" } },
-    );
+  if (name !== undefined) await retainVolume(api, name, signal);
   await patchObject(
     api,
     Claims,

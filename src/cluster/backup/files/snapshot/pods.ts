@@ -1,14 +1,16 @@
-import type { Keys } from "../../cluster/backup/files/snapshot/history.ts";
-import { readStoredObject } from "../../cluster/backup/files/snapshot/protobuf.ts";
-import { metadataShape } from "../../clients/kubernetes/model/meta.ts";
-import { parseQuantity } from "../../manifests/read/schema/formats.ts";
-import { nameWorkload } from "./workloads.ts";
+import type { Keys } from "./history.ts";
+import { readStoredObject } from "./protobuf.ts";
+import { metadataShape } from "../../../../clients/kubernetes/model/meta.ts";
+import { parseQuantity } from "../../../../manifests/read/schema/formats.ts";
+import { nameWorkload } from "../../../../clients/kubernetes/model/pod.ts";
 
 export interface SnapshotPod {
   readonly namespace: string;
   readonly name: string;
   /** Set if it exists only for that node: a static pod, or one of a DaemonSet. */
   readonly node: string | undefined;
+  /** Where it ran. */
+  readonly nodeName: string;
   readonly hasFinished: boolean;
   readonly workload: string;
   readonly claims: readonly string[];
@@ -41,6 +43,7 @@ export function listSnapshotPods(keys: Keys): readonly SnapshotPod[] {
       workload: nameWorkload({ metadata: metadataShape.parse({ namespace, name, labels, ownerReferences }) }),
       claims: claims.map((claim) => `${namespace}/${claim.text(1)}`),
       node: isPerNode ? spec.text(10) : undefined,
+      nodeName: spec.text(10),
       hasFinished: ["Succeeded", "Failed"].includes(status.text(1)),
       requested: requests
         .filter((entry) => entry.text(1) === "memory")
