@@ -1,5 +1,9 @@
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
+import { dropUnsearchableFolders } from "./src/support/search-path.ts";
+
+// As in src/cli/main.ts.
+dropUnsearchableFolders(process.env);
 
 // No test contacts an upstream server. Those that download set this themselves, with a mirror on loopback.
 process.env["CASTLE_PARTS_SOURCE"] = "build";

@@ -1,7 +1,13 @@
 #!/usr/bin/env node
+import "./check-node.js";
+
 // Enable source maps before loading the bundle, so that stack traces point to src.
 if (process.env.CASTLE_DEBUG !== undefined) process.setSourceMapsEnabled(true);
 
-const { main } = await import("../dist/main.js");
+// A command that never finishes must not exit with 0. Top-level await would ensure that, but Node.js 12 cannot parse it.
+const failUnfinished = () => (process.exitCode = 13);
+process.once("beforeExit", failUnfinished);
 
-await main(process);
+void import("../dist/main.js")
+  .then(({ main }) => main(process))
+  .then(() => process.off("beforeExit", failUnfinished));

@@ -1,4 +1,5 @@
 // Bundles src into dist, splitting at dynamic imports. See docs/decisions/bundle.md.
+import "../bin/check-node.js";
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";

@@ -1,5 +1,6 @@
 // `npm start`: creates the cluster in examples/lab, publishes the example blog on it, and prints the blog's URL.
 // Running it again only does what is missing.
+import "../bin/check-node.js";
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 

@@ -23,7 +23,8 @@ When castle suggests a command, it includes the \`-f FILE\` that you passed.
 A later release can add fields to a JSON document, at any depth. The schemas allow further fields, and your scripts should
 ignore those that they do not know.
 
-\`castle --version\` prints the version. Exit codes are listed in [errors.md](errors.md).
+\`castle help COMMAND\` shows a command's help, and \`castle version\` the version. A long command repeats its warnings in its
+result, except in CI or if both output streams go to one file. Exit codes are listed in [errors.md](errors.md).
 
 ## Overview
 `;

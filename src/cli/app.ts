@@ -1,4 +1,7 @@
-import { buildApplication } from "@stricli/core";
+import { buildApplication, run, text_en } from "@stricli/core";
+import { splitWords } from "./command-line.ts";
+import type { CommandLine } from "./context.ts";
+import type { CastleError } from "../support/errors/castle-error.ts";
 import { describeVersion } from "./version.ts";
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { alertsRoutes } from "./commands/alerts.ts";
@@ -118,9 +121,31 @@ const root = buildGroupedRoutes(
   FORMER_COMMANDS,
 );
 
+/** stricli would print its own text for an error, so it is thrown for `runWords`. */
+function rethrow(error: unknown): never {
+  throw error;
+}
+
 export const app = buildApplication(root, {
   name: "castle",
   versionInfo: { currentVersion: describeVersion() },
   scanner: { caseStyle: "allow-kebab-for-camel", allowArgumentEscapeSequence: true },
   documentation: { disableAnsiColor: false },
+  localization: {
+    text: {
+      ...text_en,
+      noCommandRegisteredForInput: rethrow,
+      exceptionWhileParsingArguments: rethrow,
+    },
+  },
 });
+
+/** Runs the command, or prints why it cannot run. */
+export async function runWords(context: CommandLine, words: readonly string[], refusal?: CastleError) {
+  const explain = async (cause: unknown) =>
+    (await import("./usage-error.ts")).toUsageError(root, words, cause);
+  const error = refusal ?? (await run(app, words, context).catch(explain));
+  if (error === undefined) return;
+  const wantsJson = /(^| )(-o|--output)[ =]json( |$)/.test(splitWords(words).own.join(" "));
+  (await import("./output.ts")).printError(context, wantsJson ? "json" : "text", error);
+}

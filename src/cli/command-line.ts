@@ -11,7 +11,7 @@ interface TableEntry {
   readonly target: Target;
 }
 
-function isRouteMap(target: Target): target is RouteMap<CommandLine> {
+export function isRouteMap(target: Target): target is RouteMap<CommandLine> {
   return "getRoutingTargetForInput" in target;
 }
 
@@ -70,17 +70,13 @@ export function chooseColor(
   const { own, passedOn } = splitWords(argv);
   const never =
     own.includes(NO_COLOR_FLAG) ||
-    isSet(env["NO_COLOR"]) ||
+    (env["NO_COLOR"] ?? "") !== "" ||
     /^(1|true|yes)$/i.test(env["CASTLE_NO_COLOR"] ?? "") ||
     env["TERM"] === "dumb";
   return {
     argv: [...own.filter((word) => word !== NO_COLOR_FLAG), ...passedOn],
     color: never ? "never" : "auto",
   };
-}
-
-function isSet(value: string | undefined): boolean {
-  return value !== undefined && value !== "";
 }
 
 export interface CommandFlag {
@@ -111,16 +107,22 @@ export function listFlags(command: Command<CommandLine>): readonly CommandFlag[]
   });
 }
 
+/** Splits the words into the names of a group or command, and the rest. */
+export function followRoutes(root: Target, words: readonly string[]) {
+  let [target, depth] = [root, 0];
+  while (isRouteMap(target)) {
+    const next = target.getRoutingTargetForInput(words[depth] ?? "");
+    if (next === undefined) break;
+    [target, depth] = [next, depth + 1];
+  }
+  return { target, path: words.slice(0, depth), rest: words.slice(depth) };
+}
+
 /** The command for these words; undefined for a group without a default command, or unknown words. */
 export function findCommand(root: Target, words: readonly string[]): Command<CommandLine> | undefined {
-  let target: Target = root;
-  for (const word of words) {
-    if (!isRouteMap(target)) return target;
-    const next: Target | undefined = target.getRoutingTargetForInput(word);
-    if (next === undefined) return word.startsWith("-") ? target.getDefaultCommand() : undefined;
-    target = next;
-  }
-  return isRouteMap(target) ? target.getDefaultCommand() : target;
+  const { target, rest } = followRoutes(root, words);
+  if (!isRouteMap(target)) return target;
+  return rest[0]?.startsWith("-") === false ? undefined : target.getDefaultCommand();
 }
 
 /**
@@ -145,7 +147,7 @@ export function createFileFlagAdder(root: Target, words: readonly string[]): (te
 const FILE_FLAG = "--file";
 
 /** The last one counts, as for stricli; words after `--` belong to another program. */
-function findFileFlag(words: readonly string[]): string | undefined {
+export function findFileFlag(words: readonly string[]): string | undefined {
   const { own } = splitWords(words);
   return own
     .flatMap((word, index) => {

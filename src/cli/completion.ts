@@ -1,5 +1,5 @@
 import { type Application, proposeCompletions } from "@stricli/core";
-import { findCommand, listCommands, listFlags } from "./command-line.ts";
+import { findCommand, findFileFlag, listCommands, listFlags } from "./command-line.ts";
 import type { CommandLine } from "./context.ts";
 
 /** The scripts call `castle __complete WORD…`, so they stay valid when castle is updated. */
@@ -57,7 +57,15 @@ export async function completeWords(
       ? [{ kind: "routing-target:command", completion: name.slice(typed.length + 1), brief }]
       : [],
   );
-  return [...commands, ...(await proposeCompletions(app, words, context))]
+  const listNames = async (placeholder: string) => {
+    const { readBareSpec } = await import("../cluster/context/spec-file.ts");
+    const file = findFileFlag(words) ?? context.env["CASTLE_FILE"] ?? "castle.yaml";
+    const { nodes, sites = [] } = (await readBareSpec({ ...context, report: () => {} }, file)).castle;
+    const hosts = nodes.map(({ name, host, metal }) => (metal === undefined ? host : name));
+    const named = placeholder === "SITE" ? sites : nodes;
+    return placeholder === "HOST" ? [...new Set(hosts)] : named.map(({ name }) => name);
+  };
+  return [...commands, ...(await proposeCompletions(app, words, { ...context, listNames }))]
     .filter(({ kind, completion }) => kind !== "argument:flag" || (wantsFlag && completion !== "--"))
     .filter(({ completion }) => !omitted.has(completion))
     .map(({ completion, brief }) => `${completion}\t${brief}\n`)

@@ -6,12 +6,16 @@ export interface CommandLine extends CommandContext, Omit<HostContext, "report">
   readonly process: CastleProcess;
   /** Standard error is a terminal, so live progress can be drawn. */
   readonly interactive: boolean;
+  /** Both streams go to one file or pipe, or to the log of a CI job. */
+  readonly isLogged?: boolean;
   /** Colors may be used on standard error. */
   readonly color: boolean;
   /** Aborted by SIGTERM or SIGHUP, which, unlike Ctrl-C, may not reach the programs that castle has started. */
   readonly terminated: AbortSignal;
   /** Adds `-f FILE` of this command line to castle's own commands in a text; used for all output. */
   readonly addFileFlag: (text: string) => string;
+  /** Only during completion: the names in castle.yaml for NODE, HOST, or SITE. */
+  readonly listNames?: (placeholder: string) => Promise<readonly string[]>;
   /** Only in tests, which check it against its schema: gets a command's document as JSON, even if text is printed. */
   readonly recordDocument?: ((json: string) => void) | undefined;
 }

@@ -1,6 +1,7 @@
 import {
   type BaseArgs,
   buildCommand,
+  buildRouteMap,
   type Command,
   type CommandBuilderArguments,
   type CommandFunction,
@@ -8,6 +9,9 @@ import {
   type TypedPositionalParameters,
 } from "@stricli/core";
 import type { CommandLine } from "./context.ts";
+
+/** Builds a group of commands. */
+export const defineRoutes = buildRouteMap<string, CommandLine>;
 
 const ALIASES = { f: "file", o: "output", y: "yes" };
 

@@ -1,3 +1,5 @@
+import type { CommandLine } from "./context.ts";
+
 /** A boolean flag, off by default. */
 export function switchFlag(brief: string) {
   return { kind: "boolean", brief, default: false, withNegated: false } as const;
@@ -31,6 +33,14 @@ export function listFlag<Value>(placeholder: string, brief: string, parse: (text
 /** A positional argument with any text. */
 export function argument(placeholder: string, brief: string) {
   return { parse: String, brief, placeholder } as const;
+}
+
+/** A name from castle.yaml, which the shell completes. */
+export function nameArgument(placeholder: "NODE" | "HOST" | "SITE", brief: string) {
+  async function proposeCompletions(this: CommandLine) {
+    return (await this.listNames?.(placeholder).catch(() => [])) ?? [];
+  }
+  return { ...argument(placeholder, brief), proposeCompletions };
 }
 
 export function optionalArgument(placeholder: string, brief: string) {
@@ -175,7 +185,10 @@ export const nodeChangeFlags = {
 } as const;
 
 /** The argument that selects one of the file's sites. */
-export const sitePositional = optionalArgument("SITE", "The site's name; required if the file has several");
+export const sitePositional = {
+  ...nameArgument("SITE", "The site's name; required if the file has several"),
+  optional: true,
+} as const;
 
 export const aliases = { f: "file", o: "output" } as const;
 export const aliasesWithYes = { f: "file", o: "output", y: "yes" } as const;

@@ -1,31 +1,33 @@
 import { setMaxListeners } from "node:events";
-import { appendFileSync, realpathSync } from "node:fs";
-import { run } from "@stricli/core";
-import { CastleError } from "../support/errors/castle-error.ts";
-import { app } from "./app.ts";
-import { chooseColor, type ColorChoice, createFileFlagAdder, splitWords } from "./command-line.ts";
+import { appendFileSync, fstatSync, realpathSync } from "node:fs";
+import { isCi } from "../support/ci.ts";
+import { dropUnsearchableFolders } from "../support/search-path.ts";
+import { app, runWords } from "./app.ts";
+import { chooseColor, type ColorChoice, createFileFlagAdder } from "./command-line.ts";
 import { COMPLETE_COMMAND, completeWords } from "./completion.ts";
 import type { CastleProcess, CommandLine } from "./context.ts";
 import { SHOW_CURSOR } from "./progress/terminal.ts";
+import { rewriteWords } from "./rewrite-words.ts";
 import { handleSignals } from "./signals.ts";
 import { addEnvironmentFlags } from "./environment-flags.ts";
-
-const USAGE_EXIT_CODE = 2;
 
 /** Runs a command line and sets the exit code. Only this function uses the real process. */
 export async function main(process: NodeJS.Process): Promise<void> {
   // Every wait for every node listens to a signal: there are many of them, and Node would call that a leak.
   setMaxListeners(0);
+  dropUnsearchableFolders(process.env);
   const signals = handleSignals(process);
   // Restores the cursor, however castle ends.
   if (isTerminal(process.stderr)) process.once("exit", () => process.stderr.write(SHOW_CURSOR));
   const { argv, color } = chooseColor(process.argv.slice(2), process.env);
-  const { words, notice, refusal } = addEnvironmentFlags(app.root, argv, process.env);
+  const rewritten = await rewriteWords(app.root, argv, process.cwd());
+  const { words, notice, refusal } = addEnvironmentFlags(app.root, rewritten, process.env);
   const context: CommandLine = {
     process: wrapProcess(process, color),
     cwd: process.cwd(),
     env: process.env,
     interactive: isTerminal(process.stderr) && process.env["CI"] === undefined,
+    isLogged: isCi(process.env) || (!isTerminal(process.stderr) && isSameFile(1, 2)),
     color: color === "auto" && isTerminal(process.stderr),
     ...signals,
     now: () => new Date(),
@@ -33,23 +35,17 @@ export async function main(process: NodeJS.Process): Promise<void> {
     recordDocument: createRecorder(process.env["CASTLE_TEST_DOCUMENTS"]),
     executable: realpathSync(process.argv[1] ?? ""),
     node: process.execPath,
+    args: words,
     uid: process.getuid?.() ?? -1,
   };
   if (argv[0] === COMPLETE_COMMAND) {
     process.stdout.write(await completeWords(app, argv.slice(1), context));
     return;
   }
-  if (refusal !== undefined) {
-    const { printError } = await import("./output.ts");
-    return printError(context, wantsJson(words) ? "json" : "text", refusal);
-  }
   if (notice !== undefined) process.stderr.write(`${notice}\n`);
-  await run(app, words, context);
-  // stricli's own exit codes are negative; all of them mean a wrong command line.
-  if (typeof process.exitCode === "number" && process.exitCode < 0) {
-    process.exitCode = USAGE_EXIT_CODE;
-    if (wantsJson(words)) await printUsageError(context);
-  }
+  await runWords(context, words, refusal);
+  // stricli's own exit codes are negative, as for a command that cannot be loaded.
+  if (Number(process.exitCode) < 0) process.exitCode = 1;
 }
 
 /** Node's types say that it is always true, but it is missing for files and pipes. */
@@ -57,16 +53,8 @@ function isTerminal({ isTTY }: { readonly isTTY?: boolean }): boolean {
   return isTTY === true;
 }
 
-function wantsJson(argv: readonly string[]): boolean {
-  const { own } = splitWords(argv);
-  return /(^| )(-o|--output)[ =]json( |$)/.test(own.join(" "));
-}
-
-/** stricli prints the error as text only, so readers of JSON get this document. */
-async function printUsageError(context: CommandLine): Promise<void> {
-  const { printError } = await import("./output.ts");
-  const message = "Unknown command or flag; see standard error";
-  printError(context, "json", new CastleError("command/usage", { message, hint: "castle --help" }));
+function isSameFile(...descriptors: readonly number[]): boolean {
+  return new Set(descriptors.map((fd) => fstatSync(fd)).map(({ dev, ino }) => `${dev}:${ino}`)).size === 1;
 }
 
 /** Appends each document to the file that test/setup/check-documents.ts reads. */

@@ -8,13 +8,13 @@ import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
 import type { OutputFormat } from "./flags.ts";
 import { createLiveProgress } from "./progress/live.ts";
 import { createPlainProgress } from "./progress/plain.ts";
-import { dropRepeatedWarnings, type Warning } from "../support/journal/warnings.ts";
+import { collectWarnings, type Warning } from "../support/journal/warnings.ts";
 
 /** Repeated here because documents.ts loads zod, which commands do not need. */
 const apiVersion: typeof API_VERSION = "castle.dev/v1alpha1";
 
 /** What a command prints: a JSON document of its kind, or text for people. */
-type CommandResult = { readonly [K in DocumentKind]: ResultOf<K> }[DocumentKind] | PrintedResult;
+export type CommandResult = { readonly [K in DocumentKind]: ResultOf<K> }[DocumentKind] | PrintedResult;
 
 export interface ResultOf<K extends DocumentKind> {
   readonly kind: K;
@@ -70,7 +70,11 @@ export function createCommand<Flags extends object, Args extends readonly unknow
       const ask = canAsk(context) ? (question: string) => askYesNo(context, question) : undefined;
       const result = await work({ ...context, ask }, flags, ...args);
       progress.stop();
-      if (result.kind !== "Passed") printResult(this, output, addPlan(result, plan, isDryRun));
+      if (result.kind === "Passed") return;
+      // The result repeats the warnings for a terminal, or for a reader of standard output alone.
+      const logged = this.isLogged === true ? formatWarnings(progress.warnings) : [];
+      const text = logged.reduce((rest, lines) => rest.replace(`\n${lines}\n`, "\n"), `\n${result.text}\n`);
+      printResult(this, output, addPlan({ ...result, text: text.slice(1, -1) }, plan, isDryRun));
     } catch (thrown) {
       progress.stop();
       const error = toCastleError(thrown, this.signal);
@@ -97,15 +101,14 @@ function addPlan<K extends DocumentKind>(
 function openProgress(
   { process: { stderr }, interactive, color, addFileFlag }: CommandLine,
   output: OutputFormat,
-): ReturnType<typeof createLiveProgress> {
+) {
   const progress =
     interactive && output === "text"
       ? createLiveProgress(stderr, { color })
       : { report: createPlainProgress(stderr), stop: () => {}, pause: <T>(work: () => Promise<T>) => work() };
   return {
-    stop: () => progress.stop(),
-    pause: progress.pause,
-    report: dropRepeatedWarnings((event) =>
+    ...progress,
+    ...collectWarnings((event) =>
       progress.report(
         event.type === "warning" && event.hint !== undefined
           ? { ...event, hint: addFileFlag(event.hint) }

@@ -20,7 +20,7 @@ import { addSecureBoot } from "./resolve-secure-boot.ts";
 import { addStorage } from "./resolve-storage.ts";
 import { type Spec, specSchema } from "./schema.ts";
 import { addSiblingSettings } from "./siblings.ts";
-import { blameStrayCharacter } from "./stray-characters.ts";
+import { parseWithStrayCheck } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
 import { checkPatchLists } from "./user-patches.ts";
 
@@ -38,13 +38,7 @@ export type ParsedSpec =
  * them.
  */
 export function parseSpec(text: string, file: string, files: SpecFiles = new Map()): ParsedSpec {
-  const parsed = parseText(text, file, files);
-  if (!("problems" in parsed)) return parsed;
-  const problems = blameStrayCharacter({ text, file }, parsed.problems, (plain) => {
-    const other = parseText(plain, file, files);
-    return "problems" in other ? other.problems : [];
-  });
-  return { ...parsed, problems };
+  return parseWithStrayCheck({ text, file }, (one) => parseText(one, file, files));
 }
 
 function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {

@@ -31,5 +31,7 @@ export function withoutCredentials(text: string): string {
 
 /** Whether a setting may be a token, or a URL with one. A problem then quotes neither its value nor its line. */
 export function isConfidential(path: Path): boolean {
-  return /^(?:backup\.ping|monitoring\.(?:heartbeat|receivers))\b/.test(path.join("."));
+  return /^(?:backup\.ping|monitoring\.(?:heartbeat|receivers))\b|^hypervisor\.(?:\w+\.)?[\w-]*(?:token|secret|password|user)/i.test(
+    path.join("."),
+  );
 }

@@ -5,7 +5,7 @@ import { Draft } from "./draft.ts";
 import type { SpecProblem } from "./problem.ts";
 import { siteSection } from "./schema.ts";
 import { gitopsSection } from "./schema-gitops.ts";
-import { blameStrayCharacter } from "./stray-characters.ts";
+import { parseWithStrayCheck } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
 import { isMapping } from "./config-tree.ts";
 
@@ -42,13 +42,7 @@ export function isPublication(text: string): boolean {
 
 /** Parses a file that has only sites. Returns all problems together, as for a full castle.yaml. */
 export function parsePublication(text: string, file: string): ParsedPublication {
-  const parsed = parseText(text, file);
-  if (!("problems" in parsed)) return parsed;
-  const problems = blameStrayCharacter({ text, file }, parsed.problems, (plain) => {
-    const other = parseText(plain, file);
-    return "problems" in other ? other.problems : [];
-  });
-  return { problems };
+  return parseWithStrayCheck({ text, file }, (one) => parseText(one, file));
 }
 
 function parseText(text: string, file: string): ParsedPublication {

@@ -37,20 +37,28 @@ function isInvisible(character: string): boolean {
   return character === "\u200B" || character === "\u2060";
 }
 
-/**
- * Replaces the problems that such a character causes, which point elsewhere, with one that names it.
- * @param parse returns the problems of another text
- */
-export function blameStrayCharacter(
+/** Parses a text. Replaces the problems that such a character causes, which point elsewhere, with one that names it. */
+export function parseWithStrayCheck<Parsed extends object>(
   { text, file }: { readonly text: string; readonly file: string },
-  problems: readonly [SpecProblem, ...SpecProblem[]],
-  parse: (text: string) => readonly SpecProblem[],
-): readonly [SpecProblem, ...SpecProblem[]] {
-  const stray = findStrayCharacter(text);
-  if (stray === undefined) return problems;
-  const left = new Set(parse(replaceStrayCharacters(text)).map(({ message }) => message));
-  if (problems.every(({ message }) => left.has(message))) return problems;
+  parse: (text: string) => Parsed,
+): Parsed {
+  const parsed = parse(text);
+  const stray = "problems" in parsed ? findStrayCharacter(text) : undefined;
+  if (stray === undefined) return parsed;
+  const left = new Set(listMessages(parse(replaceStrayCharacters(text))));
+  if (listMessages(parsed).every((message) => left.has(message))) return parsed;
   const { name, ...place } = stray;
   // The line may be part of a patch.
-  return [{ ...place, file, path: "", message: `this line has ${name}`, confidential: true }];
+  const problem: SpecProblem = {
+    ...place,
+    file,
+    path: "",
+    message: `this line has ${name}`,
+    confidential: true,
+  };
+  return { ...parsed, problems: [problem] };
+}
+
+function listMessages({ problems = [] }: object & { readonly problems?: readonly SpecProblem[] }) {
+  return problems.map(({ message }) => message);
 }

@@ -1,3 +1,4 @@
+import { isIPv6 } from "node:net";
 import { z } from "zod";
 import type { Draft, ProblemText } from "./draft.ts";
 import { formatPath, isConfidential, type Path, withoutCredentials } from "./problem.ts";
@@ -6,6 +7,18 @@ import { valueAt } from "./config-tree.ts";
 import { specSchema } from "./schema.ts";
 
 type Issue = z.core.$ZodIssue;
+
+const TOKEN_HINT = "remove it, and export PROXMOX_VE_API_TOKEN='USER@REALM!NAME=SECRET'";
+
+/** What Proxmox, Terraform, and Kubernetes call a key. */
+const SYNONYMS: Readonly<Record<string, RegExp>> = {
+  cores: /^(v?cpus?|cpu_?co(res|unt)|processors)$/i,
+  memory: /^(ram|memory_?\w+)$/i,
+  disk: /^(size|disk_?size)$/i,
+  datastore: /^(storage|storage_?pool|datastore_?id)$/i,
+  endpoint: /^(api_?)?url$/i,
+  count: /^replicas$/i,
+};
 
 /** Turns zod's issues into problems: wrong values first, then unknown keys, then what is missing. */
 export function reportIssues(issues: readonly Issue[], value: unknown, draft: Draft): void {
@@ -66,8 +79,9 @@ function reportUnknown(
   const strangers: string[] = [];
   for (const key of issue.keys) {
     if (!draft.isIntact([...section, key])) continue;
-    const meant = nearest(key, free) ?? nearest(key, known);
-    if (meant === undefined) strangers.push(key);
+    const meant = findMeantKey(key, known, free);
+    if (section[0] === "hypervisor" && isConfidential([...section, key])) reportKey(key, TOKEN_HINT);
+    else if (meant === undefined) strangers.push(key);
     else reportKey(key, `did you mean ${meant}?`);
     if (meant !== undefined && free.includes(meant)) draft.markBroken([...section, meant]);
   }
@@ -76,7 +90,7 @@ function reportUnknown(
     const homes = sectionsWith(key);
     for (const home of homes) draft.markBroken([...home, key]);
     const isOverride = section[1] === "overrides" && section.length === 3;
-    const poolKey = isOverride ? nearest(key, knownKeys(["nodes", "workers"])) : undefined;
+    const poolKey = isOverride ? findMeantKey(key, knownKeys(["nodes", "workers"])) : undefined;
     if (poolKey !== undefined) {
       reportKey(key, `set ${poolKey} in the node's pool`);
     } else if (strangers.length === 1 && unfilled.length === 1 && unfilled[0] !== undefined) {
@@ -84,14 +98,16 @@ function reportUnknown(
       reportKey(key, `did you mean ${unfilled[0]}?`);
       draft.markBroken([...section, unfilled[0]]);
     } else if (homes.length > 0 && homes.length <= 3) {
-      reportKey(
-        key,
-        `${key} belongs to ${homes.map((home) => formatPath(home) || "the top level").join(" or ")}`,
-      );
+      const names = homes.map((home) => formatPath(home) || "the top level");
+      reportKey(key, `${key} belongs to ${names.join(" or ")}`);
     } else {
       reportKey(key, `known keys: ${known.join(", ")}`);
     }
   }
+}
+
+function findMeantKey(key: string, known: readonly string[], free = known): string | undefined {
+  return known.find((one) => SYNONYMS[one]?.test(key)) ?? nearest(key, free) ?? nearest(key, known);
 }
 
 function describeWrongValue(path: Path, value: unknown, issue: Issue): ProblemText {
@@ -100,7 +116,11 @@ function describeWrongValue(path: Path, value: unknown, issue: Issue): ProblemTe
   if (value === null) return { message: `${name} is empty, ${expected}` };
   if (typeof value === "string" && isQuoted(value, issue))
     return { message: `${name} is the text "${value}", ${expected}`, hint: "remove the quotes" };
-  return { message: `${name} is ${isConfidential(path) ? "not valid" : formatValue(value)}, ${expected}` };
+  const message = `${name} is ${isConfidential(path) ? "not valid" : formatValue(value)}, ${expected}`;
+  const hasIPv6 = [value]
+    .flat()
+    .some((one) => typeof one === "string" && one.split(/[-\s/,[\]]/).some(isIPv6));
+  return hasIPv6 ? { message, hint: "IPv6 is not supported here; use IPv4" } : { message };
 }
 
 /** Whether the text would have the expected type without its quotes. */

@@ -9,10 +9,29 @@ import { DEFAULT_KUBERNETES, DEFAULT_TALOS } from "./versions.ts";
  * the user must review.
  */
 export function renderTemplate(name: string, kind: HypervisorKind): string {
-  return (
-    (kind === "lab" ? labTemplate(name) : proxmoxTemplate(name)) +
-    sharedSections(name, kind, "192.168.1.230-192.168.1.239")
-  );
+  const isLab = kind === "lab";
+  return `${isLab ? labTemplate(name) : proxmoxTemplate(name)}
+network:
+  cidr: 192.168.1.0/24
+  gateway: 192.168.1.1
+  # A free address for the Kubernetes API, held by one control plane at a time.
+  vip: 192.168.1.210
+
+nodes:
+  # Use an odd number. Three control planes tolerate the loss of one.
+  controlPlanes:
+    count: 3
+    from: 192.168.1.211 # .211, .212, .213; or a list: addresses: [192.168.1.211, …]
+    cores: 2
+    memory: ${isLab ? 2 : 4}GiB
+    disk: ${isLab ? 10 : 20}GiB
+  workers:
+    count: 2
+    from: 192.168.1.214
+    cores: ${isLab ? 2 : 4}
+    memory: ${isLab ? 2 : 8}GiB
+    disk: ${isLab ? 10 : 50}GiB
+${sharedSections(name, kind, "192.168.1.230-192.168.1.239")}`;
 }
 
 /** The sections of castle.yaml that depend on a Proxmox cluster. */
@@ -42,27 +61,6 @@ function labTemplate(name: string): string {
 # Every value below except backup and metricsServer is the default; commented lines are examples.
 castle: ${name}
 hypervisor: lab
-
-network:
-  cidr: 192.168.1.0/24
-  gateway: 192.168.1.1
-  # The address of the Kubernetes API, held by one control plane at a time.
-  vip: 192.168.1.210
-
-nodes:
-  # Use an odd number. Three control planes tolerate the loss of one.
-  controlPlanes:
-    count: 3
-    from: 192.168.1.211 # .211, .212, .213
-    cores: 2
-    memory: 2GiB
-    disk: 10GiB
-  workers:
-    count: 2
-    from: 192.168.1.214 # .214, .215
-    cores: 2
-    memory: 2GiB
-    disk: 10GiB
 `;
 }
 
@@ -84,27 +82,6 @@ hypervisor:
     # To trust the endpoint's certificate, set ca to the contents of /etc/pve/pve-root-ca.pem on a Proxmox host.
     # insecure: true # accept a certificate that cannot be verified instead
     # vmIds: { from: 5000 } # control planes from 5000, workers from 5100; derived from the name by default
-
-network:
-  cidr: 192.168.1.0/24
-  gateway: 192.168.1.1
-  # A free address for the Kubernetes API, held by one control plane at a time.
-  vip: 192.168.1.210
-
-nodes:
-  # Use an odd number. Three control planes tolerate the loss of one.
-  controlPlanes:
-    count: 3
-    from: 192.168.1.211 # .211, .212, .213; or a list: addresses: [192.168.1.211, …]
-    cores: 2
-    memory: 4GiB
-    disk: 20GiB
-  workers:
-    count: 2
-    from: 192.168.1.214
-    cores: 4
-    memory: 8GiB
-    disk: 50GiB
 `;
 }
 

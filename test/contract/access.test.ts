@@ -41,7 +41,15 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
 
   it("the OIDC patch of docs/access.md is valid, and reaches the API server", async () => {
     expect(await run("validate")).toMatchObject({ exit: 0, stderr: expect.not.stringContaining("!") });
-    expect(await run("render", "--to", "out")).toMatchObject({ exit: 0 });
+    const first = await run("render", "--to", "out");
+    expect(first).toMatchObject({
+      exit: 0,
+      stderr: expect.stringMatching(/Created the secrets .*home.secrets.age/),
+    });
+    expect(await run("render", "--to", "out")).toMatchObject({
+      exit: 0,
+      stderr: expect.not.stringContaining("Created"),
+    });
     const files = await readdir(join(cwd, "out"), { recursive: true });
     const file = files.find((name) => name.endsWith("home-cp-1.yaml")) ?? "";
     const [config] = splitDocuments(await readFile(join(cwd, "out", file), "utf8"));

@@ -90,7 +90,7 @@ mount -o remount,nr_inodes=1m "$0" && "$@" && "$0"/store/objects/*/greeter 2>&1`
       message: expect.stringContaining(labs),
       hint: expect.stringContaining("CASTLE_LABS"),
     });
-    expect(await findLabLeftovers({ labs: { name: "t-lacking" }, states: labs })).toEqual([]);
+    expect(await findLabLeftovers({ lab: "t-lacking", states: labs })).toEqual([]);
   });
 
   test("if there is no disk space for the parts", async () => {

@@ -127,7 +127,7 @@ async function killDaemon(): Promise<number> {
 describe.skipIf(!canRunLab)("a lab", () => {
   afterEach(async () => {
     await runFailing(["lab", "down", LAB, "--yes"]);
-    const left = await findLabLeftovers({ labs: { name: LAB }, states: folders().states });
+    const left = await findLabLeftovers({ lab: LAB, states: folders().states });
     if (left.length > 0) throw new Error(`left behind: ${JSON.stringify(left)}`);
   });
 

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
+import { dialLan } from "../../src/lab/lan/dial.ts";
 import type { LabGit } from "../../src/lab/descriptor.ts";
 import { Lan, type LanOptions, removeLan } from "../../src/lab/lan/lan.ts";
 import { run } from "../../src/support/run.ts";
@@ -72,7 +73,7 @@ describe.skipIf(!canRunLab)("services of the lab's LAN on demand", () => {
     const address = server.address();
     const port = typeof address === "object" ? (address?.port ?? 0) : 0;
     const sent = randomBytes(4 * 1024 ** 2);
-    const echo = async () => buffer((await lan.dial(options.gateway, port)).end(sent));
+    const echo = async () => buffer((await dialLan(lan.endpoints.socket, options.gateway, port)).end(sent));
     try {
       const open = () => lan.relays.open({ host: "127.0.0.1", port });
       expect(await Promise.all([open(), open()])).toEqual([`192.168.1.1:${port}`, `192.168.1.1:${port}`]);

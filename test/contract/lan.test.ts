@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
+import { dialLan, findHoldersOnLan } from "../../src/lab/lan/dial.ts";
 import { Lan, type LanOptions, removeLan } from "../../src/lab/lan/lan.ts";
 import { lanNamespace } from "../../src/lab/namespaces.ts";
 import { run } from "../../src/support/run.ts";
@@ -95,14 +96,14 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     const lan = await open(optionsOf("lan-test"));
     const machine = await plugIn(lan, "192.168.1.211");
     try {
-      expect(await text(await lan.dial("192.168.1.211", 80))).toBe("machine");
+      expect(await text(await dialLan(lan.endpoints.socket, "192.168.1.211", 80))).toBe("machine");
       expect(await lan.probe("192.168.1.211")).toMatchObject({ present: true, mac: expect.any(String) });
       expect(await lan.probe("192.168.1.212")).toEqual({ present: false });
       expect(await lan.probe("192.168.1.1")).toMatchObject({ present: true });
-      await expect(lan.dial("192.168.1.211", 81)).rejects.toMatchObject({
+      await expect(dialLan(lan.endpoints.socket, "192.168.1.211", 81)).rejects.toMatchObject({
         details: { code: "ECONNREFUSED" },
       });
-      await expect(lan.dial("192.168.1.212", 80)).rejects.toMatchObject({
+      await expect(dialLan(lan.endpoints.socket, "192.168.1.212", 80)).rejects.toMatchObject({
         details: { code: "EHOSTUNREACH" },
       });
       const api = await lan.forwards.forward("api", [
@@ -137,7 +138,12 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     const [one, other] = [await plugIn(lan, "192.168.1.211"), await plugIn(lan, "192.168.1.211", "m1")];
     const lone = await plugIn(lan, "192.168.1.212", "m2");
     try {
-      const found = await lan.holders(["192.168.1.211", "192.168.1.212", "192.168.1.213", "192.168.1.1"]);
+      const found = await findHoldersOnLan(lan.endpoints.socket, [
+        "192.168.1.211",
+        "192.168.1.212",
+        "192.168.1.213",
+        "192.168.1.1",
+      ]);
       const macs = await Promise.all(
         [one, other, lone].map(async (machine) =>
           /link\/ether (\S+)/.exec((await machine.run("ip link show eth0")).stdout)?.[1]?.toUpperCase(),
@@ -151,7 +157,9 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     } finally {
       await Promise.all([one, other, lone].map((machine) => machine.unplug()));
     }
-    expect((await lan.holders(["192.168.1.211"])).get("192.168.1.211")).toEqual([]);
+    expect((await findHoldersOnLan(lan.endpoints.socket, ["192.168.1.211"])).get("192.168.1.211")).toEqual(
+      [],
+    );
   });
 
   it("lets two labs with the same addresses live side by side", async () => {
@@ -227,7 +235,7 @@ describe.skipIf(!canRunLab)("the lab's LAN", () => {
     const answers = until("the registry answers again", async () => {
       const state = lan.services()["registry"];
       if (state?.kind !== "running" || state.identity.pid === registry.identity.pid) return false;
-      return lan.dial("192.168.1.1", 5000).then(
+      return dialLan(lan.endpoints.socket, "192.168.1.1", 5000).then(
         (connection) => {
           connection.destroy();
           return true;

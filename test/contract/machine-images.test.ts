@@ -38,7 +38,7 @@ describe.skipIf(!canRunLab)("images that machines share", () => {
     machines.close();
     await lab.close();
     await rm(folder, { recursive: true, force: true });
-    const left = await findLabLeftovers({ labs: { name: NAME }, states: lab.states });
+    const left = await findLabLeftovers({ lab: NAME, states: lab.states });
     if (left.length > 0) throw new Error(`left behind: ${JSON.stringify(left)}`);
   });
 

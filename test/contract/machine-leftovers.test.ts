@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { findLabLeftovers, type Leftover } from "../../src/lab/machine/lab-leftovers.ts";
+import { findLeftoversByPrefix } from "../fixtures/lab-leftovers.ts";
 import { identify } from "../../src/support/process-identity.ts";
 import { sweep } from "../../src/lab/machine/sweep.ts";
 import { run } from "../../src/support/run.ts";
@@ -65,10 +66,10 @@ test.skipIf(!canRunLab).each(Object.entries(plants))(
   "a planted %s is found and swept",
   async (kind, plant) => {
     await plant(NAME);
-    const found = await findLabLeftovers({ labs: { name: NAME }, states });
+    const found = await findLabLeftovers({ lab: NAME, states });
     expect(found.map((left) => left.kind)).toContain(kind);
     await sweep({ lab: NAME, states, state: "remove" });
-    expect(await findLabLeftovers({ labs: { name: NAME }, states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: NAME, states })).toEqual([]);
   },
 );
 
@@ -82,7 +83,7 @@ test.skipIf(!canRunLab)(
     await writeFile(join(await cgroupFolder(NAME), "cgroup.procs"), String(grouped));
     const daemon = await sleeper(["tail", "-f", "/dev/null", "lab", "serve", NAME]);
     const pids = async () =>
-      (await findLabLeftovers({ labs: { name: NAME }, states })).flatMap((left) =>
+      (await findLabLeftovers({ lab: NAME, states })).flatMap((left) =>
         left.kind === "process" ? [left.pid] : [],
       );
     await expect.poll(pids).toEqual(expect.arrayContaining([grouped, inside, daemon]));
@@ -96,7 +97,7 @@ test.skipIf(!canRunLab)(
 );
 
 test.skipIf(!canRunLab)("a clean lab has no leftovers, and sweeping it succeeds", async () => {
-  expect(await findLabLeftovers({ labs: { name: NAME }, states })).toEqual([]);
+  expect(await findLabLeftovers({ lab: NAME, states })).toEqual([]);
   expect(await sweep({ lab: NAME, states, state: "remove" })).toEqual([]);
 });
 
@@ -105,11 +106,11 @@ test.skipIf(!canRunLab)("a sweep does not affect another lab, and a prefix finds
     await plant(NAME);
     await plant(NEIGHBOUR);
   }
-  const before = await findLabLeftovers({ labs: { name: NEIGHBOUR }, states });
-  const both = await findLabLeftovers({ labs: { prefix: "t-machine-census" }, states });
+  const before = await findLabLeftovers({ lab: NEIGHBOUR, states });
+  const both = await findLeftoversByPrefix("t-machine-census", states);
   expect(new Set(both.map((left) => left.lab))).toEqual(new Set([NAME, NEIGHBOUR]));
   await sweep({ lab: NAME, states, state: "remove" });
-  expect(await findLabLeftovers({ labs: { name: NEIGHBOUR }, states })).toEqual(before);
+  expect(await findLabLeftovers({ lab: NEIGHBOUR, states })).toEqual(before);
 });
 
 test.skipIf(!canRunLab)("a user's process that reads a console log does not belong to the lab", async () => {
@@ -118,7 +119,7 @@ test.skipIf(!canRunLab)("a user's process that reads a console log does not belo
   const reader = spawn("tail", ["-f", join(states, NAME, "machines/211/console.log")], { stdio: "ignore" });
   await once(reader, "spawn");
   try {
-    const found = await findLabLeftovers({ labs: { name: NAME }, states });
+    const found = await findLabLeftovers({ lab: NAME, states });
     expect(found.filter((left) => left.kind === "process")).toEqual([]);
   } finally {
     reader.kill("SIGKILL");
@@ -133,7 +134,7 @@ test.skipIf(!canRunLab)("a sweep that keeps the state keeps disks, and deletes b
   await writeFile(join(machine, "powered-on"), "");
   await sweep({ lab: NAME, states, state: "keep" });
   expect(await readFile(join(machine, "disk/var/etcd"), "utf8")).toBe("data");
-  expect(await findLabLeftovers({ labs: { name: NAME }, states })).toEqual([
+  expect(await findLabLeftovers({ lab: NAME, states })).toEqual([
     { kind: "state", lab: NAME, path: join(states, NAME) },
   ]);
 });

@@ -57,7 +57,7 @@ describe.skipIf(!canRunLab)("a Talos node in a container", () => {
   afterAll(async () => {
     await lab.close();
     await rm(folder, { recursive: true });
-    const left = await findLabLeftovers({ labs: { name: NAME }, states: lab.states });
+    const left = await findLabLeftovers({ lab: NAME, states: lab.states });
     if (left.length > 0) throw new Error(`left behind: ${JSON.stringify(left)}`);
   });
   beforeEach(async () => {

@@ -27,7 +27,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await lab.close();
-  nothingBut([], await findLabLeftovers({ labs: { name: NAME }, states: lab.states }));
+  nothingBut([], await findLabLeftovers({ lab: NAME, states: lab.states }));
 });
 
 beforeEach(async () => {
@@ -36,7 +36,7 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const vmid of [211, 212, 213]) await machines.destroy(vmid);
   machines.close();
-  const left = await findLabLeftovers({ labs: { name: NAME }, states: lab.states });
+  const left = await findLabLeftovers({ lab: NAME, states: lab.states });
   // The lab itself is still there: its LAN, its folders, its cgroup.
   nothingBut([{ kind: "namespace", name: lanNamespace(NAME) }, { kind: "state" }, { kind: "cgroup" }], left);
 });

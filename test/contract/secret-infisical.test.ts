@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { openBackupStorage } from "../../src/cluster/context/backups.ts";
 import { fetchSecrets } from "../../src/cluster/context/current-secrets.ts";
 import { openSecretStore } from "../../src/cluster/context/secret-store.ts";
-import { writeInfisicalSettings } from "../../src/lab/infisical/server.ts";
+import { writeInfisicalSettings } from "../fixtures/infisical-settings.ts";
 import { recordRecipient, resolveRecipients } from "../../src/cluster/context/recipients.ts";
 import { deriveRecipient } from "../../src/clients/secrets/age.ts";
 import { readAllSecrets } from "../../src/clients/secrets/store.ts";

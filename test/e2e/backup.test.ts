@@ -69,7 +69,7 @@ describe.skipIf(!canRunLab)(`backup and restore (CASTLE_TEST_SEED=${seed.value})
     expect(backups).toEqual([expect.objectContaining({ name: backup.name, proved: expect.any(String) })]);
     // The throwaway castle is gone, whole.
     const { states } = castle.labs;
-    expect(await findLabLeftovers({ labs: { name: "t-backup-proof" }, states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: "t-backup-proof", states })).toEqual([]);
     expect(await readdir(castle.home)).not.toContain("proof");
   });
 

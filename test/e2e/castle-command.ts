@@ -10,6 +10,7 @@ import { type RunningLab, findLab } from "../../src/lab/daemon/launch.ts";
 import { readOwner } from "../../src/lab/daemon/owner.ts";
 import { labFolders } from "../../src/lab/folders.ts";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
+import { findLeftoversByPrefix } from "../fixtures/lab-leftovers.ts";
 import { isCi } from "../../src/support/ci.ts";
 import type { Installation } from "../fixtures/released-castle.ts";
 
@@ -178,7 +179,10 @@ export class CastleCommand {
 
   /** What is on the host of these labs; by default of its own, and of those that it started for a proof or rehearsal. */
   findLeftovers(labs: { name: string } | { prefix: string } = { prefix: this.name }) {
-    return findLabLeftovers({ labs, states: this.#states });
+    const states = this.#states;
+    return "name" in labs
+      ? findLabLeftovers({ lab: labs.name, states })
+      : findLeftoversByPrefix(labs.prefix, states);
   }
 
   /** @throws Error if anything of the lab is left; the folder stays then, because machines may still stand on it */

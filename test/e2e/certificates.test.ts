@@ -156,6 +156,6 @@ ingress: { tls: { dns: { provider: cloudflare, zones: [apps.${NAME}.lan] } }, ho
     expect((await castle.ask(certsShape, "certs")).certificates).toMatchObject([{ host: HOST }]);
     await castle.run("down", "--yes");
     await castle.run("lab", "down", "--yes");
-    expect(await findLabLeftovers({ labs: { name: NAME }, states: castle.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: NAME, states: castle.labs.states })).toEqual([]);
   });
 });

@@ -13,9 +13,7 @@ export async function restartHost(folders: LabFolders): Promise<void> {
   const { pid } = z.object({ pid: z.int() }).parse(JSON.parse(await readFile(folders.descriptor, "utf8")));
   kill(pid);
   const look = async (kind: Leftover["kind"]) =>
-    (await findLabLeftovers({ labs: { name: folders.lab }, states: folders.states })).filter(
-      (found) => found.kind === kind,
-    );
+    (await findLabLeftovers(folders)).filter((found) => found.kind === kind);
   await poll(
     async () => {
       const processes = await look("process");

@@ -172,6 +172,6 @@ describe.skipIf(!canRunLab)("a cluster with faults", () => {
 
   it("is deleted without leftovers", async () => {
     await castle.run("down", "--yes");
-    expect(await findLabLeftovers({ labs: { name: NAME }, states: castle.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: NAME, states: castle.labs.states })).toEqual([]);
   });
 });

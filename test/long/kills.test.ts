@@ -39,7 +39,7 @@ describe.skipIf(!canRunLab)(`castle up, killed repeatedly (CASTLE_TEST_SEED=${se
     expect(nodes).toHaveLength(5);
     expect(etcd.voters).toHaveLength(3);
     await castle.run("down", "--yes");
-    expect(await findLabLeftovers({ labs: { name: "t-long" }, states: castle.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: "t-long", states: castle.labs.states })).toEqual([]);
   });
 
   it("can be followed by a down that is killed repeatedly and leaves nothing", async () => {
@@ -51,6 +51,6 @@ describe.skipIf(!canRunLab)(`castle up, killed repeatedly (CASTLE_TEST_SEED=${se
       clearTimeout(timer);
     }
     await castle.run("down", "--yes");
-    expect(await findLabLeftovers({ labs: { name: "t-long" }, states: castle.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: "t-long", states: castle.labs.states })).toEqual([]);
   });
 });

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { readdir } from "node:fs/promises";
 import { findLabLeftovers } from "../../src/lab/machine/lab-leftovers.ts";
+import { findLeftoversByPrefix } from "../fixtures/lab-leftovers.ts";
 import { canRunLab } from "../fixtures/parts.ts";
 import { CastleCommand } from "../e2e/castle-command.ts";
 import { status, waitForStatus } from "../e2e/cluster.ts";
@@ -39,10 +40,10 @@ describe.skipIf(!canRunLab)("clusters side by side", () => {
 
   it("can be deleted independently", async () => {
     await east.run("down", "--yes");
-    expect(await findLabLeftovers({ labs: { name: "t-side-east" }, states: east.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: "t-side-east", states: east.labs.states })).toEqual([]);
     expect(await status(west)).toMatchObject({ healthy: true });
     await west.run("down", "--yes");
-    expect(await findLabLeftovers({ labs: { prefix: "t-side-" }, states: west.labs.states })).toEqual([]);
+    expect(await findLeftoversByPrefix("t-side-", west.labs.states)).toEqual([]);
     expect((await readdir("/run/netns")).filter((name) => name.includes("t-side-"))).toEqual([]);
   });
 });

@@ -58,7 +58,7 @@ describe.skipIf(!canRunLab)("a cluster with its secrets in Infisical", () => {
       hint: expect.stringContaining("INFISICAL_UNIVERSAL_AUTH_CLIENT_SECRET"),
     });
     // Not even its lab was started.
-    expect(await findLabLeftovers({ labs: { name: castle.name }, states: castle.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: castle.name, states: castle.labs.states })).toEqual([]);
   });
 
   it("is created while the store is unreachable, with a warning, and keeps the secrets locally", async () => {
@@ -158,7 +158,7 @@ describe.skipIf(!canRunLab)("a cluster with its secrets in Infisical", () => {
     expect(await castle.run("kubeconfig", "--lan")).toBe(before);
     expect(await castle.kubectl("get", "nodes", "-o", "name")).toBe(`node/${castle.name}-cp-1`);
     await castle.run("down", "--yes");
-    expect(await findLabLeftovers({ labs: { name: castle.name }, states: castle.labs.states })).toEqual([]);
+    expect(await findLabLeftovers({ lab: castle.name, states: castle.labs.states })).toEqual([]);
   });
 });
 

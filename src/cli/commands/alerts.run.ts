@@ -1,19 +1,16 @@
 import { stringify } from "yaml";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { hasPassed, planTests, testAlerts } from "../../features/alerts/test-alerts.ts";
 import { buildBackupRules } from "../../manifests/platform/monitoring/rules.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { formatTable } from "../table.ts";
 import type { TestFlags } from "./alerts.ts";
 
 /** @throws CastleError platform/no-receiver, lifecycle/not-raised, secrets/… */
-export const runTests = createCommand(async (context, { file, dryRun, timeout }: TestFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { castle } = castleContext;
-  const results = dryRun ? planTests(castle) : await testAlerts(castleContext, timeout);
+export const runTests = createClusterCommand(async (context, { dryRun, timeout }: TestFlags) => {
+  const { castle } = context;
+  const results = dryRun ? planTests(castle) : await testAlerts(context, timeout);
   const passed = results.every(hasPassed);
   const rows = results.map(({ name, state, message }) => [name, state, message]);
   const hints = results.flatMap(({ name, hint }) => (hint === undefined ? [] : `${name}: ${hint}`));
@@ -25,8 +22,8 @@ export const runTests = createCommand(async (context, { file, dryRun, timeout }:
   });
 });
 
-export const printRules = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const { castle } = await loadCastle(context, file);
+export const printRules = createClusterCommand(async (context) => {
+  const { castle } = context;
   if (castle.backup?.schedule === undefined) {
     throw new CastleError("command/usage", {
       message: "The rules are for scheduled backups, and castle.yaml has no backup.schedule",

@@ -1,15 +1,12 @@
 import type { App } from "../../cluster/platform/apps/app.ts";
 import { readApps } from "../../features/apps/apps.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { formatTable } from "../table.ts";
 
-export const showApps = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { name } = castleContext.castle;
-  const apps = await readApps(castleContext);
+export const showApps = createClusterCommand(async (context) => {
+  const { name } = context.castle;
+  const apps = await readApps(context);
   return createResult({
     kind: "CastleApps",
     data: { castle: name, apps },

@@ -1,6 +1,4 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../context.ts";
-import { defineCommand } from "../define-command.ts";
+import { defineCommand, defineRoutes } from "../define-command.ts";
 import {
   argument,
   changeFlags,
@@ -80,7 +78,7 @@ const removeCommand = defineCommand({
   loader: async () => (await import("./app.run.ts")).remove,
 });
 
-export const appRoutes = buildRouteMap<string, CommandLine>({
+export const appRoutes = defineRoutes({
   docs: { brief: "Deploy, list or remove applications (images or Helm charts)" },
   routes: { add: addCommand, list: appListCommand, remove: removeCommand },
 });

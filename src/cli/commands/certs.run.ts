@@ -1,15 +1,12 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { CertificateState } from "../../cluster/platform/certificates/certificate-state.ts";
 import { listCertificates } from "../../features/status/certificates.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { formatTable } from "../table.ts";
 
-export const showCertificates = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { castle } = castleContext;
-  const { sites: certificates, own } = await listCertificates(castleContext);
+export const showCertificates = createClusterCommand(async (context) => {
+  const { castle } = context;
+  const { sites: certificates, own } = await listCertificates(context);
   return createResult({
     kind: "CastleCertificates",
     data: { castle: castle.name, certificates, own },

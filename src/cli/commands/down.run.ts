@@ -1,17 +1,15 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { listPhysical } from "../../spec/metal.ts";
 import { createResult } from "../create-result.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { describeDisks, type DownOutcome, runDown } from "../../features/reset/run-down.ts";
 import type { DownDisk } from "../../features/reset/documents.ts";
 import type { DownFlags } from "./down.ts";
 
-export const deleteCastle = createCommand(async (context, flags: DownFlags) => {
-  const castleContext = await loadCastle(context, flags.file);
-  const { castle } = castleContext;
-  const outcome = await runDown(castleContext, flags);
+export const deleteCastle = createClusterCommand(async (context, flags: DownFlags) => {
+  const { castle } = context;
+  const outcome = await runDown(context, flags);
   const { state, machines, extraDisks, keptDisks, deletedDisks } = outcome;
   const keptMachines = listPhysical(castle).map(({ name }) => name);
   return createResult({

@@ -1,4 +1,3 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { ExitCode } from "../../support/errors/exit-code.ts";
 import { formatCure } from "../../features/ghosts/classify/cure-text.ts";
 import type { AssessedGhost } from "../../features/ghosts/classify/ghost.ts";
@@ -11,15 +10,15 @@ import type { Castle } from "../../spec/castle.ts";
 import { describeMaintenance, groupByHost } from "../../spec/maintenance.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
-import { createCommand, type ResultOf } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import type { ResultOf } from "../output.ts";
 import { type GhostsOutcome, runGhosts } from "../../features/ghosts/run-ghosts.ts";
 import type { GhostsFlags } from "./ghosts.ts";
 
-export const findGhosts = createCommand(async (context, flags: GhostsFlags) => {
-  const castleContext = await loadCastle(context, flags.file);
-  const { scan, maintenance, cure } = await runGhosts(castleContext, flags);
-  if (cure !== undefined) return toCureResult(castleContext.castle, scan, cure);
-  const result = toGhostsResult(castleContext.castle, scan);
+export const findGhosts = createClusterCommand(async (context, flags: GhostsFlags) => {
+  const { scan, maintenance, cure } = await runGhosts(context, flags);
+  if (cure !== undefined) return toCureResult(context.castle, scan, cure);
+  const result = toGhostsResult(context.castle, scan);
   const note =
     maintenance.size === 0 ? "" : `\n${describeMaintenance(groupByHost(maintenance))}, so no ghost is cured`;
   return { ...result, text: result.text + note };

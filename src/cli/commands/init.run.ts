@@ -14,7 +14,9 @@ export const writeSpec = createCommand(async (context, flags: InitFlags) => {
     data: { file: path },
     text: [
       ...summary,
-      `Wrote ${file}. Next: castle ${endpoint === undefined ? "validate" : "plan"}, castle up`,
+      flags.proxmox && endpoint === undefined
+        ? `Wrote ${file}. Its endpoint, node and addresses are only examples.\nNext: replace them with your own, then castle validate, castle plan\nTo read them from Proxmox instead, delete the file and run castle init --endpoint HOST`
+        : `Wrote ${file}. Next: castle ${endpoint === undefined ? "validate" : "plan"}, castle up`,
     ].join("\n"),
   });
 });

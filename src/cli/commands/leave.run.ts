@@ -1,18 +1,16 @@
 import { join } from "node:path";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { canAsk } from "../confirm.ts";
 import { createResult } from "../create-result.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { runLeave } from "../../features/adopt/run-leave.ts";
 import type { LeaveFlags } from "./adopt.ts";
 
 /** @throws CastleError command/usage, lifecycle/not-raised, infra/host-offline */
-export const leaveCluster = createCommand(async (context, { file, to, dryRun, yes }: LeaveFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { castle } = castleContext;
+export const leaveCluster = createClusterCommand(async (context, { to, dryRun, yes }: LeaveFlags) => {
+  const { castle } = context;
   // Scripts need no --yes: nothing is destroyed, and castle adopt undoes it.
   const request = { to, dryRun, yes: yes || !canAsk(context) };
-  const { folder, files, machines, notes } = await runLeave(castleContext, request);
+  const { folder, files, machines, notes } = await runLeave(context, request);
   const tags = machines.length === 0 ? "" : ` castle's tags from ${machines.join(", ")}`;
   return createResult({
     kind: "CastleLeft",

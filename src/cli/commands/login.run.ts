@@ -1,13 +1,10 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { login } from "../../features/access/login.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 
-export const runLogin = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { name } = castleContext.castle;
-  const result = await login(castleContext);
+export const runLogin = createClusterCommand(async (context) => {
+  const { name } = context.castle;
+  const result = await login(context);
   const { store, kubeconfig, talosconfig, answers } = result;
   const summary = answers
     ? `Logged in to cluster ${name} with the credentials from ${store}`

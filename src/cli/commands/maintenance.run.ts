@@ -1,10 +1,10 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
 import { createResult } from "../create-result.ts";
 import type { BudgetFlags } from "../flags.ts";
-import { createCommand, formatWarnings } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import { formatWarnings } from "../output.ts";
 import { runMaintenanceEnd, runMaintenanceStart } from "../../features/maintenance/run-maintenance.ts";
 import { runReboot } from "../../features/maintenance/run-reboot.ts";
 import { runStart } from "../../features/maintenance/run-start.ts";
@@ -18,10 +18,9 @@ export function formatList(lines: readonly string[]): string {
   return lines.map((line) => `\n  - ${line}`).join("");
 }
 
-export const startHostMaintenance = createCommand(
+export const startHostMaintenance = createClusterCommand(
   async (context, flags: OperateFlags & BudgetFlags, name: string) => {
-    const castleContext = await loadCastle(context, flags.file);
-    const { host, done, quorum, outages, ...outcome } = await runMaintenanceStart(castleContext, flags, name);
+    const { host, done, quorum, outages, ...outcome } = await runMaintenanceStart(context, flags, name);
     const nodes = listNames(outcome.nodes);
     const stopping = formatList(outages.map(({ workload, reason }) => `${workload}: ${reason}`));
     const lines = [
@@ -34,17 +33,15 @@ export const startHostMaintenance = createCommand(
     ];
     return createResult({
       kind: "MaintenanceStarted",
-      data: { castle: castleContext.castle.name, host, done, nodes, quorum, outages },
-      text:
-        nodes.length === 0 ? `${host} has no node of cluster ${castleContext.castle.name}` : lines.join("\n"),
+      data: { castle: context.castle.name, host, done, nodes, quorum, outages },
+      text: nodes.length === 0 ? `${host} has no node of cluster ${context.castle.name}` : lines.join("\n"),
     });
   },
 );
 
-export const endHostMaintenance = createCommand(async (context, flags: OperateFlags, name: string) => {
-  const castleContext = await loadCastle(context, flags.file);
-  const { host, nodes: found, done, warnings } = await runMaintenanceEnd(castleContext, flags, name);
-  const [castle, nodes] = [castleContext.castle.name, listNames(found)];
+export const endHostMaintenance = createClusterCommand(async (context, flags: OperateFlags, name: string) => {
+  const { host, nodes: found, done, warnings } = await runMaintenanceEnd(context, flags, name);
+  const [castle, nodes] = [context.castle.name, listNames(found)];
   const outcome = flags.dryRun
     ? `This would start and uncordon ${nodes.join(", ")} on ${host}`
     : `${host} is in service: ${nodes.join(", ")} Ready`;
@@ -58,14 +55,13 @@ export const endHostMaintenance = createCommand(async (context, flags: OperateFl
   });
 });
 
-export const rebootCastle = createCommand(
+export const rebootCastle = createClusterCommand(
   async (context, flags: OperateFlags & BudgetFlags, ...names: string[]) => {
-    const castleContext = await loadCastle(context, flags.file);
-    const { nodes: restarted, notes } = await runReboot(castleContext, flags, names);
+    const { nodes: restarted, notes } = await runReboot(context, flags, names);
     const nodes = listNames(restarted);
     return createResult({
       kind: "NodesRebooted",
-      data: { castle: castleContext.castle.name, done: !flags.dryRun, nodes, notes },
+      data: { castle: context.castle.name, done: !flags.dryRun, nodes, notes },
       text: flags.dryRun
         ? `This would drain and restart, one at a time: ${nodes.join(", ")}`
         : `Restarted ${nodes.join(", ")}`,
@@ -73,10 +69,9 @@ export const rebootCastle = createCommand(
   },
 );
 
-export const startCastle = createCommand(async (context, flags: OperateFlags) => {
-  const castleContext = await loadCastle(context, flags.file);
-  const castle = castleContext.castle.name;
-  const { nodes: started, maintenance, warnings } = await runStart(castleContext, flags);
+export const startCastle = createClusterCommand(async (context, flags: OperateFlags) => {
+  const castle = context.castle.name;
+  const { nodes: started, maintenance, warnings } = await runStart(context, flags);
   const nodes = listNames(started);
   return createResult({
     kind: "CastleStarted",

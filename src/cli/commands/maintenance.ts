@@ -1,8 +1,6 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../context.ts";
-import { defineCommand } from "../define-command.ts";
+import { defineCommand, defineRoutes } from "../define-command.ts";
 import {
-  argument,
+  nameArgument,
   changeFlags,
   type FlagValues,
   ignoreBudgetsFlag,
@@ -14,9 +12,9 @@ const commonFlags = { ...changeFlags, ...machineTimeoutFlag } as const;
 
 export type OperateFlags = FlagValues<typeof commonFlags>;
 
-const host = [argument("HOST", "A Proxmox host, or a physical node")] as const;
+const host = [nameArgument("HOST", "A Proxmox host, or a physical node")] as const;
 
-export const maintenanceRoutes = buildRouteMap<string, CommandLine>({
+export const maintenanceRoutes = defineRoutes({
   docs: { brief: "Take a host out of service, and bring it back" },
   routes: {
     start: defineCommand({
@@ -40,7 +38,7 @@ export const rebootCommand = defineCommand({
   brief: "Restart nodes, one at a time",
   fullDescription:
     "Checks the quorum of etcd, drains a node, restarts it, and waits for its health before the next one. A virtual machine that hangs is powered off and on.",
-  positional: { kind: "array", parameter: argument("NODE", "The nodes' names; by default all") },
+  positional: { kind: "array", parameter: nameArgument("NODE", "The nodes' names; by default all") },
   flags: { ...commonFlags, ...ignoreBudgetsFlag },
   loader: async () => (await import("./maintenance.run.ts")).rebootCastle,
 });

@@ -6,6 +6,7 @@ import { formatQuorum } from "../../cluster/infrastructure/quorum/quorum-status.
 import type { Castle } from "../../spec/castle.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { readScaleRequest } from "./scale-request.ts";
 import { formatUpResult } from "./up.run.ts";
@@ -17,9 +18,8 @@ import { runReset } from "../../features/reset/run-reset.ts";
 import { runRebuild } from "../../features/reset/run-rebuild.ts";
 import type { RebuildFlags, ReplaceFlags, ResetFlags, ScaleFlags, ShiftFlags } from "./nodes.ts";
 
-export const replaceOneNode = createCommand(async (context, flags: ReplaceFlags, name: string) => {
-  const castleContext = await loadCastle(context, flags.file);
-  return formatOutcome(castleContext.castle, "replace", await runReplace(castleContext, flags, name));
+export const replaceOneNode = createClusterCommand(async (context, flags: ReplaceFlags, name: string) => {
+  return formatOutcome(context.castle, "replace", await runReplace(context, flags, name));
 });
 
 export const scale = createCommand(async (context, flags: ScaleFlags, count?: number) => {
@@ -28,16 +28,14 @@ export const scale = createCommand(async (context, flags: ScaleFlags, count?: nu
   return formatOutcome(castleContext.castle, "scale", await runScale(castleContext, flags, wanted));
 });
 
-export const shift = createCommand(async (context, flags: ShiftFlags) => {
+export const shift = createClusterCommand(async (context, flags: ShiftFlags) => {
   const { to, addressRange: pool = flags.pool } = flags;
-  const castleContext = await loadCastle(context, flags.file);
-  return formatOutcome(castleContext.castle, "shift", await runShift(castleContext, flags, { to, pool }));
+  return formatOutcome(context.castle, "shift", await runShift(context, flags, { to, pool }));
 });
 
-export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
-  const castleContext = await loadCastle(context, flags.file);
-  const { castle } = castleContext;
-  const { result: outcomes, ...reviewed } = await runReset(castleContext, flags);
+export const resetNodes = createClusterCommand(async (context, flags: ResetFlags) => {
+  const { castle } = context;
+  const { result: outcomes, ...reviewed } = await runReset(context, flags);
   if (outcomes === undefined) return formatNodeChange(castle, "reset", reviewed);
   const nodes = Object.entries(outcomes).map(([name, outcome]) => ({ name, outcome }));
   return createResult({
@@ -47,11 +45,10 @@ export const resetNodes = createCommand(async (context, flags: ResetFlags) => {
   });
 });
 
-export const rebuildCastle = createCommand(async (context, flags: RebuildFlags) => {
-  const castleContext = await loadCastle(context, flags.file);
-  const { castle } = castleContext;
+export const rebuildCastle = createClusterCommand(async (context, flags: RebuildFlags) => {
+  const { castle } = context;
   const newClusterSecrets = flags.newClusterSecrets || flags.newIdentity;
-  const { created, ...reviewed } = await runRebuild(castleContext, { ...flags, newClusterSecrets });
+  const { created, ...reviewed } = await runRebuild(context, { ...flags, newClusterSecrets });
   return created === undefined
     ? formatNodeChange(castle, "rebuild", reviewed)
     : formatUpResult(castle, created);

@@ -1,6 +1,6 @@
 import { defineCommand } from "../define-command.ts";
 import {
-  argument,
+  nameArgument,
   changeFlags,
   ignoreBudgetsFlag,
   type FlagValues,
@@ -78,7 +78,7 @@ export const replaceCommand = defineCommand({
   brief: "Replace a node, keeping its name and address",
   fullDescription:
     "Removes the node from etcd, if the quorum allows it, and from Kubernetes and discovery. Deletes its machine and disk, and creates a new one. A control plane joins etcd as a learner and is then promoted. A running node is drained first; a failed node does not need to respond. The data on its disk is lost.",
-  positional: [argument("NODE", "The node's name")],
+  positional: [nameArgument("NODE", "The node's name")],
   flags: replaceFlags,
   loader: async () => (await import("./nodes.run.ts")).replaceOneNode,
 });

@@ -1,20 +1,18 @@
 import { withKubernetesApi } from "../../cluster/context/access.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { findUrl } from "../../features/apps/find-url.ts";
 import { forwardGrafana } from "../../features/apps/forward-grafana.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { createResult } from "../create-result.ts";
 import { openBrowser } from "../open-browser.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import type { OpenFlags } from "./open.ts";
 
-export const openSite = createCommand(
-  async (context, { file, output, browser }: OpenFlags, name?: string) => {
+export const openSite = createClusterCommand(
+  async (context, { output, browser }: OpenFlags, name?: string) => {
     const { process, signal } = context;
-    const loaded = await loadCastle(context, file);
-    const data = await findUrl(loaded, name);
+    const data = await findUrl(context, name);
     if (data !== "grafana") {
       if (browser) await openBrowser(data.url, signal);
       return createResult({ kind: "SiteOpened", data, text: data.url });
@@ -23,8 +21,8 @@ export const openSite = createCommand(
       const message = "Grafana has an address only while this command runs, so there is no JSON result";
       throw new CastleError("command/usage", { message, hint: "castle open grafana" });
     }
-    await withKubernetesApi(loaded, openSecretStore(loaded), (api) =>
-      forwardGrafana(loaded, api, (url) => {
+    await withKubernetesApi(context, openSecretStore(context), (api) =>
+      forwardGrafana(context, api, (url) => {
         process.stdout.write(`${url}\n`);
         process.stderr.write("Press Ctrl-C to stop.\n");
         if (browser) openBrowser(url, signal).catch(ignoreFailure);

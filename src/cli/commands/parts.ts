@@ -1,6 +1,4 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../context.ts";
-import { defineCommand } from "../define-command.ts";
+import { defineCommand, defineRoutes } from "../define-command.ts";
 import {
   argument,
   installToolsFlag,
@@ -82,7 +80,7 @@ const pruneCommand = defineCommand({
   loader: async () => (await import("./parts.run.ts")).runPrune,
 });
 
-export const partsRoutes = buildRouteMap<string, CommandLine>({
+export const partsRoutes = defineRoutes({
   docs: {
     brief: "Download, build and verify the lab's programs and images",
     fullDescription:

@@ -3,11 +3,10 @@ import { formatShownPlan } from "../../cluster/infrastructure/effects.ts";
 import type { CastlePlan } from "../../features/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../clients/machines/plan.ts";
 import { getLab } from "../../spec/lab.ts";
-import type { SpecWarning } from "../../spec/warnings.ts";
 import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
 import type { BudgetFlags } from "../flags.ts";
-import { createCommand, type ResultOf } from "../output.ts";
+import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
 import type { NodePlan } from "../../features/up/documents.ts";
 import type { PlanFlags } from "./plan.ts";
@@ -69,11 +68,10 @@ export async function describePlan(
       ...bootstrap.map((entry) => `  + bootstrap: ${entry} would be applied`),
       ...(platform === undefined ? [] : platformLines(platform)),
       ...(backupSchedule === undefined ? [] : [`  ~ backup schedule: ${backupSchedule}`]),
-      ...warnings.flatMap(warningLines),
+      ...formatWarnings(warnings).map((lines) => lines.replaceAll(/^/gm, "  ")),
       ...valueLines,
       ...notes.map((note) => `  · ${note}`),
-      ...(standIns.length === 0 ? [] : ["", "Simulated in the lab:"]),
-      ...standIns.map((standIn) => `  · ${standIn}`),
+      ...(lab === undefined ? [] : ["  · a lab differs from Proxmox: see docs/lab.md#how-the-lab-works"]),
     ].join("\n"),
     exit: differs ? 3 : 0,
   });
@@ -186,8 +184,4 @@ function platformLines({
           .split("\n")
           .map((line) => `    ${line}`)),
   ];
-}
-
-function warningLines({ message, hint }: SpecWarning): readonly string[] {
-  return [`  ! ${message}`, ...(hint === undefined ? [] : [`    ${hint}`])];
 }

@@ -1,19 +1,18 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import type { Reconciled } from "../../cluster/platform/flux/reconcile.ts";
 import { reconcilePushed } from "../../features/up/reconcile-pushed.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
 import { createResult } from "../create-result.ts";
-import { createCommand, formatWarnings } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import { formatWarnings } from "../output.ts";
 import type { ReconcileFlags } from "./reconcile.ts";
 
 /** @throws CastleError platform/not-installed, lifecycle/not-raised, kubernetes/… */
-export const reconcileCastle = createCommand(async (context, { file, timeout }: ReconcileFlags) => {
+export const reconcileCastle = createClusterCommand(async (context, { timeout }: ReconcileFlags) => {
   const start = performance.now();
-  const castleContext = await loadCastle(context, file);
-  const { name } = castleContext.castle;
+  const { name } = context.castle;
   const { report, warnings } = collectWarnings(context.report);
-  const reconciled = await reconcilePushed({ ...castleContext, report }, timeout);
+  const reconciled = await reconcilePushed({ ...context, report }, timeout);
   const { revision, components, unaffected, applied, suspended, removed } = reconciled;
   const milliseconds = Math.round(performance.now() - start);
   return createResult({

@@ -1,15 +1,13 @@
 import { join } from "node:path";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { render } from "../../features/up/render.ts";
 import { describeValues } from "../../spec/values.ts";
 import { createResult } from "../create-result.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import type { RenderFlags } from "./render.ts";
 
-export const renderCastle = createCommand(async (context, { file, to }: RenderFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { castle } = castleContext;
-  const { folder, files } = await render(castleContext, to);
+export const renderCastle = createClusterCommand(async (context, { to }: RenderFlags) => {
+  const { castle } = context;
+  const { folder, files } = await render(context, to);
   const values = describeValues(castle);
   return createResult({
     kind: "Rendered",

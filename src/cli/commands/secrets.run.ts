@@ -1,18 +1,16 @@
 import type { KeptSecret } from "../../clients/secrets/store.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { listSecrets, syncSecrets } from "../../features/secrets/secrets.ts";
 import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 import { formatTable } from "../table.ts";
 
-export const showSecrets = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { store, secrets, recipient, own, inCluster, unreachable } = await listSecrets(castleContext);
+export const showSecrets = createClusterCommand(async (context) => {
+  const { store, secrets, recipient, own, inCluster, unreachable } = await listSecrets(context);
   return createResult({
     kind: "CastleSecrets",
     data: {
-      castle: castleContext.castle.name,
+      castle: context.castle.name,
       store,
       secrets,
       ...(recipient === undefined ? {} : { sopsRecipient: recipient }),
@@ -48,12 +46,11 @@ function toRow({ name, kept, pending }: KeptSecret): string[] {
 
 type SyncFlags = FileFlags & OutputFlags & { readonly drop?: string };
 
-export const runSync = createCommand(async (context, { file, drop }: SyncFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { store, written } = await syncSecrets(castleContext, drop);
+export const runSync = createClusterCommand(async (context, { drop }: SyncFlags) => {
+  const { store, written } = await syncSecrets(context, drop);
   return createResult({
     kind: "SecretsSynced",
-    data: { castle: castleContext.castle.name, store, written },
+    data: { castle: context.castle.name, store, written },
     text: written.length === 0 ? `${store} is up to date` : `Written to ${store}: ${written.join(", ")}`,
   });
 });

@@ -1,6 +1,4 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../context.ts";
-import { defineCommand } from "../define-command.ts";
+import { defineCommand, defineRoutes } from "../define-command.ts";
 import {
   argument,
   clusterFlags,
@@ -98,7 +96,7 @@ const rollbackCommand = defineCommand({
   loader: async () => (await import("./secrets-history.run.ts")).runRollback,
 });
 
-export const secretsRoutes = buildRouteMap<string, CommandLine>({
+export const secretsRoutes = defineRoutes({
   docs: { brief: "List, sync and recover secrets, and set the values of placeholders" },
   routes: {
     list: listCommand,

@@ -1,19 +1,18 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { adviseEndingMaintenance, describeMaintenance } from "../../spec/maintenance.ts";
 import { createResult } from "../create-result.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import { formatWarnings } from "../output.ts";
 import { formatTable } from "../table.ts";
 import { runStatus } from "../../features/status/run-status.ts";
 import type { CastleStatus } from "../../features/status/documents.ts";
 import type { PlatformStatus } from "../../cluster/platform/documents.ts";
 
-export const showStatus = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const status = await runStatus(await loadCastle(context, file));
+export const showStatus = createClusterCommand(async (context) => {
+  const status = await runStatus(context);
   return createResult({
     kind: "CastleStatus",
     data: { ...status },
-    text: statusText(status),
+    text: statusText(status, context.process.stdout.columns || Number(context.env["COLUMNS"]) || undefined),
     exit: status.healthy ? 0 : 3,
   });
 });
@@ -35,17 +34,21 @@ const HEADER = [
 /** Stages of Talos in which etcd should run on a control plane. */
 const ETCD_STAGES: ReadonlySet<string> = new Set(["booting", "running"]);
 
-export function statusText({
-  castle,
-  healthy,
-  maintenance = [],
-  nodes,
-  etcd,
-  vip,
-  kubernetes,
-  podNetwork,
-  platform,
-}: CastleStatus): string {
+export function statusText(
+  {
+    castle,
+    healthy,
+    maintenance = [],
+    nodes,
+    etcd,
+    vip,
+    kubernetes,
+    podNetwork,
+    platform,
+    warnings = [],
+  }: CastleStatus,
+  width?: number,
+): string {
   const hasPools = nodes.some(({ role, pool }) => role === "worker" && pool !== "workers");
   const rows = nodes.map((node) => [
     node.name,
@@ -74,8 +77,9 @@ export function statusText({
       : [`  Pod network: ${podNetwork.ready} of ${podNetwork.wanted} agents are ready`]),
     ...(platform === undefined ? [] : platformSummary(platform)),
     "",
-    formatTable([HEADER.filter((title) => hasPools || title !== "POOL"), ...rows]),
-    ...(platform === undefined ? [] : ["", platformTables(platform)]),
+    formatTable([HEADER.filter((title) => hasPools || title !== "POOL"), ...rows], width),
+    ...(platform === undefined ? [] : ["", platformTables(platform, width)]),
+    ...formatWarnings(warnings),
   ].join("\n");
 }
 
@@ -130,7 +134,7 @@ function platformSummary({
   ];
 }
 
-function platformTables({ components, sites, applications = [] }: PlatformStatus): string {
+function platformTables({ components, sites, applications = [] }: PlatformStatus, width?: number): string {
   const componentRows = components.map(({ name, ready, applying, message }) => [
     name,
     ready ? "ready" : applying ? "applying" : "not ready",
@@ -142,7 +146,7 @@ function platformTables({ components, sites, applications = [] }: PlatformStatus
     .map(({ name, state, message = "" }) => [name, state, message.split("\n")[0] ?? ""]);
   return [
     formatTable([["COMPONENT", "STATE", ""], ...componentRows]),
-    ...(siteRows.length === 0 ? [] : ["", formatTable([["SITE", "URL", "CERTIFICATE"], ...siteRows])]),
+    ...(siteRows.length === 0 ? [] : ["", formatTable([["SITE", "URL", "CERTIFICATE"], ...siteRows], width)]),
     ...(appRows.length === 0
       ? []
       : [

@@ -1,24 +1,23 @@
+import { constants } from "node:os";
 import { execa } from "execa";
 import { prepareAccessFile } from "../../cluster/context/access.ts";
 import { findKubectl, findTalosctl } from "../../cluster/context/programs.ts";
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { resolveNodeName } from "../../spec/node-names.ts";
 import type { Context } from "../context.ts";
 import type { FileFlags } from "../flags.ts";
-import { createCommand, type PrintedResult } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import type { PrintedResult } from "../output.ts";
 
-export const runKubectl = createCommand(async (context, { file }: FileFlags, ...args: readonly string[]) => {
-  const castleContext = await loadCastle(context, file);
-  const { path } = await prepareAccessFile(castleContext, "kubeconfig");
-  return runTool(context, await findKubectl(context, castleContext.castle), args, { KUBECONFIG: path });
+export const runKubectl = createClusterCommand(async (context, _: FileFlags, ...args: readonly string[]) => {
+  const { path } = await prepareAccessFile(context, "kubeconfig");
+  return runTool(context, await findKubectl(context, context.castle), args, { KUBECONFIG: path });
 });
 
-export const runTalosctl = createCommand(async (context, { file }: FileFlags, ...args: readonly string[]) => {
-  const castleContext = await loadCastle(context, file);
-  const { castle } = castleContext;
-  const { path } = await prepareAccessFile(castleContext, "talosconfig");
+export const runTalosctl = createClusterCommand(async (context, _: FileFlags, ...args: readonly string[]) => {
+  const { castle } = context;
+  const { path } = await prepareAccessFile(context, "talosconfig");
   const addressed = args.map((word, index) => replaceNodeNames(castle, word, args[index - 1]));
   return runTool(context, await findTalosctl(context, castle), addressed, { TALOSCONFIG: path });
 });
@@ -30,14 +29,14 @@ export async function runTool(
   args: readonly string[],
   env: Readonly<Record<string, string>>,
 ): Promise<PrintedResult> {
-  const { exitCode, code } = await execa(program, args, {
+  const { exitCode, signal, code } = await execa(program, args, {
     env,
     stdio: "inherit",
     reject: false,
     cancelSignal: terminated,
   });
   if (code === "ENOENT") throw new CastleError("command/missing", { message: `${program} is not installed` });
-  process.exitCode = exitCode ?? 1;
+  process.exitCode = exitCode ?? (signal === undefined ? 1 : 128 + constants.signals[signal]);
   return { kind: "Passed" };
 }
 

@@ -1,20 +1,18 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { describeProtection } from "../../cluster/volumes/claim-text.ts";
 import { reportVolumes } from "../../features/volumes/volume-report.ts";
 import { formatBytes } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
 import type { DocumentData } from "../documents.ts";
-import type { FileFlags, OutputFlags } from "../flags.ts";
-import { createCommand, formatWarnings } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import { formatWarnings } from "../output.ts";
 import { formatTable } from "../table.ts";
 
 type Listing = DocumentData<"CastleVolumes">;
 type Row = Listing["volumes"][number];
 
-export const showVolumes = createCommand(async (context, { file }: FileFlags & OutputFlags) => {
-  const castleContext = await loadCastle(context, file);
-  const { hasFindings, ...report } = await reportVolumes(castleContext);
-  const data = { castle: castleContext.castle.name, ...report };
+export const showVolumes = createClusterCommand(async (context) => {
+  const { hasFindings, ...report } = await reportVolumes(context);
+  const data = { castle: context.castle.name, ...report };
   const text = [formatListing(data, context.now()), ...formatWarnings(data.warnings)].join("\n");
   return createResult({ kind: "CastleVolumes", data, text, exit: hasFindings ? 3 : 0 });
 });

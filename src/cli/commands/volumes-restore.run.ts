@@ -20,8 +20,10 @@ export const runVolumeRestore = createCommand(async (context, flags: RestoreFlag
   const { dryRun, yes } = options;
   const loaded = await loadCastle(context, file);
   const castle = loaded.castle.name;
-  if (cancel && (options.from ?? options.as ?? options.class) !== undefined)
-    throw new CastleError("command/usage", { message: "--cancel takes none of --from, --as, and --class" });
+  if (cancel && (options.from ?? options.backup ?? options.as ?? options.class) !== undefined)
+    throw new CastleError("command/usage", {
+      message: "--cancel takes none of --from, --backup, --as, and --class",
+    });
   if (cancel)
     return formatCancellation({
       castle,

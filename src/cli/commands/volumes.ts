@@ -1,7 +1,13 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../context.ts";
-import { defineCommand } from "../define-command.ts";
-import { argument, changeFlags, clusterFlags, type FlagValues, switchFlag, textFlag } from "../flags.ts";
+import { defineCommand, defineRoutes } from "../define-command.ts";
+import {
+  argument,
+  changeFlags,
+  clusterFlags,
+  type FlagValues,
+  nameArgument,
+  switchFlag,
+  textFlag,
+} from "../flags.ts";
 import { resticCommand } from "./tools.ts";
 
 const name = argument("NAME", "NAMESPACE/CLAIM, or CLAIM if that is unique");
@@ -15,7 +21,7 @@ const listCommand = defineCommand({
 });
 
 const deleteFlags = {
-  node: textFlag("NODE", "Delete only the copy on this node"),
+  node: { kind: "parsed", ...nameArgument("NODE", "Delete only the copy on this node"), optional: true },
   ...changeFlags,
 } as const;
 
@@ -30,7 +36,7 @@ const deleteCommand = defineCommand({
 });
 
 const moveFlags = {
-  to: { kind: "parsed", parse: String, brief: "A node with a data disk", placeholder: "NODE" },
+  to: { kind: "parsed", ...nameArgument("NODE", "A node with a data disk") },
   ...changeFlags,
 } as const;
 
@@ -51,7 +57,8 @@ const restoreCommand = defineCommand({
     "Writes the backup's data next to the current data, and swaps the two while the volume's pods are stopped. A claim of a CloudNativePG cluster restores the whole database. Asks for confirmation before replacing data, and deletes the old data last. Run the command again to resume after an interruption.",
   positional: [name],
   flags: {
-    from: textFlag(
+    from: textFlag("PLACE", "Location of the backups (default: backup.to), or the same as --backup"),
+    backup: textFlag(
       "BACKUP",
       "A name from castle backup list, or a file or its address (default: the newest with this volume)",
     ),
@@ -63,7 +70,7 @@ const restoreCommand = defineCommand({
   loader: async () => (await import("./volumes-restore.run.ts")).runVolumeRestore,
 });
 
-export const volumesRoutes = buildRouteMap<string, CommandLine>({
+export const volumesRoutes = defineRoutes({
   docs: { brief: "List, move, restore and delete persistent volumes" },
   routes: {
     list: listCommand,

@@ -1,35 +1,15 @@
 /** The control sequence that shows the cursor. */
 export const SHOW_CURSOR = "\u001B[?25h";
 
-type Brush = (text: string) => string;
-
-export interface Paint {
-  readonly green: Brush;
-  readonly red: Brush;
-  readonly yellow: Brush;
-  readonly cyan: Brush;
-  readonly dim: Brush;
-}
-
-const brush =
-  (on: number, off: number): Brush =>
-  (text) =>
-    `\u001B[${on}m${text}\u001B[${off}m`;
-
-const bare: Brush = (text) => text;
-
-const COLORS: Paint = {
-  green: brush(32, 39),
-  red: brush(31, 39),
-  yellow: brush(33, 39),
-  cyan: brush(36, 39),
-  dim: brush(2, 22),
-};
-const PLAIN: Paint = { green: bare, red: bare, yellow: bare, cyan: bare, dim: bare };
+export type Paint = ReturnType<typeof createPaint>;
 
 /** Functions for terminal colors, or without effect. */
-export function createPaint(color: boolean): Paint {
-  return color ? COLORS : PLAIN;
+export function createPaint(color: boolean) {
+  const brush =
+    (on: number, off = 39) =>
+    (text: string) =>
+      color ? `\u001B[${on}m${text}\u001B[${off}m` : text;
+  return { green: brush(32), red: brush(31), yellow: brush(33), cyan: brush(36), dim: brush(2, 22) };
 }
 
 /** A color sequence or a character. */

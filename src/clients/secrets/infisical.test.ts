@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { InfisicalSDK } from "@infisical/sdk";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { secretStoreSuite } from "../../../test/fixtures/secret-store-suite.ts";
-import { type InfisicalServer, serveInfisical, writeInfisicalSettings } from "../../lab/infisical/server.ts";
+import { type InfisicalServer, serveInfisical } from "../../lab/infisical/server.ts";
+import { writeInfisicalSettings } from "../../../test/fixtures/infisical-settings.ts";
 import { Secret } from "../../support/secret.ts";
 import { type InfisicalSettings, infisicalStore } from "./infisical.ts";
 

@@ -21,6 +21,8 @@ export interface HostContext {
   readonly executable: string;
   /** Absolute path of the Node.js that runs castle. */
   readonly node: string;
+  /** The arguments of `executable`, including the flags from the environment. */
+  readonly args?: readonly string[];
   readonly uid: number;
   /** Hosts of registries that use plain HTTP, from --insecure-registry. */
   readonly insecureRegistries?: readonly string[];

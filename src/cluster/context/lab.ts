@@ -1,4 +1,4 @@
-import { readdir } from "node:fs/promises";
+import { readdir, readFile } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
@@ -23,17 +23,37 @@ import type { LabHypervisor } from "../../spec/hypervisor.ts";
 import { getLab } from "../../spec/lab.ts";
 import { exists } from "../../support/exists.ts";
 import { findLockHolder } from "../../support/process-lock.ts";
+import { quoteForShell } from "../../support/quote.ts";
 import { kubernetesReleases } from "../../support/versions.ts";
 import { type CastleContext, type HostContext, identifyProgram, labFoldersFor } from "./context.ts";
 import { resolveUplink } from "./lab-uplink.ts";
 
 /** @throws CastleError lab/not-root */
-export function assertRoot({ uid }: Pick<HostContext, "uid">): void {
-  if (uid === 0) return;
+export function assertRoot(context: HostContext): void {
+  if (context.uid === 0) return;
   throw new CastleError("lab/not-root", {
     message: "The lab creates network namespaces and mounts, which requires root",
-    hint: "run the same command with sudo, or create the cluster on Proxmox: hypervisor: {proxmox: …}",
+    hint: `create the cluster on Proxmox (castle init --proxmox), or run: ${formatSudo(context)}`,
   });
+}
+
+/** This command as root. sudo has its own PATH, which may lack castle, Node.js, and the user's tools. */
+function formatSudo({ node, executable, args = [] }: HostContext): string {
+  return `sudo env PATH="$PATH" ${[node, executable, ...args].map(quoteForShell).join(" ")}`;
+}
+
+/** @throws CastleError lab/not-root if the lab is on this host, and this user cannot read its files */
+export async function assertLabReadable(context: HostContext, { lab, owner, settings }: LabFolders) {
+  // All labs share the folder above `owner`, so that is also unreadable if only others exist.
+  if (!(await isDenied(settings)) && !((await isDenied(owner)) && (await labExists(context, lab)))) return;
+  throw new CastleError("lab/not-root", {
+    message: `Lab ${lab} belongs to another user, so its state is unknown`,
+    hint: `for a lab of your own, set another hypervisor.lab.name; for that one, run: ${formatSudo(context)}`,
+  });
+}
+
+async function isDenied(path: string): Promise<boolean> {
+  return (await readFile(path).catch(({ code }: NodeJS.ErrnoException) => code)) === "EACCES";
 }
 
 /** The lab of a cluster; starts it if it is not up. */
@@ -177,7 +197,7 @@ export async function labExists(context: HostContext, lab: string): Promise<bool
   const { state, states } = labFoldersFor(context, lab);
   // Searching for all of a lab's resources takes almost a second.
   if (await exists(state)) return true;
-  return (await findLabLeftovers({ labs: { name: lab }, states })).length > 0;
+  return (await findLabLeftovers({ lab, states })).length > 0;
 }
 
 /** VM IDs of the machines whose disks are on this host, whether the lab is up or not. */
@@ -232,6 +252,7 @@ export async function labNotRunningError(context: CastleContext): Promise<Castle
   const { name } = context.castle;
   const lab = getLab(context.castle)?.lab ?? name;
   const folders = labFoldersFor(context, lab);
+  await assertLabReadable(context, folders);
   const owner = await readOwner(folders);
   if (owner !== undefined && owner !== folders.states) {
     return new CastleError("lab/not-running", {
@@ -240,7 +261,7 @@ export async function labNotRunningError(context: CastleContext): Promise<Castle
     });
   }
   const [leftovers, machines, daemon] = await Promise.all([
-    findLabLeftovers({ labs: { name: lab }, states: folders.states }),
+    findLabLeftovers(folders),
     listMachinesOnDisk(folders),
     findLockHolder(folders.daemonLock),
   ]);

@@ -1,10 +1,12 @@
 import { createReadStream } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
-import { dirname, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatProblems } from "../../spec/problem-text.ts";
 import { isPublication, parsePublication, type Publication } from "../../spec/publication.ts";
 import { decodeText } from "../../support/decode-text.ts";
+import { quoteForShell } from "../../support/quote.ts";
 import { type RestoredVersions, resolveVersions } from "./installed-versions.ts";
 import type { HostContext, SpecFile } from "./context.ts";
 import { type FileFallback, parseWithFiles, warnAboutLockedFacts } from "./referenced-files.ts";
@@ -40,11 +42,13 @@ export async function readSpecText(
   file: string,
   hint = "castle init creates one; use -f FILE for a different file",
 ): Promise<string> {
-  const bytes = await readHead(resolve(cwd, file)).catch((cause: NodeJS.ErrnoException) => {
+  const bytes = await readHead(resolve(cwd, file)).catch(async (cause: NodeJS.ErrnoException) => {
+    const path = resolve(cwd, cause.code === "EISDIR" ? join(file, "castle.yaml") : file);
+    const near = cause.code === "EACCES" ? undefined : await findNearFile(dirname(path), basename(path));
     throw new CastleError("spec/not-found", {
       message:
         cause.code === "ENOENT" ? `${file} does not exist` : `${file} cannot be read: ${cause.message}`,
-      hint,
+      hint: near === undefined ? hint : `did you mean -f ${quoteForShell(relative(cwd, near))}?`,
       cause,
     });
   });
@@ -54,6 +58,15 @@ export async function readSpecText(
     hint: "move large patches to files of their own, and manifests to the GitOps repository",
     details: { faults: [] },
   });
+}
+
+/** A YAML file with this name, in any case and with either extension, in the folder or the nearest one above it. */
+async function findNearFile(folder: string, name: string): Promise<string | undefined> {
+  const stem = name.toLowerCase().replace(/\.ya?ml$/, "");
+  const names = await readdir(folder).catch(() => []);
+  const found = names.find((one) => [`${stem}.yaml`, `${stem}.yml`].includes(one.toLowerCase()));
+  if (found !== undefined) return join(folder, found);
+  return dirname(folder) === folder ? undefined : findNearFile(dirname(folder), name);
 }
 
 /** At most one byte more than the limit. */

@@ -3,7 +3,7 @@ import { selectProviders } from "../../clients/machines/providers.ts";
 import type { StoreImage } from "../../parts/store.ts";
 import { API_PORT, controlPlanes, listApiAddresses } from "../../spec/control-planes.ts";
 import type { RunningLab } from "../../lab/daemon/launch.ts";
-import { dialMachine, findHoldersOnLan } from "../../lab/lan/dial.ts";
+import { dialLan, findHoldersOnLan } from "../../lab/lan/dial.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { listContainers, listLabVms } from "../../spec/driver.ts";
 import type { LabHypervisor } from "../../spec/hypervisor.ts";
@@ -46,7 +46,7 @@ export function createLabInfrastructure(
     lab: control,
     nodes: labEnvironment({ registry: descriptor.lan.registry, discovery: descriptor.lan.discovery }),
     reach,
-    dial: (address, port, signal) => dialMachine(descriptor.lan.socket, { address, port }, { signal }),
+    dial: (address, port, signal) => dialLan(descriptor.lan.socket, address, port, { signal }),
     holders: (addresses, signal) => findHoldersOnLan(descriptor.lan.socket, addresses, { signal }),
     ...(descriptor.lan.acme === undefined ? {} : { roots: descriptor.lan.acme.roots }),
     api: () =>

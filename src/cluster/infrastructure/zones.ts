@@ -5,8 +5,11 @@ import { listMachines } from "./machines.ts";
 import type { MachineSources } from "./providers.ts";
 
 /** The hosts that have the nodes' machines now, by node name; undefined: the hypervisor does not respond. */
-export async function locateNodes(sources: MachineSources): Promise<ReadonlyMap<string, string> | undefined> {
-  const machines = await listMachines(sources).catch(ignoreFailure);
+export async function locateNodes(
+  sources: MachineSources,
+  onFailure = ignoreFailure,
+): Promise<ReadonlyMap<string, string> | undefined> {
+  const machines = await listMachines(sources).catch(onFailure);
   if (machines === undefined) return undefined;
   return new Map(
     sources.castle.nodes.flatMap(({ name, vmid }) =>

@@ -7,6 +7,7 @@ import { findLowBackupMemory } from "../doctor/checks/backup-schedule.ts";
 import { runningVersions } from "../doctor/examination.ts";
 import { type Health, judgeHealth } from "../doctor/health.ts";
 import { examineCastle, openStatusSources } from "../status/examination.ts";
+import { explainMissingCredentials } from "../status/status.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 interface CheckedCastle {
@@ -38,6 +39,7 @@ export async function runChecks(context: CastleContext): Promise<CheckedCastle> 
       ...findEndedSupport(runningVersions(examination), examination.at).map(describeEndedSupport),
       ...findOldVerification(examination),
       ...findLowBackupMemory(examination),
+      ...explainMissingCredentials(await sources),
     ],
   };
 }

@@ -1,4 +1,5 @@
 import { type HostContext, labFoldersFor } from "../../cluster/context/context.ts";
+import { assertLabReadable } from "../../cluster/context/lab.ts";
 import { readSpecFile } from "../../cluster/context/spec-file.ts";
 import type { LabMachine } from "../../lab/daemon/control-protocol.ts";
 import { findLab, type RunningLab } from "../../lab/daemon/launch.ts";
@@ -36,9 +37,10 @@ export function requireLabHypervisor({ hypervisor }: Castle, file: string): LabH
 }
 
 /** @throws CastleError lab/not-running */
-export async function requireRunningLab(folders: LabFolders): Promise<RunningLab> {
+export async function requireRunningLab(context: HostContext, folders: LabFolders): Promise<RunningLab> {
   const running = await findLab(folders);
   if (running !== undefined) return running;
+  await assertLabReadable(context, folders);
   throw new CastleError("lab/not-running", {
     message: `Lab ${folders.lab} is not up`,
     hint: `castle lab up ${folders.lab}`,

@@ -65,7 +65,7 @@ export async function prepareExec(
     });
   }
   const folders = await resolveLabFolders(context, file);
-  const { control } = await requireRunningLab(folders);
+  const { control } = await requireRunningLab(context, folders);
   const machine = await findMachine(folders.lab, control, node);
   if (machine.accelerator !== undefined) {
     throw new CastleError("lab/refused", {
@@ -100,7 +100,7 @@ export type PowerAction = "on" | "off" | "cut";
 
 export async function setPower(context: HostContext, file: string, node: string, action: PowerAction) {
   const folders = await resolveLabFolders(context, file);
-  const { control } = await requireRunningLab(folders);
+  const { control } = await requireRunningLab(context, folders);
   const machine = await findMachine(folders.lab, control, node);
   await runStep(context.report, { id: "power", title: `${machine.name}: power ${action}` }, async () => {
     await control.call("power", { vmid: machine.vmid, action });

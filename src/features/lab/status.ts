@@ -1,6 +1,11 @@
 import { ImageStore } from "../../clients/registry/image-store.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { hasOnlyKeptData, labExists, listMachinesOnDisk } from "../../cluster/context/lab.ts";
+import {
+  assertLabReadable,
+  hasOnlyKeptData,
+  labExists,
+  listMachinesOnDisk,
+} from "../../cluster/context/lab.ts";
 import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import type { LabFolders } from "../../lab/folders.ts";
@@ -40,6 +45,7 @@ export async function readLabStatus(context: HostContext, file: string, name: st
 }
 
 async function readStoppedLab(context: HostContext, folders: LabFolders): Promise<StoppedLab> {
+  await assertLabReadable(context, folders);
   const { lab, state } = folders;
   const [machines, exists] = await Promise.all([listMachinesOnDisk(folders), labExists(context, lab)]);
   const left = (await hasOnlyKeptData(context, lab)) ? "data" : "files";

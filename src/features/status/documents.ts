@@ -61,6 +61,10 @@ export const statusDocuments = {
         .optional()
         .describe("The agents of a CNI other than flannel. Nodes stay Ready without them"),
       platform: platformStatus.optional().describe("With gitops, if the API responds"),
+      warnings: z
+        .array(z.object({ message: z.string(), hint: z.string() }))
+        .optional()
+        .describe("Why the hypervisor or the nodes could not be asked"),
     })
     .describe("castle status"),
   CastleEvents: z

@@ -21,6 +21,7 @@ import { readPlatformStatus } from "../../cluster/platform/status.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
+import { MISSING_SECRETS_HINT } from "../../clients/secrets/require-secret.ts";
 import type { CastleStatus, NodeStatus } from "./documents.ts";
 
 /** Milliseconds for each node: a dead one must not delay the status for long. */
@@ -39,9 +40,14 @@ export interface StatusSources {
 /** The current state of the cluster, from all sources in parallel. Those that do not respond are reported as unreachable. */
 export async function readCastleStatus(sources: StatusSources): Promise<CastleStatus> {
   const { castle } = sources;
+  const warnings = explainMissingCredentials(sources);
+  const noteFailure = (error: unknown): undefined => {
+    if (!isFailure(error)) throw error;
+    warnings.unshift({ message: error.message, hint: error.hint ?? "castle doctor" });
+  };
   const [maintenance, hosts, machines, talos, [cluster, podNetwork, platform] = []] = await Promise.all([
     readSourcesMaintenance(sources),
-    locateNodes(sources),
+    locateNodes(sources, noteFailure),
     readPowers(sources, castle.nodes),
     readTalos(sources),
     readKubernetes(sources),
@@ -96,7 +102,15 @@ export async function readCastleStatus(sources: StatusSources): Promise<CastleSt
     kubernetes: cluster?.version,
     ...(podNetwork === undefined ? {} : { podNetwork }),
     ...(platform === undefined ? {} : { platform }),
+    ...(warnings.length > 0 && { warnings }),
   };
+}
+
+/** Without credentials, no node can be asked. */
+export function explainMissingCredentials({ castle, credentials, kubeconfig }: StatusSources) {
+  if ((credentials ?? kubeconfig) !== undefined) return [];
+  const message = `Cluster ${castle.name} has not been created yet, or its secret store lacks its credentials`;
+  return [{ message, hint: MISSING_SECRETS_HINT }];
 }
 
 function listUnknown(

@@ -45,16 +45,20 @@ export async function render(context: CastleContext, to: string) {
   await assertConfigsValid(context);
   await checkSecrets(context, { needsNoNodes: true });
   const home = await castleHome(context.folder, castle.name);
-  await assertNotLost(context, home.talosconfig);
+  const store = openSecretStore(context);
+  const isNew = (await store.get("talos-secrets")) === undefined;
+  if (isNew) await assertNotLost(context, home.talosconfig);
   const { configs } = await renderIdentity({
     castle,
     // Later commands assume that the nodes run the files in home.talos.
     home: hasAssumedTemplates(castle) ? { ...home, talos: join(home.talos, "assumed") } : home,
     infrastructure,
-    store: openSecretStore(context),
+    store,
     programs: { talosctl: await findTalosctl(context, castle) },
     signal,
   });
+  const message = `Created the secrets of cluster ${castle.name} in ${store.description}`;
+  if (isNew) context.report({ type: "warning", message, hint: "keep them: castle up uses the same ones" });
   const folder = resolve(cwd, to);
   const machineFiles = new Map(
     await askProviders({ castle, infrastructure, signal }, async ({ manager }, own) => [
@@ -82,7 +86,6 @@ export async function render(context: CastleContext, to: string) {
 async function assertNotLost(context: CastleContext, talosconfig: string): Promise<void> {
   const { castle } = context;
   const store = openSecretStore(context);
-  if ((await store.get("talos-secrets")) !== undefined) return;
   const infrastructure = await requireInfrastructure(context);
   const signal = abortAfter(context.signal, HYPERVISOR_TIMEOUT_MS);
   const virtual = { ...castle, nodes: listVirtual(castle) };

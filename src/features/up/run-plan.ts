@@ -1,5 +1,6 @@
 import { type CastleContext, labFoldersFor } from "../../cluster/context/context.ts";
 import { checkSecrets } from "../../cluster/context/current-secrets.ts";
+import { assertLabReadable } from "../../cluster/context/lab.ts";
 import { ensureTerraform } from "../../cluster/context/prerequisites.ts";
 import { needsTerraform } from "../../cluster/context/programs.ts";
 import {
@@ -89,7 +90,11 @@ export async function runPlan(
       standIns: lab === undefined ? [] : listLabDifferences(planned),
     });
     if (opened === undefined) {
-      const kept = lab === undefined ? [] : await readKeptDisks(labFoldersFor(context, lab), castle.name);
+      const folders = labFoldersFor(context, lab ?? castle.name);
+      await assertLabReadable(context, folders).catch(({ message }: Error) =>
+        report({ type: "warning", message }),
+      );
+      const kept = lab === undefined ? [] : await readKeptDisks(folders, castle.name);
       context.showPlan?.({
         ...values,
         effects: [...listCreations(castle.nodes), RECONCILE, ...values.effects],

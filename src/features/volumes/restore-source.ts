@@ -1,6 +1,8 @@
 import { posix } from "node:path";
 import type { HeldVolume } from "../../cluster/backup/files/contents.ts";
 import { findFullerCopy } from "../../cluster/backup/files/copies.ts";
+import type { BackupStorage } from "../../cluster/backup/files/storage/storage.ts";
+import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
 import { locateBackup } from "../../cluster/backup/volumes/claims/copies.ts";
 import { assertSnapshotsExist } from "../../cluster/backup/volumes/repository.ts";
 import { parseHeldClaim } from "../../cluster/backup/volumes/restore-plan.ts";
@@ -12,22 +14,27 @@ import type { Effect } from "../../cluster/infrastructure/effects.ts";
 import { resolveClaim } from "../../cluster/volumes/names.ts";
 import { type Claim, formatClaim } from "../../manifests/platform/storage/layout.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 
 /** @param present the cluster's claims: a short name must be unique among them too */
 export async function openSource(
   context: CastleContext,
   name: string,
-  from: string | undefined,
+  { from, backup }: { readonly from?: string | undefined; readonly backup?: string | undefined },
   present: readonly Claim[],
 ) {
   const store = openSecretStore(context);
-  const {
-    backup: named,
-    foreignOrigin,
-    outdated,
-  } = from === undefined || from === "newest"
-    ? await findNewest(context, name, present)
-    : { backup: from, foreignOrigin: undefined, outdated: [] };
+  const open = async (place?: string) => openBackupStorage(await addStoredAccess(context, store), place);
+  const hasBackups = async () => (await readBackups(await open(from), context.castle.name)).length > 0;
+  // Without --backup, --from may also name the backup.
+  const isPlace =
+    backup !== undefined ||
+    (from?.endsWith(".age") === false && (await hasBackups().catch(ignoreFailure)) === true);
+  const [place, wanted = "newest"] = isPlace ? [from, backup] : [undefined, from];
+  const newest =
+    wanted === "newest" ? await findNewest(context, await open(place), name, present) : undefined;
+  const folder = place === undefined || wanted.includes("/") ? "" : `${(await open(place)).description}/`;
+  const { backup: named = folder + wanted, foreignOrigin, outdated = [] } = newest ?? {};
   const { copies = [], definitions = [] } = (await createCopyReader(context, store)(named)) ?? {};
   const held = copies.flatMap((copy) =>
     copy.backup === posix.basename(named) ? { ...copy, foreignOrigin } : [],
@@ -50,10 +57,13 @@ export async function checkSources(
   }
 }
 
-async function findNewest(given: CastleContext, name: string, present: readonly Claim[]) {
-  const store = openSecretStore(given);
-  const storage = openBackupStorage(await addStoredAccess(given, store));
-  const { copies } = await listOwnCopies(given, store, storage);
+async function findNewest(
+  given: CastleContext,
+  storage: BackupStorage,
+  name: string,
+  present: readonly Claim[],
+) {
+  const { copies } = await listOwnCopies(given, openSecretStore(given), storage);
   const newest = selectHeld(copies, name, present, { place: storage.description });
   const other = copies.find(
     ({ claim, taken, foreignOrigin }) =>
@@ -61,7 +71,7 @@ async function findNewest(given: CastleContext, name: string, present: readonly 
   );
   if (other !== undefined) {
     const message = `A newer backup of ${other.claim} is not used: it is from another origin, ${other.foreignOrigin}`;
-    given.report({ type: "warning", message, hint: `to use it, add --from ${other.backup}` });
+    given.report({ type: "warning", message, hint: `to use it, add --backup ${other.backup}` });
   }
   const outdated = copies.flatMap(({ claim, taken, foreignOrigin }) =>
     taken > newest.taken && foreignOrigin === newest.foreignOrigin ? claim : [],

@@ -32,12 +32,14 @@ export interface VolumeRestoreOptions extends Pick<ClaimRequest, "as" | "class">
   readonly dryRun: boolean;
   readonly yes: boolean;
   /** The backup; by default the newest one that has the volume. */
+  readonly backup?: string;
+  /** The location of the backups. Without `backup`, it may also be a backup. */
   readonly from?: string;
 }
 
 /** Restores one volume from a backup, and returns the plan. @throws CastleError volume/…, backup/… */
 export async function restoreVolume(context: CastleContext, name: string, options: VolumeRestoreOptions) {
-  const { from, dryRun, yes, ...target } = options;
+  const { from, backup: wanted, dryRun, yes, ...target } = options;
   let opening: ReturnType<typeof openSource> | undefined;
   let written: string | undefined;
   const { plan } = await changeVolumes(
@@ -49,7 +51,7 @@ export async function restoreVolume(context: CastleContext, name: string, option
       plan: async (access, overview) => {
         const present = listVolumes(overview).map(({ claim }) => claim);
         // Once, so that a newer backup does not replace the one that the user has agreed to.
-        const backup = await (opening ??= openSource(context, name, from, present));
+        const backup = await (opening ??= openSource(context, name, { from, backup: wanted }, present));
         const request = { ...backup, ...target };
         const method = (await isFolderRestore(access, overview, request))
           ? planFolder(context, overview, request)

@@ -53,6 +53,6 @@ export async function closeLab({ folders, keepDisks }: CloseOptions): Promise<vo
 }
 
 async function listRemaining(folders: LabFolders, keepDisks: boolean): Promise<readonly Leftover[]> {
-  const found = await findLabLeftovers({ labs: { name: folders.lab }, states: folders.states });
+  const found = await findLabLeftovers(folders);
   return keepDisks ? found.filter(({ kind }) => kind !== "state") : found;
 }

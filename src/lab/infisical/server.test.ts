@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
-import { type InfisicalServer, serveInfisical, writeInfisicalSettings } from "./server.ts";
+import { type InfisicalServer, serveInfisical } from "./server.ts";
+import { writeInfisicalSettings } from "../../../test/fixtures/infisical-settings.ts";
 import type { InfisicalSettings } from "./settings.ts";
 
 const recordShape = z.object({

@@ -9,7 +9,7 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 import { Authenticator, type InfisicalIdentity } from "./authenticator.ts";
 import { ApiError } from "./api-error.ts";
 import { InfisicalRoutes } from "./routes.ts";
-import { type InfisicalSettings, readSettings } from "./settings.ts";
+import { readSettings } from "./settings.ts";
 import { Vault } from "./vault.ts";
 
 export interface InfisicalOptions {
@@ -65,14 +65,6 @@ async function ensureIdentity(file: string): Promise<InfisicalIdentity> {
   };
   await writeFileAtomic(file, `${JSON.stringify(made, undefined, 2)}\n`);
   return made;
-}
-
-/** Changes settings as an administrator does; settings that are not given get Infisical's defaults. */
-export async function writeInfisicalSettings(
-  { settings }: Pick<InfisicalServer, "settings">,
-  change: Partial<InfisicalSettings>,
-): Promise<void> {
-  await writeFileAtomic(settings, `${JSON.stringify(change, undefined, 2)}\n`);
 }
 
 async function serve(

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
+import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import { ApiError } from "./api-error.ts";
 
 const ruleShape = z.strictObject({
@@ -42,10 +43,7 @@ export type InfisicalRule = InfisicalSettings["permissions"][number];
 
 /** @throws ApiError which names what is wrong in the file */
 export async function readSettings(file: string): Promise<InfisicalSettings> {
-  const text = await readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return "{}";
-    throw error;
-  });
+  const text = (await readFile(file, "utf8").catch(ignoreMissingFile)) ?? "{}";
   try {
     return settingsShape.parse(JSON.parse(text));
   } catch (error) {

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path/posix";
 import { z } from "zod";
+import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
 const secretShape = z.object({
@@ -49,10 +50,7 @@ export class Vault {
 
   /** @throws Error if the file is not one of a vault's */
   static async open(file: string): Promise<Vault> {
-    const text = await readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
-      if (error.code === "ENOENT") return '{"folders":[],"secrets":[]}';
-      throw error;
-    });
+    const text = (await readFile(file, "utf8").catch(ignoreMissingFile)) ?? '{"folders":[],"secrets":[]}';
     return new Vault(file, stateShape.parse(JSON.parse(text)));
   }
 

@@ -1,5 +1,4 @@
 import { type Socket, connect } from "node:net";
-import type { Duplex } from "node:stream";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import {
   type AgentResponse,
@@ -10,7 +9,7 @@ import {
 } from "./agent-protocol.ts";
 import type { Neighbor } from "./neighbor.ts";
 
-export interface DialOptions {
+interface DialOptions {
   /** Milliseconds until the machine must have accepted; 5000 by default. */
   readonly timeout?: number;
   readonly signal?: AbortSignal | undefined;
@@ -25,26 +24,13 @@ export async function dialLan(
   address: string,
   port: number,
   options: DialOptions = {},
-): Promise<Duplex> {
-  return dialMachine(socket, { address, port }, options);
-}
-
-/** As dialLan, for callers that join the connection with another socket. */
-export async function dialMachine(
-  agent: string,
-  target: { readonly address: string; readonly port: number },
-  options: DialOptions = {},
 ): Promise<Socket> {
-  const { connection, answer } = await callAgent(
-    agent,
-    { address: target.address, port: target.port },
-    options,
-  );
+  const { connection, answer } = await callAgent(socket, { address, port }, options);
   if (answer.ok) return connection;
   connection.destroy();
   throw new CastleError("lan/unreachable", {
-    message: `${target.address}:${target.port} on the lab's LAN did not accept a connection: ${answer.message}`,
-    details: { address: target.address, port: target.port, code: answer.code },
+    message: `${address}:${port} on the lab's LAN did not accept a connection: ${answer.message}`,
+    details: { address, port, code: answer.code },
   });
 }
 
@@ -52,12 +38,8 @@ export async function dialMachine(
  * Probes by ARP whether the address is in use.
  * @throws CastleError lan/agent-unreachable
  */
-export async function probeLan(
-  socket: string,
-  address: string,
-  options: DialOptions = {},
-): Promise<Neighbor> {
-  const { connection, answer } = await callAgent(socket, { probe: address }, options);
+export async function probeLan(socket: string, address: string): Promise<Neighbor> {
+  const { connection, answer } = await callAgent(socket, { probe: address }, {});
   connection.destroy();
   if (answer.ok && "present" in answer) return { present: answer.present, mac: answer.mac };
   const reason = answer.ok ? "no response to the probe" : answer.message;

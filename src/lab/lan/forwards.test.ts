@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { StepEvent } from "../../support/journal/step.ts";
 import { type Agent, runAgent } from "./agent.ts";
-import { dialLan, dialMachine, probeLan } from "./dial.ts";
+import { dialLan, probeLan } from "./dial.ts";
 import { Forwards } from "./forwards.ts";
 import { freePort } from "../../../test/fixtures/free-ports.ts";
 
@@ -91,12 +91,10 @@ describe("the agent", () => {
     const path = join(folder, "silent.sock");
     await new Promise<void>((resolve) => unreachable.listen(path, resolve));
     closers.push(() => void unreachable.close());
-    await expect(dialMachine(path, { address: "127.0.0.1", port: 1 }, { timeout: 50 })).rejects.toMatchObject(
-      {
-        code: "lan/unreachable",
-        details: { code: "ETIMEDOUT" },
-      },
-    );
+    await expect(dialLan(path, "127.0.0.1", 1, { timeout: 50 })).rejects.toMatchObject({
+      code: "lan/unreachable",
+      details: { code: "ETIMEDOUT" },
+    });
   });
 
   it("has its own error code when it is unreachable", async () => {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Report } from "../../support/journal/step.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import { dialMachine } from "./dial.ts";
+import { dialLan } from "./dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
 import { listenOnLoopback } from "./loopback.ts";
 import { readJsonOrEmpty } from "./saved-json.ts";
@@ -152,7 +152,7 @@ export class Forwards {
     try {
       const machine = await connectFirst(
         targets,
-        (target, signal) => dialMachine(this.#options.socket, target, { signal }),
+        ({ address, port }, signal) => dialLan(this.#options.socket, address, port, { signal }),
         { attemptDelay: this.#options.attemptDelay ?? 250, signal: gone.signal },
       );
       splice(client, machine);

@@ -1,6 +1,5 @@
 import { mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Duplex } from "node:stream";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
 import { exists } from "../../support/exists.ts";
@@ -9,7 +8,7 @@ import { lanNamespace } from "../namespaces.ts";
 import { parseUpstreamRules } from "../uplink/rules.ts";
 import { serveUplink, type UplinkOptions } from "../uplink/uplink.ts";
 import type { AgentOptions } from "./agent.ts";
-import { type DialOptions, dialLan, findHoldersOnLan, probeLan } from "./dial.ts";
+import { dialLan, probeLan } from "./dial.ts";
 import { type Hosts, addHosts, prepareDnsProgram, writeHosts, zoneFile } from "./dns.ts";
 import { NAME_UPDATES_PORT } from "./zone.ts";
 import { Forwards } from "./forwards.ts";
@@ -143,25 +142,9 @@ export class Lan {
     }
   }
 
-  /** Opens a TCP connection to a machine. @throws CastleError lan/unreachable, lan/agent-unreachable */
-  dial(address: string, port: number, options?: DialOptions): Promise<Duplex> {
-    return dialLan(this.endpoints.socket, address, port, options);
-  }
-
   /** Probes by ARP whether the address is in use. @throws CastleError lan/agent-unreachable */
-  probe(address: string, options?: DialOptions): Promise<Neighbor> {
-    return probeLan(this.endpoints.socket, address, options);
-  }
-
-  /**
-   * Probes by ARP which machines hold each address: all MAC addresses that answer. @throws CastleError
-   * lan/agent-unreachable
-   */
-  holders(
-    addresses: readonly string[],
-    options?: DialOptions,
-  ): Promise<ReadonlyMap<string, readonly string[]>> {
-    return findHoldersOnLan(this.endpoints.socket, addresses, options);
+  probe(address: string): Promise<Neighbor> {
+    return probeLan(this.endpoints.socket, address);
   }
 
   /**

@@ -12,7 +12,7 @@ import { connect } from "node:tls";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { type ProxiedSite, proxiedSiteShape } from "../daemon/control-protocol.ts";
-import { dialMachine } from "./dial.ts";
+import { dialLan } from "./dial.ts";
 import { listenOnLoopback } from "./loopback.ts";
 import { readJsonOrEmpty } from "./saved-json.ts";
 
@@ -148,7 +148,7 @@ export class SiteProxy {
 
   async #connect({ host, address, secure }: ProxiedSite) {
     const { socket: agent, port = secure ? 443 : 80 } = this.#options;
-    const socket = await dialMachine(agent, { address, port }, { timeout: CONNECT_TIMEOUT_MS });
+    const socket = await dialLan(agent, address, port, { timeout: CONNECT_TIMEOUT_MS });
     // The agent's answer was read from it, which leaves it paused.
     if (!secure) return socket.resume();
     const ca = this.#options.roots();

@@ -1,7 +1,9 @@
 import { readdir, readFile, readlink, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { pid as ownPid } from "node:process";
+import { exists } from "../../support/exists.ts";
 import { identify, type ProcessIdentity } from "../../support/process-identity.ts";
+import type { LabFolders } from "../folders.ts";
 import { NETNS_FOLDER } from "../namespaces.ts";
 import { cgroupChildren, cgroupProcesses } from "./cgroup.ts";
 import { parseMountPoints } from "./mount-points.ts";
@@ -17,58 +19,30 @@ export type Leftover =
   | ({ readonly kind: "process"; readonly lab: string; readonly command: string } & ProcessIdentity)
   | { readonly kind: "state"; readonly lab: string; readonly path: string };
 
-export interface LabLeftoverScope {
-  /** The labs to look for: one name, or all names with a prefix. */
-  readonly labs: { readonly name: string } | { readonly prefix: string };
-  /** The folder that holds one state folder for each lab. */
-  readonly states: string;
-}
-
-/** Finds everything that labs left on this host, running or not. Reads only. */
-export async function findLabLeftovers(scope: LabLeftoverScope): Promise<readonly Leftover[]> {
-  const labs = await labNames(scope);
-  const found = await Promise.all(
-    labs.map(async (lab) => {
-      const namespaces = await namespacesOf(lab);
-      // Must finish first, because listing a namespace's links starts a process in it.
-      const running = await processes(lab, namespaces, scope.states);
-      const rest = await Promise.all([
-        veths(lab, namespaces),
-        mounts(lab, scope.states),
-        cgroups(lab),
-        folders(lab, scope.states),
-      ]);
-      return [
-        ...namespaces.map((name) => ({ kind: "namespace", lab, name }) as const),
-        ...running,
-        ...rest.flat(),
-      ];
-    }),
-  );
-  return found.flat();
-}
-
-/** Names in any of a lab's traces: a namespace, a cgroup, a folder of state or of /run. */
-async function labNames({ labs, states }: LabLeftoverScope): Promise<readonly string[]> {
-  if ("name" in labs) return [labs.name];
-  const [namespaces, groups, stateFolders, runFolders] = await Promise.all([
-    list(NETNS_FOLDER),
-    cgroupChildren(SHARED_CGROUP),
-    list(states),
-    list(runFolder("")),
+/** Finds everything that a lab left on this host, running or not. Reads only. */
+export async function findLabLeftovers({
+  lab,
+  states,
+}: Pick<LabFolders, "lab" | "states">): Promise<readonly Leftover[]> {
+  const namespaces = (await list(NETNS_FOLDER)).filter((name) => labOfNamespace(name) === lab);
+  // Must finish first, because listing a namespace's links starts a process in it.
+  const running = await processes(lab, namespaces, states);
+  const rest = await Promise.all([
+    veths(lab, namespaces),
+    mounts(lab, states),
+    cgroups(lab),
+    folders(lab, states),
   ]);
-  const fromNamespaces = namespaces.flatMap((name) => labOfNamespace(name) ?? []);
-  const all = new Set([...fromNamespaces, ...groups, ...stateFolders, ...runFolders]);
-  return [...all].filter((name) => name.startsWith(labs.prefix)).sort();
+  return [
+    ...namespaces.map((name) => ({ kind: "namespace", lab, name }) as const),
+    ...running,
+    ...rest.flat(),
+  ];
 }
 
 /** castle-LAB-lan or castle-LAB-VMID; a lab's name may itself hold hyphens. */
-function labOfNamespace(name: string): string | undefined {
+export function labOfNamespace(name: string): string | undefined {
   return /^castle-(.+)-(?:lan|\d+)$/.exec(name)?.[1];
-}
-
-async function namespacesOf(lab: string): Promise<readonly string[]> {
-  return (await list(NETNS_FOLDER)).filter((name) => labOfNamespace(name) === lab);
 }
 
 async function veths(lab: string, namespaces: readonly string[]): Promise<readonly Leftover[]> {
@@ -146,15 +120,8 @@ async function cgroups(lab: string): Promise<readonly Leftover[]> {
 
 async function folders(lab: string, states: string): Promise<readonly Leftover[]> {
   const candidates = [join(states, lab), runFolder(lab)];
-  const there = await Promise.all(
-    candidates.map((path) =>
-      stat(path).then(
-        () => [path],
-        () => [],
-      ),
-    ),
-  );
-  return there.flat().map((path) => ({ kind: "state", lab, path }) as const);
+  const there = await Promise.all(candidates.map(exists));
+  return candidates.filter((_, index) => there[index]).map((path) => ({ kind: "state", lab, path }) as const);
 }
 
 async function list(folder: string): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
-import { access } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
 import { run } from "../../support/run.ts";
 import { sha256 } from "../../support/sha256.ts";
 import type { MachineConfig, NetworkCard } from "./machine.ts";
@@ -105,11 +105,8 @@ export async function setCables(lab: string, vmid: number, up: boolean): Promise
   );
 }
 
-async function namespaceExists(namespace: string): Promise<boolean> {
-  return access(join(NETNS_FOLDER, namespace)).then(
-    () => true,
-    () => false,
-  );
+function namespaceExists(namespace: string): Promise<boolean> {
+  return exists(join(NETNS_FOLDER, namespace));
 }
 
 /** Names of the veth links in a namespace; none if there is no such namespace. */

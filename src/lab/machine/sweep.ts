@@ -24,7 +24,7 @@ export interface SweepScope {
  */
 export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
   const { lab, states } = scope;
-  const found = await findLabLeftovers({ labs: { name: lab }, states });
+  const found = await findLabLeftovers({ lab, states });
   for (const left of found) {
     if (left.kind === "veth") {
       // Both ends of a veth pair are listed, and deleting one deletes the other.
@@ -58,7 +58,7 @@ export async function sweep(scope: SweepScope): Promise<readonly Leftover[]> {
 /** Kills by pid and start time. @returns true when none is left and the cgroups are gone */
 async function endProcesses({ lab, states }: SweepScope): Promise<boolean> {
   const group = labCgroup(lab);
-  const found = await findLabLeftovers({ labs: { name: lab }, states });
+  const found = await findLabLeftovers({ lab, states });
   const listed = found.flatMap((left) => (left.kind === "process" ? [left] : []));
   const pids = (await cgroupProcesses(group)).filter((pid) => pid !== ownPid);
   const grouped = await Promise.all(pids.map(identify));

@@ -31,10 +31,7 @@ function checkGroup(draft: Draft, group: Group, others: readonly Group[]): void 
     const other = others.find(({ addresses }) => addresses?.includes(address));
     if (faulty.has(name) || (earlier === index && other === undefined)) continue;
     faulty.add(name);
-    const holder =
-      other === undefined
-        ? nodeLabel(group, earlier)
-        : nodeLabel(other, other.addresses?.indexOf(address) ?? 0);
+    const holder = findHolder({ groups: [...others, group] }, address);
     const verb = index > 0 && name === formatPath(group.placeOf(0)) ? "reaches" : "is";
     const message = `${name} ${verb} ${formatAddress(address)}${group.isNamed && !draft.has(path) ? " by default" : ""}, the address of ${holder}`;
     const hint = suggestFreeAddress(outline(draft));
@@ -121,12 +118,9 @@ function checkDhcp(draft: Draft): void {
   });
 }
 
-function findHolder(castle: Outline, address: number): string | undefined {
-  for (const group of castle.groups) {
-    const index = group.addresses?.indexOf(address) ?? -1;
-    if (index >= 0) return nodeLabel(group, index);
-  }
-  return undefined;
+function findHolder(castle: Pick<Outline, "groups">, address: number): string | undefined {
+  const group = castle.groups.find(({ addresses }) => addresses?.includes(address));
+  return group?.addresses && nodeLabel(group, group.addresses.indexOf(address));
 }
 
 function nodeLabel(group: Group, index: number): string {

@@ -13,6 +13,7 @@ it.each([
   [`[plugins]\n  [${OLD}.containerd] # GPU\n    default_runtime_name = "nvidia"`, `[${RUNTIME}.containerd]`],
   [`[plugins.'io.containerd.grpc.v1.cri']\ncontainerd.snapshotter = "zfs"`, `[${IMAGES}]`],
   [`[${OLD}]\nsandbox_image = "pause:3"`, `[${IMAGES}.pinned_images], as sandbox`],
+  [`[plugins]\ncri = { enable_cdi = true }`, `[${RUNTIME}]`],
   [`[plugins.cri]\nmax_concurrent_downloads = 9`, `[${IMAGES}]`],
   [`[${RUNTIME}]\ndiscard_unpacked_layers = false`, `[${IMAGES}]`],
   [`[${IMAGES}.containerd]\ndiscard_unpacked_layers = false`, `[${IMAGES}]`],
@@ -46,6 +47,20 @@ it.each([
   `[plugins."io.containerd.nri.v1.nri"]\ndisable = false`,
 ])("accepts %j", (content) => {
   expect(checkFile(content)).toEqual([]);
+});
+
+it.each([
+  [`[${IMAGES}]\nsnapshotter = hunter2`, 2],
+  [`[${IMAGES}\nsnapshotter = "hunter2"`, 1],
+  [`[metrics]\naddress = "hunter2`, 2],
+  [`[metrics]\naddress: "hunter2"`, 2],
+  [`[metrics]\ngrpc_histogram = True`, 2],
+  [`[metrics]\naddress = "hunter2"\naddress = "b"`, 3],
+  [`version = 2\n[metrics]\n[debug]\n[metrics]`, 4],
+])("refuses %j, which is not TOML, without quoting it", (content, line) => {
+  const found = checkFile(content);
+  expect(found).toEqual([expect.stringMatching(`^error: .* not valid TOML in line ${line}: \\w`)]);
+  expect(found.join()).not.toContain("hunter2");
 });
 
 it("ignores the configuration of another containerd", () => {

@@ -1,5 +1,6 @@
 import { posix } from "node:path";
-import { getAt, getList } from "../config-tree.ts";
+import { parse, TomlError } from "smol-toml";
+import { getAt, getList, isMapping } from "../config-tree.ts";
 import { CRI_CUSTOMIZATION } from "./boot.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments } from "./node-config.ts";
@@ -20,10 +21,22 @@ export function checkContainerd({ config, quote }: Subject): readonly Mistake[] 
     (file) => posix.join("/", String(getAt(file, "path"))) === CRI_CUSTOMIZATION,
   );
   const documents = listDocuments(config, "CRICustomizationConfig");
-  const texts = [...files, ...documents].map((part) => String(getAt(part, "content")));
+  const tables: unknown[] = [];
+  for (const text of [...files, ...documents].map((part) => getAt(part, "content"))) {
+    if (typeof text !== "string") continue;
+    try {
+      tables.push(parse(text, { integersAsBigInt: true }));
+    } catch (error) {
+      if (!(error instanceof TomlError)) throw error;
+      // The rest of the parser's message quotes the text, which may have a registry's password.
+      const message = `containerd's settings are not valid TOML in line ${error.line}: ${/: (.*)/.exec(error.message)?.[1]}`;
+      const hint = 'put strings in quotes, as in key = "value", and define each key and table only once';
+      return [{ id: "containerd-syntax", message, hint, isCertain: true, words: ["content", text] }];
+    }
+  }
   // Then containerd converts the whole configuration.
-  if (texts.some((text) => /^\s*version\s*=\s*[12]\b/m.test(text))) return [];
-  const settings = texts.flatMap(listSettings).filter(([root]) => root === "plugins");
+  if (tables.some((table) => [1, 2].includes(Number(getAt(table, "version"))))) return [];
+  const settings = tables.flatMap((table) => listKeys(table)).filter(([root]) => root === "plugins");
   const present = new Set(settings.map((keys) => formatKeys(keys)));
   const reported = new Set<string>();
   return settings.flatMap((keys) => {
@@ -64,25 +77,10 @@ function findRightKeys(keys: readonly string[]): readonly string[] | undefined {
   return [isLegacy || RUNTIME_KEY.test(first) ? RUNTIME : plugin, ...rest];
 }
 
-const KEY = String.raw`(?:[\w-]+|"[^"\n]*"|'[^'\n]*')`;
-const KEYS = String.raw`${KEY}(?:[ \t]*\.[ \t]*${KEY})*`;
-/** A string of several lines, a table's header, or the key of an assignment. */
-const STATEMENT = new RegExp(
-  String.raw`"""[^]*?"""|'''[^]*?'''|^[ \t]*\[{1,2}[ \t]*(${KEYS})[ \t]*\]|^[ \t]*(${KEYS})[ \t]*=(?![ \t]*\{)`,
-  "gm",
-);
-
-/** The full key of each assignment in a TOML text, except for inline tables. */
-function listSettings(text: string): readonly (readonly string[])[] {
-  let table: readonly string[] = [];
-  return [...text.matchAll(STATEMENT)].flatMap(([, header, key]) => {
-    if (header !== undefined) table = splitKeys(header);
-    return key === undefined ? [] : [[...table, ...splitKeys(key)]];
-  });
-}
-
-function splitKeys(keys: string): readonly string[] {
-  return (keys.match(new RegExp(KEY, "g")) ?? []).map((key) => key.replaceAll(/^["']|["']$/g, ""));
+/** The full key of each setting. A list is one setting. */
+function listKeys(table: unknown, keys: readonly string[] = []): readonly (readonly string[])[] {
+  if (!isMapping(table)) return [keys];
+  return Object.entries(table).flatMap(([key, value]) => listKeys(value, [...keys, key]));
 }
 
 function formatKeys(keys: readonly string[]): string {

@@ -2,7 +2,7 @@ import type { Report, StepEvent } from "./step.ts";
 
 export type Warning = Pick<Extract<StepEvent, { type: "warning" }>, "message" | "hint">;
 
-/** Passes all events on, and collects the warnings so that a long run can repeat them at its end. */
+/** Passes events on, and collects the warnings. Several steps may find the same problem, so each passes only once. */
 export function collectWarnings(report: Report): {
   readonly report: Report;
   readonly warnings: readonly Warning[];
@@ -10,25 +10,13 @@ export function collectWarnings(report: Report): {
   const warnings: Warning[] = [];
   return {
     warnings,
-    report: dropRepeatedWarnings((event) => {
+    report: (event) => {
       if (event.type === "warning") {
         const { message, hint } = event;
+        if (warnings.some((seen) => seen.message === message && seen.hint === hint)) return;
         warnings.push({ message, ...(hint === undefined ? {} : { hint }) });
       }
       report(event);
-    }),
-  };
-}
-
-/** Several steps of a command may find the same problem. */
-export function dropRepeatedWarnings(report: Report): Report {
-  const seen = new Set<string>();
-  return (event) => {
-    if (event.type === "warning") {
-      const text = `${event.message}\n${event.hint}`;
-      if (seen.has(text)) return;
-      seen.add(text);
-    }
-    report(event);
+    },
   };
 }

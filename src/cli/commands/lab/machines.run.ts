@@ -1,14 +1,12 @@
 import { open, stat } from "node:fs/promises";
-import { constants } from "node:os";
 import { stripVTControlCharacters } from "node:util";
-import { execa } from "execa";
 import { type PowerAction, prepareExec, readConsole, setPower } from "../../../features/lab/machines.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { poll } from "../../../support/poll.ts";
 import type { Context } from "../../context.ts";
 import { createResult } from "../../create-result.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { assertNoJsonWithFollow, createCommand } from "../../output.ts";
+import { runTool } from "../tools.run.ts";
 import type { ExecFlags, LogFlags } from "./machines.ts";
 
 export const printConsole = createCommand(
@@ -54,14 +52,7 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
   const { stdin, stdout } = context.process;
   const hasTerminal = stdin.isTTY === true && stdout.isTTY === true;
   const [program = "", ...args] = await prepareExec(context, { ...flags, node, command, hasTerminal });
-  const { exitCode, signal, code } = await execa(program, args, {
-    stdio: "inherit",
-    reject: false,
-    cancelSignal: context.terminated,
-  });
-  if (code === "ENOENT") throw new CastleError("command/missing", { message: `${program} is not installed` });
-  context.process.exitCode = exitCode ?? 128 + (signal === undefined ? 0 : constants.signals[signal]);
-  return { kind: "Passed" };
+  return runTool(context, program, args, {});
 });
 
 const POWER_RESULTS = { on: "is on", off: "has shut down", cut: "lost power" } as const;

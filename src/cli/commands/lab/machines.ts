@@ -1,9 +1,7 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../../context.ts";
-import { defineCommand } from "../../define-command.ts";
-import { argument, clusterFlags, fileFlag, type FlagValues, switchFlag } from "../../flags.ts";
+import { defineCommand, defineRoutes } from "../../define-command.ts";
+import { argument, nameArgument, clusterFlags, fileFlag, type FlagValues, switchFlag } from "../../flags.ts";
 
-const node = argument("NODE", "A machine's name or VM ID");
+const node = nameArgument("NODE", "A machine's name or VM ID");
 
 const logFlags = { ...clusterFlags, follow: switchFlag("Print new output until interrupted") } as const;
 
@@ -57,7 +55,7 @@ const cutPowerCommand = defineCommand({
   loader: async () => (await import("./machines.run.ts")).cutPower,
 });
 
-export const labPowerRoutes = buildRouteMap<string, CommandLine>({
+export const labPowerRoutes = defineRoutes({
   docs: { brief: "Switch a machine on or off, or cut its power" },
   routes: {
     on: powerOnCommand,

@@ -1,6 +1,4 @@
-import { buildRouteMap } from "@stricli/core";
-import type { CommandLine } from "../../context.ts";
-import { defineCommand } from "../../define-command.ts";
+import { defineCommand, defineRoutes } from "../../define-command.ts";
 import { argument, clusterFlags, dryRunFlag, parseWholeNumber, textFlag } from "../../flags.ts";
 import { labDownCommand, labStatusCommand, labUpCommand } from "./labs.ts";
 import { labExecCommand, labLogsCommand, labPowerRoutes } from "./machines.ts";
@@ -57,7 +55,7 @@ const labAgentCommand = defineCommand({
   loader: async () => (await import("./serve.run.ts")).serveAgent,
 });
 
-export const labRoutes = buildRouteMap<string, CommandLine>({
+export const labRoutes = defineRoutes({
   docs: {
     brief: "Manage the lab, a local hypervisor with a Proxmox API",
     fullDescription:

@@ -1,11 +1,10 @@
-import { loadCastle } from "../../../cluster/context/spec-file.ts";
 import { createSource } from "../../../features/lab/repositories.ts";
 import { createResult } from "../../create-result.ts";
-import { createCommand } from "../../output.ts";
+import { createClusterCommand } from "../../cluster-command.ts";
 import type { SourceFlags } from "./source.ts";
 
-export const runSource = createCommand(async (context, flags: SourceFlags, name?: string) => {
-  const data = await createSource(await loadCastle(context, flags.file), name, flags);
+export const runSource = createClusterCommand(async (context, flags: SourceFlags, name?: string) => {
+  const data = await createSource(context, name, flags);
   const { site, folder, remote } = data;
   return createResult({
     kind: "LabSource",

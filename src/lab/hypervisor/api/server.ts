@@ -86,7 +86,7 @@ async function handleRequest(options: ApiServerOptions, request: IncomingMessage
   const reason = findTokenFault(headers.authorization, settings.token);
   // Delays every refusal, so that tokens cannot be guessed quickly.
   if (reason !== undefined) throw await delayedError(settings, 401, reason);
-  const [rawPath = "/", query = ""] = splitOnce(url, "?");
+  const [rawPath = "/", query = ""] = url.split(/\?(.*)/s);
   if (!rawPath.startsWith(PREFIX)) throw new ApiError(404, `no such file '${reasonPhrase(rawPath)}'`);
   const segments = decodeSegments(rawPath.slice(PREFIX.length));
   const match = matchRoute(options.routes, method, segments);
@@ -185,11 +185,6 @@ async function send(response: ServerResponse, { status, reason, body, compressed
 function reasonPhrase(message: string): string {
   const [first = ""] = message.split("\n");
   return first.replaceAll(/[^\x20-\x7e]+/g, " ").slice(0, 500);
-}
-
-function splitOnce(text: string, separator: string): readonly string[] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
 }
 
 const SCHEME = "PVEAPIToken=";

@@ -42,7 +42,7 @@ export function parseDisk(text: string): DiskRequest {
   const importFrom = properties.get("import-from");
   for (const key of ["file", "import-from", "size"]) properties.delete(key);
   if (file === "none" || file === "cdrom") return { kind: "cdrom", volume: "none", options: properties };
-  const [storage = "", name = ""] = splitOnce(file);
+  const [storage = "", name = ""] = file.split(/:(.*)/s);
   if (storage === "" || name === "") throw new RangeError(`'${file}' is not of the form storage:volume`);
   if (name === "cloudinit") return { kind: "cloud-init", storage };
   if (/^\d+(\.\d+)?$/.test(name)) {
@@ -65,9 +65,4 @@ export function formatDisk(volume: string, options: Properties, size?: number): 
   if (size !== undefined) shown.set("size", formatSize(size));
   const sorted = [...shown].sort(([a], [b]) => (a < b ? -1 : 1));
   return formatProperties(new Map([["file", volume], ...sorted]), "file");
-}
-
-function splitOnce(file: string): readonly string[] {
-  const at = file.indexOf(":");
-  return at < 0 ? [file] : [file.slice(0, at), file.slice(at + 1)];
 }

@@ -1,6 +1,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
+import { ignoreMissingFile } from "../../../support/errors/failure.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { dataDisksFolder, machinesFolder } from "../../machine/names.ts";
@@ -79,10 +80,7 @@ export class StateFile {
    * @throws CastleError hypervisor/state-damaged if the file is invalid
    */
   static async open(path: string): Promise<StateFile> {
-    const text = await readFile(path, "utf8").catch((error: unknown) => {
-      if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
-      throw error;
-    });
+    const text = await readFile(path, "utf8").catch(ignoreMissingFile);
     if (text === undefined) {
       return new StateFile(path, { vms: new Map(), volumes: [], tasks: [], pools: new Map() });
     }
