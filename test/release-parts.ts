@@ -56,7 +56,18 @@ export const releaseParts: readonly ReleasePart[] = [
   },
   defineJourney(
     "home",
-    ["publish", "platform", "apps", "volumes", "alerts", "maintenance", "rotate", "dashboard", "doctor"],
+    [
+      "publish",
+      "takeover",
+      "platform",
+      "apps",
+      "volumes",
+      "alerts",
+      "maintenance",
+      "rotate",
+      "dashboard",
+      "doctor",
+    ],
     {
       cluster: "t-home",
       folders: [

@@ -11,7 +11,7 @@ export function formatFindings({ read, diagnoses, unknown, blindSpots }: Finding
     ...formatGroups(diagnoses),
     ...unknown.map(({ disease, reason }) => `? unknown: ${reason} [${disease}]`),
     ...blindSpots.map((spot) => `· ${spot}`),
-    `${summarize(diagnoses)} (${formatCount(read, "object")} read)`,
+    `${read + diagnoses.length === 0 ? "Nothing was checked" : summarize(diagnoses)} (${formatCount(read, "object")} read)`,
   ].join("\n");
 }
 
@@ -58,6 +58,7 @@ function summarize(diagnoses: readonly RuleFinding[]): string {
   return `${formatCount(diagnoses.length, "finding")}: ${critical} critical, ${formatCount(diagnoses.length - critical, "warning")}`;
 }
 
+/** GitHub Actions obeys a line that starts with two colons, even after spaces. */
 function indent(line: string): string {
-  return `    ${line}`;
+  return `    ${line.replace(/^(?=::)/, "./")}`;
 }

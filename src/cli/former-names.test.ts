@@ -12,6 +12,7 @@ import * as take from "../features/backup/take-backup.ts";
 import * as durable from "../features/rotate/durable.ts";
 import * as upgrade from "../features/upgrade/run-upgrade.ts";
 import * as verify from "../features/backup/verify/verify-backup.ts";
+import { planRelease } from "../features/publish/publish-plan.ts";
 import * as publish from "../features/publish/publish-site.ts";
 import * as up from "../features/up/run-up.ts";
 import { app } from "./app.ts";
@@ -54,7 +55,7 @@ beforeEach(() => {
   replace(target, "findSite", async () => ({ from: {} }));
   replace(target, "createPublishHost", () => ({}));
   replace(target, "openTarget", async () => ({}));
-  replace(publish, "planSite", () => record("plan"));
+  replace(publish, "withSource", (_, __, work) => record(work === planRelease ? "plan" : "publish"));
   return () => vi.restoreAllMocks();
 });
 

@@ -29,6 +29,7 @@ it.each([
   [receivers(`slack: "\${VALUE}"`), "the value of monitoring.receivers.slack is not an HTTP or HTTPS URL"],
   [receivers(`pagerduty: "\${VALUE}\\n\${VALUE}"`), "is not a single line"],
   [receivers(`email: { to: "{{ ${TOKEN} }}@b", from: a@b, smarthost: "b:25" }`), "expected an email address"],
+  [receivers(`email: { to: a@b, from: "${TOKEN} <a@b>", smarthost: "b:25" }`), "without a name"],
   [`backup: { ping: hc-ping.com/${TOKEN} }`, "backup.ping is not an HTTP or HTTPS URL"],
   [`backup: { ping: "https://a/${TOKEN.repeat(200)}" }`, "longer than 2048 characters"],
   [`backup: { ping: { url: "https://a", token: ${TOKEN} } }`, "castle secrets set BACKUP_PING_TOKEN < FILE"],
@@ -40,6 +41,17 @@ it.each([
   const output = formatProblems("problems" in parsed ? parsed.problems : [], PROXMOX_SPEC + text);
   expect(output).toContain(expected);
   expect(output).not.toContain(TOKEN);
+});
+
+it.each([
+  ["exclude: [media/films]", "only the claims of the class castle"],
+  ['include: ["*/*"], exclude: ["*/*"]', "by their full names"],
+  ['include: ["*/*"], exclude: ["media/*"]', undefined],
+])("warns if backup.volumes selects less than it seems to: %s", (text, expected) => {
+  const found = warnings(alertCastle(`backup: { volumes: { ${text} } }`));
+  expect(found.find(({ id }) => id === "few-volumes-selected")?.message).toEqual(
+    expected && expect.stringContaining(expected),
+  );
 });
 
 it("keeps values and written URLs out of anything that prints the cluster", () => {

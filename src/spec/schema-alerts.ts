@@ -50,7 +50,10 @@ export const receiversSection = section({
       new RegExp(`^${mailbox}(?:, ?${mailbox})*$`),
       "an email address, or several with commas between them",
     ).describe("The recipients, separated by commas."),
-    from: text(new RegExp(`^${mailbox}$`), "an email address").describe("The sender."),
+    from: text(
+      new RegExp(`^${mailbox}$`),
+      "an email address without a name, such as castle@example.org",
+    ).describe("The sender."),
     smarthost: text(/^[\w.-]+:\d{1,5}$/, "HOST:PORT, such as smtp.example.org:587").describe(
       "The SMTP server as HOST:PORT. Port 465 uses TLS, and other ports STARTTLS.",
     ),

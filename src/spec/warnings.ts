@@ -42,6 +42,7 @@ export function warnings(castle: Castle): readonly SpecWarning[] {
     grafanaInLab,
     encryptionInLab,
     findRareSchedule,
+    findEmptySelection,
     findUnwatchedSchedule,
     findIdleMetrics,
     findUnreliableMounts,
@@ -89,6 +90,20 @@ function findRareSchedule({ backup }: Castle): SpecWarning | undefined {
     id: "rare-backup-schedule",
     message: `backup.schedule skips days, but a backup counts as late after ${backup.maxAgeHours} hours`,
     hint: "set backup.maxAgeHours to more than the longest time between two backups",
+  };
+}
+
+function findEmptySelection({ backup }: Castle): SpecWarning | undefined {
+  const { include, exclude = [] } = backup?.volumes ?? {};
+  const all = exclude.find((entry) => /^(?:class:)?[*/]+$/.test(entry));
+  if (all === undefined && (include !== undefined || exclude.length === 0)) return undefined;
+  return {
+    id: "few-volumes-selected",
+    message:
+      all === undefined
+        ? "backup.volumes has only exclude, so backups contain only the claims of the class castle"
+        : `backup.volumes.exclude has "${all}", so backups contain only the claims that include lists by their full names`,
+    hint: 'to back up all other claims, set include: ["*/*"], and exclude only those that need no backup',
   };
 }
 

@@ -23,6 +23,12 @@ const CREDENTIALS: readonly RegExp[] = [
 /** In a controller's message these would hide the cause: "failed to fetch token: 403". */
 const LOGGED_CREDENTIALS: readonly RegExp[] = [
   new RegExp(String.raw`(${SECRET_NAME.source}["']? ?[:=] ?)${VALUE}`, "gi"),
+  // Commands as `set -x` prints them.
+  new RegExp(String.raw`((?:^| )--[\w-]*${SECRET_NAME.source} )${VALUE}`, "gi"),
+  new RegExp(
+    String.raw`(\b(?:(?:mysql|mariadb)[\w-]* (?:.*? )?-p|(?:redis|valkey)-cli (?:.*? )?-a |mongo\w* (?:.*? )?-p ))${VALUE}`,
+    "g",
+  ),
   // A line of a PEM block.
   /^()[A-Za-z0-9+/]{60,}={0,2}$/g,
 ];

@@ -39,6 +39,7 @@ export interface Outline {
 export const STEPS_LABEL = "Safe order:";
 export const TRAILER_LABEL = "To accept this, add this line to a commit message:";
 const MAX_FIELDS = 6;
+const LABEL = /^(?:spec\..*\.)?metadata\.labels\./;
 
 export function buildOutline(diff: Diff, now: Date): Outline {
   const listData = (isKept: boolean) =>
@@ -63,7 +64,7 @@ export function buildOutline(diff: Diff, now: Date): Outline {
     {
       title: "Changed objects",
       isMinor: true,
-      entries: diff.objects.map((one) => describe(one, describeChange(one))),
+      entries: describeObjects(diff.objects),
     },
     {
       title: "New findings of the doctor",
@@ -86,9 +87,17 @@ export function buildOutline(diff: Diff, now: Date): Outline {
       entries: diff.unmatched.map((subject) => ({ mark: "!", subject, text: "matches nothing" })),
     },
   ];
-  const { base, changedFiles } = diff;
+  const { base, changedFiles, earlier = [] } = diff;
+  const subject =
+    base.tip === undefined
+      ? `the working tree with ${base.name} at the merge base ${base.commit.slice(0, 8)}`
+      : `the result of the merge with ${base.name} at ${base.tip.slice(0, 8)}`;
+  const older = earlier.map(
+    ({ object, commit }) =>
+      ` The cluster runs ${object} from ${commit.slice(0, 8)}, the last commit in which it builds.`,
+  );
   return {
-    scope: `Compared the working tree with ${base.name} at the merge base ${base.commit.slice(0, 8)}: ${formatCount(changedFiles, "file")} changed.`,
+    scope: `Compared ${subject}: ${formatCount(changedFiles, "file")} changed.${older.join("")}`,
     sections: sections.filter(({ entries }) => entries.length > 0),
     ...judge(diff),
   };
@@ -137,8 +146,26 @@ function describeImage({ from, to }: Diff["images"][number]): string {
   return text.replaceAll(/(@sha256:[\da-f]{12})[\da-f]{52}/g, "$1…");
 }
 
-function describeChange({ change, owner, fields }: Diff["objects"][number]): string {
-  const more = fields.length > MAX_FIELDS ? [`and ${fields.length - MAX_FIELDS} more`] : [];
+/** The objects in which a chart changes only labels share one entry. */
+function describeObjects(objects: Diff["objects"]): readonly Entry[] {
+  const relabeled = objects.filter(
+    ({ change, owner, fields }) =>
+      change === "changed" &&
+      fields.every((field) => LABEL.test(field)) &&
+      (owner.startsWith("HelmRelease ") || fields.some((field) => /(?:chart|version)$/.test(field))),
+  );
+  const merged = new Set(relabeled.length > 1 ? relabeled : []);
+  const entries = objects.filter((one) => !merged.has(one)).map((one) => describe(one, describeChange(one)));
+  if (merged.size === 0) return entries;
+  const labels = new Set(relabeled.flatMap(({ fields }) => fields.map((field) => field.replace(LABEL, ""))));
+  return [
+    ...entries,
+    { mark: "·", subject: `${merged.size} objects`, text: `changed only labels: ${[...labels].join(", ")}` },
+  ];
+}
+
+function describeChange({ change, owner, fields, moreFields = 0 }: Diff["objects"][number]): string {
+  const more = fields.length > MAX_FIELDS ? [`and ${fields.length + moreFields - MAX_FIELDS} more`] : [];
   const list = [...fields.slice(0, MAX_FIELDS), ...more].join(", ");
   if (change === "changed") return `changed ${list}`.trim();
   return `${change} ${change === "removed" ? "from" : "to"} ${owner}${list && `; changed ${list}`}`;
@@ -203,12 +230,15 @@ function judge(diff: Diff): Pick<Outline, "verdict" | "fails"> {
   return { verdict: sentences.filter(Boolean).join(" "), fails };
 }
 
-function summarize({ changedFiles, objects, restarts, findings }: Diff): string {
-  if (changedFiles === 0) return "Nothing to compare. To check the last commit, specify HEAD~1 as the base.";
+function summarize({ changedFiles, objects, restarts, findings, unrendered }: Diff): string {
+  if (changedFiles + unrendered.length === 0)
+    return "Nothing to compare. To check the last commit, specify HEAD~1 as the base.";
   const counts = [
     formatCount(objects.length, "changed object"),
     formatCount(restarts.length, "restart"),
     ...(findings.length === 0 ? [] : [`${formatCount(findings.length, "new finding")} of the doctor`]),
   ];
-  return `Found no data loss or blocking problem: ${counts.join(", ")}.`;
+  if (unrendered.length > 0)
+    return `Found ${counts.join(", ")}. The effect of ${formatCount(unrendered.length, "part")} that castle has not checked is unknown.`;
+  return `Found no data loss${findings.length === 0 ? " or blocking problem" : ""}: ${counts.join(", ")}.`;
 }

@@ -5,7 +5,9 @@ import { type Entry, type Outline, STEPS_LABEL, TRAILER_LABEL } from "./diff-out
 /** Makes every string of a document safe to print. Only a `log` keeps its line breaks. */
 export function quoteStrings<T extends object>(document: T): T {
   return JSON.parse(JSON.stringify(document), (key, value: unknown) => {
-    if (typeof value !== "string") return value;
+    // The spaces of a file's name in a command must stay.
+    if (typeof value !== "string" || (key === "command" && !/[\p{C}\p{Zl}\p{Zp}]|##/u.test(value)))
+      return value;
     return (key === "log" ? value.split("\n") : [value]).map(quoteMessage).join("\n");
   });
 }

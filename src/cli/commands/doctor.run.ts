@@ -5,10 +5,11 @@ import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
 import { formatFindings } from "../finding-text.ts";
 import { createCommand } from "../output.ts";
+import { quoteStrings } from "./diff-text.ts";
 import type { DoctorFlags } from "./doctor.ts";
 
 export const runDoctor = createCommand(async (context, flags: DoctorFlags, ...paths: readonly string[]) => {
-  const { read, diagnoses, unknown, blindSpots } = await collectFindings(context, flags, paths);
+  const { read, diagnoses, unknown, blindSpots } = quoteStrings(await collectFindings(context, flags, paths));
   const count = diagnoses.length;
   return createResult({
     kind: "Diagnoses",

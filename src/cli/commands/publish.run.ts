@@ -14,6 +14,7 @@ import { createResult } from "../create-result.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
 import type { PublishPlan, Receipt } from "../../features/publish/documents.ts";
+import type { SiteBuild } from "../../features/publish/release.ts";
 import type { PublishFlags, TargetFlags } from "./publish.ts";
 
 export const publish = createCommand(async (context, flags: PublishFlags, name?: string) => {
@@ -23,6 +24,12 @@ export const publish = createCommand(async (context, flags: PublishFlags, name?:
       hint: "to run it, omit --dry-run and unset CASTLE_DRY_RUN",
     });
   }
+  const conflict =
+    (flags.pages !== undefined && !flags.lock && "--pages requires --lock") ||
+    (flags.pushOnly &&
+      (flags.resume || flags.autoRollback) &&
+      "--push-only does not wait for a rollout, so it excludes --resume and --auto-rollback");
+  if (conflict) throw new CastleError("command/usage", { message: conflict, hint: "castle publish --help" });
   const request = { ...flags, name };
   if (flags.lock) return formatLock(await lockSite(context, request));
   if (flags.dockerfile) return formatDockerFiles(await writeDockerFiles(context, request));
@@ -50,15 +57,7 @@ export const showReleases = createCommand(async (context, flags: TargetFlags, na
   ]);
   return createResult({
     kind: "SiteReleases",
-    data: {
-      site: site.name,
-      image: site.image,
-      releases: releases.map(({ digest, at, ...release }) => ({
-        ...release,
-        ...(digest === undefined ? {} : { digest }),
-        ...(at === undefined ? {} : { at }),
-      })),
-    },
+    data: { site: site.name, image: site.image, releases },
     text:
       rows.length === 0
         ? `${site.name} has no release yet`
@@ -77,8 +76,14 @@ function formatLock({
     data: { site: site.name, file: path, base: lock.base, changed: !same },
     text: same
       ? `${path} is up to date`
-      : `Wrote ${path}\nNext: git add castle.lock && git commit -m "Pin base and Hugo" && git push`,
+      : `Wrote ${path}: ${describeBuild(lock.build)}\nNext: git add castle.lock && git commit -m "Pin the site's build" && git push`,
   });
+}
+
+function describeBuild(build: SiteBuild): string {
+  if (build.kind === "hugo") return "Hugo builds the pages";
+  if (build.kind === "none") return `every file in ${build.output} is published`;
+  return `the build is ${JSON.stringify(build.command)}, and its output ${build.output} is published`;
 }
 
 function formatDockerFiles({
@@ -103,8 +108,10 @@ function formatReceipt({ receipt, url }: Released, now: Date): ResultOf<"Release
 }
 
 function summarizeReceipt(receipt: Receipt, url: string | undefined): readonly string[] {
-  const { outcome, tag, pods, milliseconds, manifests, public: publicProof } = receipt;
+  const tag = receipt.tag || receipt.digest;
+  const { outcome, pods, milliseconds, manifests, public: publicProof } = receipt;
   const commit = manifests.commit.slice(0, 12);
+  if (outcome === "pushed") return [`Pushed ${receipt.image}:${tag}; the GitOps repository is unchanged`];
   if (outcome === "committed") {
     return [
       `${tag} is committed (${commit}), not verified: there is no kubeconfig`,
@@ -125,7 +132,7 @@ function formatPublishPlan(plan: PublishPlan): ResultOf<"PublishPlan"> {
   const { tag, live, added, changed, gone, push, same, pages, bytes, unlisted } = plan;
   return createResult({
     kind: "PublishPlan",
-    data: { ...plan, ...(live === undefined ? {} : { live }) },
+    data: plan,
     text: [
       same ? `${tag} is already live` : `castle publish would publish ${tag}; ${live ?? "nothing"} is live`,
       `  ${pages} pages, ${formatBytes(bytes)}; ${push.blobs} blobs (${formatBytes(push.bytes)}) would be pushed`,

@@ -7,6 +7,7 @@ import {
   optionalArgument,
   sitePositional,
   switchFlag,
+  textFlag,
   timeoutFlag,
 } from "../flags.ts";
 
@@ -19,7 +20,9 @@ const publishFlags = {
   dryRun: switchFlag("Only build the site and compare it with the live release"),
   plan: formerSwitch("--dry-run"),
   resume: switchFlag("Only verify the release in the GitOps repository"),
-  lock: switchFlag("Only pin the base image and Hugo in the site's castle.lock"),
+  lock: switchFlag("Only pin the base image, the build and Hugo in the site's castle.lock"),
+  pages: textFlag("FOLDER", "With --lock: publish this folder of the site without a build"),
+  pushOnly: switchFlag("Only build and push the image, with a tag that Flux's image automation can sort"),
   dockerfile: switchFlag("Only write a Dockerfile and .dockerignore for the site"),
   autoRollback: switchFlag("If the rollout fails, roll back to the previous release"),
   allowFewerPages: switchFlag("Allow a release that removes half of the pages or more"),
@@ -39,8 +42,11 @@ export const publishCommand = defineCommand({
 export const rollbackCommand = defineCommand({
   brief: "Roll a site back to an earlier release",
   fullDescription:
-    "Commits an earlier release to the GitOps repository and verifies it. Nothing is built; the image must still match the digest in the repository's history. COMMIT defaults to the previous release. Exit codes are the same as for castle publish.",
-  positional: [sitePositional, optionalArgument("COMMIT", "Hash of the site's commit, or a prefix of it")],
+    "Commits an earlier release to the GitOps repository and verifies it. Nothing is built; the image must still match the digest in the repository's history. COMMIT defaults to the previous release, even if another pipeline deployed it. Exit codes are the same as for castle publish.",
+  positional: [
+    sitePositional,
+    optionalArgument("COMMIT", "Hash of the site's commit, a prefix of it, or the image's tag"),
+  ],
   flags: targetFlags,
   loader: async () => (await import("./publish.run.ts")).rollBack,
 });

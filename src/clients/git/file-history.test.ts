@@ -22,6 +22,8 @@ it("a file's history continues across a move to another folder", async () => {
   await remote.commit({ "new/blog.yaml": manifest("three") });
   const repository = await remote.open();
   const past = await repository.fileHistory(await repository.fetchTip(), "new/blog.yaml");
-  const tags = past.map(({ added }) => added.filter((line) => line.includes("image:")).join());
-  expect(tags).toEqual(["  image: three", "", "  image: two", "  image: one"]);
+  const contents = await repository.contents(past.map(({ blob }) => blob));
+  expect(past.map(({ blob }) => contents.get(blob)?.toString())).toEqual(
+    ["three", "two", "two", "one"].map(manifest),
+  );
 });

@@ -1,26 +1,21 @@
-/** One commit of the branch, with its changes to one file. */
+/** One commit of the branch that changed a file. */
 export interface FileCommit {
   readonly commit: string;
   /** ISO 8601, the committer's. */
   readonly at: string;
   readonly message: string;
-  /** Lines that it added to that file, without the plus. */
-  readonly added: readonly string[];
+  /** ID of the file's content after it; zeros if it deleted the file. */
+  readonly blob: string;
 }
 
-/**
- * `git log` of one file, by whatever names it had: a record for each commit, its fields, then its patch, which
- * `parseFileLog` reads.
- */
+/** `git log` of one file, by whatever names it had, in the format that `parseFileLog` reads. */
 export const FILE_LOG_ARGS = [
   "log",
   "--format=%x1e%H%x1f%cI%x1f%B%x1f",
   "--follow",
-  "--no-ext-diff",
-  "--no-textconv",
   "--no-color",
-  "-p",
-  "-U0",
+  "--raw",
+  "--no-abbrev",
   "-m",
   "--first-parent",
 ];
@@ -30,9 +25,9 @@ export function parseFileLog(log: string): readonly FileCommit[] {
     .split("\x1e")
     .filter((record) => record !== "")
     .map((record) => {
-      const [commit = "", at = "", message = "", patch = ""] = record.split("\x1f");
-      const added = patch.split("\n").filter((line) => line.startsWith("+") && !line.startsWith("+++ "));
-      return { commit, at, message, added: added.map((line) => line.slice(1).replace(/\r$/, "")) };
+      const [commit = "", at = "", message = "", change = ""] = record.split("\x1f");
+      // :OLD_MODE NEW_MODE OLD_ID NEW_ID STATUS
+      return { commit, at, message, blob: change.trim().split(" ")[3] ?? "" };
     });
 }
 

@@ -197,7 +197,7 @@ export class Repository {
     return exitCode === 0 ? stdout.toString("utf8").split("\0").filter(Boolean) : undefined;
   }
 
-  /** The commits that changed or moved this file, newest first, each with the lines that it added there. */
+  /** The commits that changed or moved this file, newest first. */
   async fileHistory({ commit }: Tip, path: string): Promise<readonly FileCommit[]> {
     if (commit === undefined) return [];
     return parseFileLog(await this.#git.text([...FILE_LOG_ARGS, commit, "--", path]));

@@ -131,10 +131,7 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
   if (![...(config.Entrypoint ?? []), ...(config.Cmd ?? [])].some((word) => /(?:^|\/)nginx$/.test(word))) {
     throw baseImageError(digest, "it does not start nginx");
   }
-  const ports = Object.keys(config.ExposedPorts ?? {})
-    .filter((name) => !name.endsWith("/udp"))
-    .map((name) => Number.parseInt(name, 10))
-    .filter((port) => port !== SITE_PORT);
+  const ports = listExposedPorts(parsed.data).filter((port) => port !== SITE_PORT);
   const [port = SITE_PORT, ...others] = ports;
   if (others.length > 0) throw baseImageError(digest, `it listens on several ports: ${ports.join(", ")}`);
   const layers = image.layers.map((descriptor, index): Layer => {
@@ -144,6 +141,13 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
     return { descriptor, diffId, file: blobFile(folder, descriptor.digest) };
   });
   return { digest, layers, document: parsed.data, port };
+}
+
+/** The TCP ports that an image's configuration declares. */
+export function listExposedPorts(configuration: unknown): readonly number[] {
+  return Object.keys(document.pick({ config: true }).safeParse(configuration).data?.config.ExposedPorts ?? {})
+    .filter((name) => !name.endsWith("/udp"))
+    .map((name) => Number.parseInt(name, 10));
 }
 
 /** @throws CastleError build/base if the nodes cannot run the image */

@@ -1,14 +1,10 @@
-import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { pipeline } from "node:stream/promises";
-import { z } from "zod";
+import { sha256 } from "../../support/sha256.ts";
+import { readBaseImage } from "./base-image.ts";
 import type { Descriptor } from "./descriptor.ts";
 import { writeConfiguredLayout } from "./image-layout.ts";
-import type { Layer } from "./layer.ts";
 import { writeLayer } from "./layer-writer.ts";
-import { blobFile, readLayoutImage } from "./layout-image.ts";
 import type { TarEntry } from "./tar-entry.ts";
 import { treeEntries } from "./tree-entries.ts";
 
@@ -34,11 +30,11 @@ export interface SiteImageOptions {
  * Puts a folder of pages on the base as one more layer and writes the image's OCI layout. The same base, pages
  * and release give the same digest on every machine.
  * @returns the descriptor of the manifest
- * @throws CastleError image/layout-broken (the base), image/unsupported-file (a device or socket in the pages)
+ * @throws CastleError build/base, image/layout-broken (the base), image/unsupported-file (a device or socket in the pages)
  */
 export async function writeSiteImage(options: SiteImageOptions): Promise<Descriptor> {
   const { base, configuration, pages, release, folder, signal } = options;
-  const { layers, document } = await readBase(base);
+  const { layers, document } = await readBaseImage(base);
   const settings = configuration === undefined ? [] : await configurationEntries(configuration);
   const site = await writeLayer([...settings, ...(await siteEntries(pages, release))], {
     blobs: join(folder, "blobs", "sha256"),
@@ -71,39 +67,24 @@ async function siteEntries(pages: string, release: string): Promise<TarEntry[]> 
   for (const entry of treeEntries(pages, SITE)) {
     if (entry.type === "directory") entries.push({ ...entry, mode: 0o755 });
     else if (entry.type !== "file") entries.push(entry);
-    else entries.push({ ...entry, mode: 0o644, modified: await contentTime(entry.content) });
+    else {
+      const bytes = entry.content instanceof Uint8Array ? entry.content : await readFile(entry.content.file);
+      entries.push({ ...entry, mode: 0o644, modified: contentTime(sha256(bytes)) });
+    }
   }
   return entries;
 }
 
-/** Seconds from which content-made times count, and how many there are: 2001 to 2017. */
-const FIRST_TIME_S = 1_000_000_000;
-const TIME_SPAN_S = 2 ** 29;
+/** Earliest time and range of times made from content, in seconds: 2001 to 2018. */
+export const FIRST_TIME = 1_000_000_000;
+export const TIME_SPAN = 2 ** 29;
 
 /**
- * A time made from the content. nginx makes its ETag from time and size: with one time for all files an edit
- * that keeps the size would be answered "not modified".
+ * A modification time made from the content. nginx makes the ETag from time and size, so with a fixed time, an edit of
+ * the same size would get the answer "not modified".
+ * @param sha256 hex
+ * @returns seconds since 1970
  */
-async function contentTime(content: Extract<TarEntry, { type: "file" }>["content"]): Promise<number> {
-  const hash = createHash("sha256");
-  if (content instanceof Uint8Array) hash.update(content);
-  else await pipeline(createReadStream(content.file), hash);
-  return FIRST_TIME_S + (hash.digest().readUInt32BE() % TIME_SPAN_S);
-}
-
-const baseConfig = z.looseObject({
-  history: z.array(z.unknown()).optional(),
-  rootfs: z.object({ diff_ids: z.array(z.string()) }),
-});
-
-async function readBase(folder: string): Promise<{ layers: Layer[]; document: z.infer<typeof baseConfig> }> {
-  const image = await readLayoutImage(folder);
-  const text = await readFile(blobFile(folder, image.config.digest), "utf8");
-  const document = baseConfig.parse(JSON.parse(text));
-  const layers = image.layers.map((descriptor, index) => ({
-    descriptor,
-    diffId: document.rootfs.diff_ids[index] ?? descriptor.digest,
-    file: blobFile(folder, descriptor.digest),
-  }));
-  return { layers, document };
+export function contentTime(sha256: string): number {
+  return FIRST_TIME + (Number.parseInt(sha256.slice(0, 8), 16) % TIME_SPAN);
 }

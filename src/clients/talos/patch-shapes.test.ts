@@ -14,6 +14,7 @@ function check(patch: string, version = "v1.14.1") {
 it.each([
   ["machine: { nameservers: [1.1.1.1] }", "did you mean machine.network.nameservers?"],
   ["cluster: { apiserver: {} }", "cluster.apiserver: unknown key apiserver: did you mean apiServer?"],
+  ["{ apiVersion: v1alpha1, kind: KubeletConfig, extraMounts: [] }", "only as machine.kubelet.extraMounts"],
   ["sysctls: { a: b }", "did you mean machine.sysctls?"],
   ["machine: { constructor: {} }", "unknown key constructor: check the spelling"],
   ["machine: { files: [{ path: /var/a }, { contnet: x }] }", "machine.files[1].contnet: unknown key"],

@@ -91,11 +91,12 @@ function explainKey(key: string, parent: Shape, document: Shape): Omit<Mismatch,
   const [only, ...others] = listPaths(document).filter((path) => path.endsWith(`.${key}`));
   const misplaced = others.length === 0 ? only?.slice(1) : undefined;
   const meant = misplaced ?? nearest(key, isMapping(parent) ? Object.keys(parent) : []);
-  return {
-    reason: `unknown key ${key}`,
-    hint:
-      meant === undefined ? "check the spelling and the indentation of this key" : `did you mean ${meant}?`,
-  };
+  const [legacy, ...more] = listPaths(V1ALPHA1).filter((path) => path.endsWith(`.${key}`));
+  const hint =
+    legacy === undefined || more.length > 0
+      ? "check the spelling and the indentation of this key"
+      : `this key exists only as ${legacy.slice(1)}, in a patch without a kind`;
+  return { reason: `unknown key ${key}`, hint: meant === undefined ? hint : `did you mean ${meant}?` };
 }
 
 function listPaths(shape: Shape, prefix = ""): readonly string[] {

@@ -15,6 +15,7 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
 import { exists } from "../../support/exists.ts";
 import type { Secret } from "../../support/secret.ts";
+import { quoteForShell } from "../../support/quote.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { readStoredAccess, type ScheduleAccess } from "../backup/volumes/schedule/settings.ts";
 import { assertAccepted, locateFolder, locateUsualFolder } from "./backup-folder.ts";
@@ -93,7 +94,7 @@ export async function findBackupFile(context: HostContext, backup: string): Prom
   const found = (path: string) => ({
     storage: openStorageAt(context, dirname(path), cwd),
     name: basename(path),
-    argument: path,
+    argument: quoteForShell(path),
   });
   const file = locateFolder(context, backup, cwd);
   if (file.isRemote === true) return found(backup);
@@ -120,7 +121,7 @@ export async function findBackup(
   const found = (name: string) => ({
     storage,
     name,
-    argument: from === undefined ? name : `${name} --from ${from}`,
+    argument: from === undefined ? name : `${name} --from ${quoteForShell(from)}`,
   });
   if (backup !== "newest") return found(backup);
   const search = await prepareSearch(context);

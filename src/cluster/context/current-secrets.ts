@@ -18,6 +18,7 @@ import { createSearch, openBackupHistory, openLocalHistory, warnOfHistory } from
 import { loadUserIdentity, openSecretStore, openStoreFile } from "./secret-store.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import { interruptible } from "../../support/interruptible.ts";
+import { quoteForShell } from "../../support/quote.ts";
 
 /** Milliseconds, for the commands that also work without the hypervisor. */
 export const HYPERVISOR_TIMEOUT_MS = 3_000;
@@ -137,7 +138,7 @@ async function assertBackupCurrent(context: CastleContext, place: string | undef
   throw new CastleError("secrets/outdated", {
     message:
       "Infisical has no secrets of this cluster, and those in the backup were rotated after it was taken",
-    hint: `castle secrets recover ${identifyVersion(newer.version)}${place === undefined ? "" : ` --from ${place}`}`,
+    hint: `castle secrets recover ${identifyVersion(newer.version)}${place === undefined ? "" : ` --from ${quoteForShell(place)}`}`,
   });
 }
 

@@ -38,7 +38,7 @@ export function assertRoot(context: HostContext): void {
 }
 
 /** This command as root. sudo has its own PATH, which may lack castle, Node.js, and the user's tools. */
-function formatSudo({ node, executable, args = [] }: HostContext): string {
+export function formatSudo({ node, executable, args = [] }: HostContext): string {
   return `sudo env PATH="$PATH" ${[node, executable, ...args].map(quoteForShell).join(" ")}`;
 }
 

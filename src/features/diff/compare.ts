@@ -1,5 +1,10 @@
 import type { Charts } from "../../manifests/read/charts/release.ts";
 import { hideValues } from "../../clients/kubernetes/helm.ts";
+import { type BuildProblem, PATCH_FIX } from "../../manifests/read/repository/build.ts";
+import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
+import { mapLimit } from "../../support/map-limit.ts";
+import { Deletions } from "./data/deletions.ts";
+import { explainReinstall, identifyTarget } from "./data/policies.ts";
 import { listUnknownData, predictData } from "./data/predict.ts";
 import { findNewFindings } from "./findings.ts";
 import { settleGaps } from "./gaps.ts";
@@ -11,76 +16,112 @@ import {
   indexOwners,
   type RenderedCluster,
   type RenderedOwner,
+  SECRETS_ONLY,
 } from "./render/rendered.ts";
 import { findDatabaseUpgrades } from "./rules/databases.ts";
+import { findInvalidImages } from "./rules/images.ts";
+import { findBrokenReferences } from "./rules/references.ts";
+import { findRunning } from "./running.ts";
 import { findRefusals } from "./rules/refused.ts";
 import { listImageChanges, listRestarts } from "./rules/restarts.ts";
 import { findUnreadFiles } from "./unread-files.ts";
-import { findLostVariables } from "./variables.ts";
+import { findLostVariables, findNewSubstitutions } from "./variables.ts";
 import { isDeepStrictEqual } from "node:util";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { ASSUMED_ROOT } from "./render/tasks.ts";
 import { asMapping, isMapping } from "../../spec/config-tree.ts";
-import type { DiffReport, ObjectChange, Problem, Unrendered } from "./documents.ts";
+import {
+  type DiffReport,
+  mergeReports,
+  type ObjectChange,
+  type Problem,
+  type Unrendered,
+} from "./documents.ts";
 
 export interface Comparison {
   readonly report: DiffReport;
+  readonly earlier: readonly { object: string; commit: string }[];
   /** `affected` has the names of the owners that are changed, added, or removed. */
   readonly clusters: readonly (ClusterChange & { name: string; affected: readonly string[] })[];
 }
 
 /** Predicts what going from one tree of a Flux or Argo CD repository to another does to its clusters. */
 export async function compareTrees(trees: TreePair, tools: RenderTools): Promise<Comparison> {
-  const { clusters, sources } = await renderTrees(trees, tools);
+  const { sources, ...rendered } = await renderTrees(trees, tools);
+  const { clusters, earlier } = await findRunning(rendered.clusters, trees, tools);
   const results = await Promise.all(
-    clusters.map((cluster) => compareCluster(settleGaps(cluster, sources[1]), tools.charts)),
+    clusters.map(async (cluster) => compareCluster(await renderUpgrades(cluster), sources[1], tools.charts)),
   );
   const secrets = listSecrets(clusters);
-  const collect = <T extends object>(select: (report: DiffReport) => readonly T[]): readonly T[] => {
-    const all = results.flatMap(({ cluster: { name }, report }) =>
-      select(report).map((entry) =>
-        hideSecrets(clusters.length > 1 ? { ...entry, cluster: name } : entry, secrets),
-      ),
-    );
-    return [...new Map(all.map((entry) => [JSON.stringify(entry), entry])).values()];
-  };
-  return {
-    clusters: results.map(({ cluster }) => cluster),
-    report: {
-      data: collect(({ data }) => data),
-      problems: collect(({ problems }) => problems),
-      restarts: collect(({ restarts }) => restarts),
-      images: collect(({ images }) => images),
-      objects: collect(({ objects }) => objects),
-      findings: collect(({ findings }) => findings),
-      unrendered: [
-        ...collect(({ unrendered }) => unrendered),
-        ...findUnreadFiles(clusters, sources, trees.changed),
-      ],
-    },
-  };
+  const reports = results.map(({ cluster: { name }, report }) => {
+    const finish = (entry: object) =>
+      hideSecrets(clusters.length > 1 ? { ...entry, cluster: name } : entry, secrets);
+    return Object.fromEntries(Object.entries(report).map(([key, entries]) => [key, entries.map(finish)]));
+  });
+  const report = mergeReports([
+    ...reports,
+    { unrendered: findUnreadFiles(clusters, sources, trees.changed) },
+  ]);
+  return { earlier, clusters: results.map(({ cluster }) => cluster), report };
 }
 
-async function compareCluster({ cluster, unrendered }: ReturnType<typeof settleGaps>, charts: Charts) {
+/** helm-controller upgrades a changed release that the base has. The base may still be its first version. */
+async function renderUpgrades(cluster: RenderedCluster): Promise<RenderedCluster> {
+  const upgrades = new Map<RenderedOwner, RenderedOwner>();
+  const old = new Map(cluster.before.map((owner) => [owner.release && identifyTarget(owner), owner]));
+  await mapLimit(cluster.after, 4, async (owner) => {
+    const base = old.get(identifyTarget(owner));
+    if (base === undefined || base.key === owner.key || explainReinstall(base, owner)) return;
+    if (base.objects.length + base.omissions.length === 0) return;
+    const [first, second] = await Promise.all([base.renderUpgrade(), owner.renderUpgrade()]);
+    if (first.problems.length + base.problems.length === 0) upgrades.set(base, first);
+    upgrades.set(owner, second);
+  });
+  const replace = (owners: readonly RenderedOwner[]) => owners.map((owner) => upgrades.get(owner) ?? owner);
+  return { ...cluster, before: replace(cluster.before), after: replace(cluster.after) };
+}
+
+async function compareCluster(rendered: RenderedCluster, files: SourceFiles, charts: Charts) {
+  const { cluster, unrendered } = settleGaps(rendered, files);
+  const data = predictData(cluster);
+  /** The objects with data that are lost if an owner's broken entries are removed. */
+  const listLosses = ({ name }: RenderedOwner) => {
+    const after = rendered.after.map((owner) =>
+      owner.name === name
+        ? { ...owner, omissions: owner.omissions.filter(({ isUnseen }) => isUnseen) }
+        : owner,
+    );
+    return predictData(settleGaps({ ...rendered, after }, files).cluster)
+      .filter(({ fate, object }) => fate !== "kept" && !data.some((one) => one.object === object))
+      .map(({ object }) => object);
+  };
   const changed = findChangedOwners(cluster);
   const old = indexOwners(cluster.before);
   const unchecked: Unrendered[] = [];
   const ofOwners = await Promise.all(
     cluster.after
       .filter(({ name }) => changed.has(name))
-      .map((owner) => checkOwner(old.get(owner.name), owner, charts, unchecked)),
+      .map((owner) => checkOwner(old.get(owner.name), owner, { charts, unchecked, listLosses })),
+  );
+  const withHooks = addHooks(cluster);
+  const mayHideSecrets = cluster.after.some(
+    ({ name, omissions }) =>
+      changed.has(name) && omissions.some(({ key, lacksValues }) => key === SECRETS_ONLY && !lacksValues),
   );
   const problems = [
     ...findRefusals(cluster),
+    ...findBrokenReferences(new Deletions(cluster), mayHideSecrets),
+    ...findInvalidImages(withHooks),
+    ...findNewSubstitutions(cluster),
     ...findDatabaseUpgrades(cluster),
     ...findLostVariables(cluster, changed),
     ...ofOwners.flat(),
   ];
-  const withHooks = addHooks(cluster);
   const objects = compareObjects(withHooks);
-  const doctor = objects.length === 0 ? { findings: [], problems: [] } : findNewFindings(cluster, objects);
+  const doctor =
+    objects.length === 0 ? { findings: [], problems: [] } : findNewFindings(cluster, objects, files);
   const report: DiffReport = {
-    data: predictData(cluster),
+    data,
     problems: [
       ...problems,
       ...doctor.problems.filter(
@@ -110,25 +151,32 @@ function addHooks({ before, after }: RenderedCluster): ClusterChange {
   return { before: before.map(add), after: after.map(add) };
 }
 
-/** @param unchecked gets the releases whose values could not all be tried */
+/** Whether an entry or a patch refers to something that is gone. */
+function isLeftOver({ missing, fix }: BuildProblem): boolean {
+  return missing !== undefined || fix === PATCH_FIX;
+}
+
+interface OwnerChecks {
+  readonly charts: Charts;
+  /** Gets the releases whose values could not all be tried. */
+  readonly unchecked: Unrendered[];
+  readonly listLosses: (owner: RenderedOwner) => readonly string[];
+}
+
 async function checkOwner(
   before: RenderedOwner | undefined,
   after: RenderedOwner,
-  charts: Charts,
-  unchecked: Unrendered[],
+  { charts, unchecked, listLosses }: OwnerChecks,
 ): Promise<readonly Problem[]> {
   const { name: object, manifest } = after;
+  const lost = after.problems.some(isLeftOver) ? listLosses(after) : [];
+  const warning = lost.length === 0 ? "" : `. Without it, the cluster deletes or abandons ${lost.join(", ")}`;
   const problems = after.problems
     .filter(({ message }) => !before?.problems.some((one) => one.message === message))
-    .map(
-      ({ place, message, fix = "correct it; until then, nothing of it is applied" }): Problem => ({
-        rule: "build-fails",
-        object,
-        place,
-        message,
-        fix,
-      }),
-    );
+    .map((problem): Problem => {
+      const { place, message, fix = "correct it; until then, nothing of it is applied" } = problem;
+      return { rule: "build-fails", object, place, message, fix: isLeftOver(problem) ? fix + warning : fix };
+    });
   if (before === undefined || problems.length > 0) return problems;
   const ignored = await Promise.all(
     after.releases.map(async (release): Promise<readonly Problem[]> => {
@@ -166,14 +214,12 @@ function listSecrets(clusters: readonly RenderedCluster[]): readonly string[] {
   return [...secrets].filter((secret) => !plain.includes(secret));
 }
 
-function hideSecrets<T extends object>(entry: T, secrets: readonly string[]): T {
-  if (secrets.length === 0) return entry;
-  const hidden: unknown = JSON.parse(JSON.stringify(entry), (key, value: unknown) =>
+function hideSecrets(entry: object, secrets: readonly string[]): unknown {
+  return JSON.parse(JSON.stringify(entry), (key, value: unknown) =>
     typeof value === "string" && !/^(?:fate|rule|change|place)$/.test(key)
       ? hideValues(value, secrets)
       : value,
   );
-  return Object.assign({}, entry, hidden);
 }
 
 const MAX_FIELDS = 20;
@@ -186,7 +232,7 @@ function compareObjects({ before, after }: ClusterChange): readonly ObjectChange
     const base = old.get(id);
     if (base === undefined)
       return (oldOwners.get(found.owner.name)?.gaps.length ?? 0) > 0 ? [] : [describe(found, "added")];
-    const fields = listDifferences(normalize(base.object), normalize(found.object), "").slice(0, MAX_FIELDS);
+    const fields = listDifferences(normalize(base.object), normalize(found.object), "");
     const isMoved =
       base.owner.name !== found.owner.name &&
       !nextOwners.get(base.owner.name)?.objects.some((one) => identify(one) === id);
@@ -209,7 +255,9 @@ function describe(
   change: ObjectChange["change"],
   fields: readonly string[] = [],
 ): ObjectChange {
-  return { object: formatObject(object), place: object.origin, change, owner: owner.name, fields };
+  const more = fields.length > MAX_FIELDS && { moreFields: fields.length - MAX_FIELDS };
+  const subject = { object: formatObject(object), place: object.origin };
+  return { ...subject, change, owner: owner.name, fields: fields.slice(0, MAX_FIELDS), ...more };
 }
 
 function normalize({ body, namespace }: Manifest): unknown {

@@ -8,10 +8,9 @@ import { compareTrees } from "./compare.ts";
 import { type Trees, withTrees } from "./trees.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { getAt } from "../../spec/config-tree.ts";
-import { formatCount } from "../../support/format.ts";
 import { addLiveData, type ClusterAccess } from "./live-claims.ts";
 import { findNodeRestarts } from "./node-restarts.ts";
-import type { DiffReport } from "./documents.ts";
+import { mergeReports } from "./documents.ts";
 
 export interface DiffOptions extends ClusterAccess {
   readonly accept?: readonly string[];
@@ -31,8 +30,7 @@ export async function diffRepository(context: HostContext, base: string | undefi
       trees.changed.length === 0
         ? { reports: [], rehearsal: rehearsed && { skipped: "No file changed." } }
         : await examineChange(context, trees, options, rehearsed);
-    const unrendered = [...trees.unrendered, ...describeLaterCommits(trees, mergeReports(reports))];
-    const merged = mergeReports([...reports, { unrendered }]);
+    const merged = mergeReports([...reports, { unrendered: trees.unrendered }]);
     const data = await addLiveData(context, trees, options, merged);
     const report = acknowledge({ ...merged, data }, [
       ...(options.accept ?? []),
@@ -40,23 +38,6 @@ export async function diffRepository(context: HostContext, base: string | undefi
     ]);
     return { base: trees.base, changedFiles: trees.changed.length, ...report, ...found };
   });
-}
-
-/** The later commits may have added a claim to a namespace that this change deletes. */
-function describeLaterCommits(
-  { base, laterCommits }: Trees,
-  { objects }: DiffReport,
-): DiffReport["unrendered"] {
-  if (laterCommits === 0) return [];
-  return [
-    {
-      object: `Branch ${base.name}`,
-      reason: `it has ${formatCount(laterCommits, "later commit")} that castle did not compare; run git merge ${base.name}, and then castle diff again`,
-      isAffected: objects.some(
-        ({ object, change }) => change === "removed" && object.startsWith("Namespace "),
-      ),
-    },
-  ];
 }
 
 async function loadRehearsed(context: HostContext, file: string): Promise<CastleContext> {
@@ -80,13 +61,13 @@ async function examineChange(
   );
   return withRenderTools(context, { offline: options.offline, kubernetesVersion }, async (tools) => {
     const step = { id: "render", title: `Rendering ${trees.base.name} and the working tree` };
-    const { report, clusters, nodes } = await runStep(context.report, step, async () => ({
+    const { report, clusters, earlier, nodes } = await runStep(context.report, step, async () => ({
       ...(await compareTrees(trees, tools)),
       nodes: await findNodeRestarts(context, trees),
       incomplete: false,
     }));
     const hasOwners = clusters.some(({ before, after }) => before.length + after.length > 0);
-    const found = { reports: [nodes, report], hasOwners };
+    const found = { reports: [nodes, report], hasOwners, ...(earlier.length > 0 && { earlier }) };
     if (rehearsed === undefined) return found;
     const { rehearseChange } = await import("./rehearse/rehearse-change.ts");
     const request = {
@@ -107,16 +88,4 @@ async function readKubernetesVersion(file: string | undefined): Promise<string |
     .then((text) => getAt(parse(text, { logLevel: "error" }), "kubernetes.version"))
     .catch(() => undefined);
   return typeof version === "string" && /^v\d+\.\d+\.\d+$/.test(version) ? version : undefined;
-}
-
-function mergeReports(reports: readonly Partial<DiffReport>[]): DiffReport {
-  return {
-    data: reports.flatMap(({ data = [] }) => data),
-    problems: reports.flatMap(({ problems = [] }) => problems),
-    restarts: reports.flatMap(({ restarts = [] }) => restarts),
-    images: reports.flatMap(({ images = [] }) => images),
-    objects: reports.flatMap(({ objects = [] }) => objects),
-    findings: reports.flatMap(({ findings = [] }) => findings),
-    unrendered: reports.flatMap(({ unrendered = [] }) => unrendered),
-  };
 }

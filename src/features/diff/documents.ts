@@ -23,7 +23,15 @@ const dataChange = subject.extend({
 
 /** Why the change will not work in a running cluster. */
 const problem = subject.extend({
-  rule: z.enum(["refused", "database-major", "ignored-value", "lost-variable", "build-fails"]),
+  rule: z.enum([
+    "refused",
+    "database-major",
+    "ignored-value",
+    "lost-variable",
+    "build-fails",
+    "missing-reference",
+    "invalid-image",
+  ]),
   message: z.string(),
   fix: z.string(),
 });
@@ -49,6 +57,7 @@ const report = z.object({
       fields: z
         .array(z.string())
         .describe("Paths of the fields that differ, without values, which may be secret"),
+      moreFields: z.int().optional().describe("The number of further fields that differ"),
     }),
   ),
   findings: z
@@ -98,7 +107,18 @@ const rehearsal = z.object({
 export const diffDocuments = {
   RepositoryDiff: z
     .object({
-      base: z.object({ name: z.string(), commit: z.string().describe("Its merge base with HEAD") }),
+      base: z.object({
+        name: z.string(),
+        commit: z.string().describe("Its merge base with HEAD"),
+        tip: z
+          .string()
+          .optional()
+          .describe("Its newest commit, if that is another one; it is compared with the result of the merge"),
+      }),
+      earlier: z
+        .array(z.object({ object, commit: z.string() }))
+        .optional()
+        .describe("Owners that do not build in the base, with the last commit in which they do"),
       changedFiles: z.int(),
       hasOwners: z
         .boolean()
@@ -124,3 +144,19 @@ export type ObjectChange = DiffReport["objects"][number];
 export type ChangeRehearsal = Infer<typeof rehearsal>;
 export type RehearsalStage = Infer<typeof stage>;
 export type RehearsalNote = Infer<typeof note>;
+
+/** An entry that occurs several times is listed once. */
+export function mergeReports(reports: readonly Partial<DiffReport>[]): DiffReport {
+  const join = <T>(select: (one: Partial<DiffReport>) => readonly T[] | undefined) => [
+    ...new Map(reports.flatMap((one) => select(one) ?? []).map((one) => [JSON.stringify(one), one])).values(),
+  ];
+  return {
+    data: join(({ data }) => data),
+    problems: join(({ problems }) => problems),
+    restarts: join(({ restarts }) => restarts),
+    images: join(({ images }) => images),
+    objects: join(({ objects }) => objects),
+    findings: join(({ findings }) => findings),
+    unrendered: join(({ unrendered }) => unrendered),
+  };
+}

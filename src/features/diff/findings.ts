@@ -1,17 +1,24 @@
 import { diagnoseAmong, rules } from "../doctor/diagnose.ts";
 import type { Rule } from "../doctor/rule.ts";
 import type { RuleFinding } from "../../manifests/read/finding.ts";
-import type { Manifest } from "../../manifests/read/objects/manifest.ts";
+import { type Manifest, objectName } from "../../manifests/read/objects/manifest.ts";
+import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
+import { isIdle } from "../doctor/rules/pod-security.ts";
 import { isCrd } from "../../manifests/read/schema/definitions.ts";
 import { formatObject, indexObjects } from "./owner.ts";
-import type { RenderedCluster, RenderedOwner } from "./render/rendered.ts";
+import { type RenderedCluster, type RenderedOwner, SECRETS_ONLY } from "./render/rendered.ts";
 import { ASSUMED_ROOT } from "./render/tasks.ts";
 import type { DiffReport, ObjectChange, Problem } from "./documents.ts";
 
-/** What the doctor finds only in the new tree. A finding that stops Flux or Argo CD from applying is a problem. */
+/** A built-in kind in a stable version that never existed, or in one that Kubernetes 1.26 no longer had. */
+const UNSERVED =
+  /^Kubernetes \S+ has no (?:\w+ in (?:(?:\S+\/)?v\d+:|(?:extensions|apps|batch|policy|autoscaling|rbac\S+|apiextensions\S+)\/)|Ingress )/;
+
+/** What the doctor finds only in the new tree. A finding that stops an object or its pods from being created is a problem. */
 export function findNewFindings(
   { before, after }: RenderedCluster,
   changes: readonly ObjectChange[],
+  files: SourceFiles,
 ): Pick<DiffReport, "findings" | "problems"> {
   const changed = new Set(changes.map(({ object }) => object));
   const hasNewSchema = changes.some(({ object }) => object.startsWith("CustomResourceDefinition "));
@@ -19,16 +26,25 @@ export function findNewFindings(
     hasNewSchema || isCrd(object) || changed.has(formatObject(object));
   const found = diagnoseOwners(after, rules, isValidated);
   const violated = rules.filter(({ id }) => found.some(({ disease }) => disease === id));
-  const known = new Set(diagnoseOwners(before, violated, isValidated).map(identifyFinding));
+  const old = diagnoseOwners(before, violated, isValidated);
+  const known = new Set(old.map(identifyFinding));
+  const objects = new Map(
+    [...indexObjects(after).values()].map(({ object }) => [objectName(object), object]),
+  );
   const all = found
     .filter((one) => !known.has(identifyFinding(one)))
     .map((one) => {
-      const { object, message, fix, evidence } = one;
+      const { disease, severity, object, message, fix, evidence } = one;
+      // What other objects of the base already depend on was probably created by hand.
+      const isManual =
+        disease === "flux-reference" &&
+        severity === "warning" &&
+        old.some((other) => other.message === message);
       return {
-        rule: classify(one),
+        rule: isManual ? undefined : classify(one, objects.get(object), files),
         object: object.replace(" /", " "),
         place: /^(.+?:\d+): /.exec(evidence[0] ?? "")?.[1],
-        message,
+        message: isManual ? message.replace(/, so .*/, ", so it must already exist in the cluster") : message,
         fix,
       };
     });
@@ -40,11 +56,33 @@ export function findNewFindings(
   };
 }
 
-function classify({ disease, severity, message }: RuleFinding): Problem["rule"] | undefined {
-  if (disease === "flux-variable" && message.startsWith("variable not set")) return "lost-variable";
-  if (severity !== "critical") return undefined;
-  if (disease === "refused-object" || disease === "missing-namespace") return "refused";
-  return disease === "flux-variable" ? "build-fails" : undefined;
+function classify(
+  { disease, severity, message, evidence }: RuleFinding,
+  object: Manifest | undefined,
+  files: SourceFiles,
+): Problem["rule"] | undefined {
+  const isCritical = severity === "critical";
+  switch (disease) {
+    case "flux-reference":
+      return "missing-reference";
+    case "flux-variable":
+      if (message.startsWith("variable not set")) return "lost-variable";
+      return isCritical ? "build-fails" : undefined;
+    case "missing-namespace":
+      return message.includes("fails") ? "refused" : undefined;
+    case "refused-object":
+      return isCritical || UNSERVED.test(message) ? "refused" : undefined;
+    case "pod-security": {
+      const isDefault = () =>
+        evidence.at(-1)?.includes("by default") &&
+        !files
+          .paths()
+          .some((file) => /\.ya?ml$/.test(file) && /admissionControl\b/.test(files.textOrEmpty(file)));
+      return isCritical || (object && !isIdle(object) && isDefault()) ? "refused" : undefined;
+    }
+    default:
+      return undefined;
+  }
 }
 
 function identifyFinding({ disease, object, message }: RuleFinding): string {
@@ -81,7 +119,7 @@ function diagnoseOwners(
       )
       .map(({ manifest }) => manifest),
     unseen: owners.flatMap(({ manifest: { kind, origin }, omissions, gaps }) =>
-      kind !== "HelmRelease" && omissions.length + gaps.length > 0
+      kind !== "HelmRelease" && (gaps.length > 0 || omissions.some(({ key }) => key !== SECRETS_ONLY))
         ? [{ source: "a partial build", origin }]
         : [],
     ),

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { selectMap } from "../../manifests/read/objects/fields.ts";
 import { listUnreadable } from "../../manifests/read/repository/build.ts";
 import type { SourceFiles } from "../../manifests/read/repository/source-files.ts";
+import { isTypo } from "../../manifests/read/schema/suggest.ts";
 import { formatObject, identify, indexObjects } from "./owner.ts";
 import {
   findChangedOwners,
@@ -31,7 +32,11 @@ export function settleGaps(
     const { gaps, notes } = compareOmissions(owner, base, changed.has(owner.name));
     const subject = { object: owner.name, place: owner.manifest.origin };
     // A broken build still yields the objects of its other files, and those are compared.
-    const isRepaired = base !== undefined && base.problems.length > 0 && base.objects.length > 0;
+    const isRepaired =
+      base !== undefined &&
+      base.problems.length > 0 &&
+      base.objects.length > 0 &&
+      restoresFiles(base, owner, files);
     const inBase = base === undefined || gaps.length > 0 ? [] : findUnmatched(base, owner);
     unrendered.push(
       ...gaps.map((reason) => ({ ...subject, reason, isAffected: true })),
@@ -48,6 +53,16 @@ export function settleGaps(
   unrendered.push(...findChangedSets(cluster));
   unrendered.push(...listDoubtfulClaims(before, after));
   return { cluster: { ...cluster, before, after: keepHidden(before, after) }, unrendered };
+}
+
+/** Whether the files that broke a build are back. Otherwise the cluster may lose objects that the base does not show. */
+function restoresFiles(base: RenderedOwner, owner: RenderedOwner, { show }: SourceFiles): boolean {
+  const isNew = (path: string) => !base.files.some((file) => `${file}/`.includes(`/${path}/`));
+  return base.problems.every(({ place, missing = place.replace(/:\d+$/, "") }) =>
+    owner.files
+      .map((file) => show(file).split("/", missing.split("/").length).join("/"))
+      .some((path) => path === missing || (isTypo(path, missing) && isNew(path))),
+  );
 }
 
 /** Flux Operator expands a ResourceSet's templates, and prunes what they no longer yield. */

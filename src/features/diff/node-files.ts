@@ -1,18 +1,6 @@
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { relative, resolve, sep } from "node:path";
 import { decodeText } from "../../support/decode-text.ts";
-import type { DiffReport } from "./documents.ts";
-
-export type NodeReport = Pick<DiffReport, "restarts" | "data" | "problems" | "unrendered">;
-
-export function joinReports(reports: readonly Partial<NodeReport>[]): NodeReport {
-  return {
-    restarts: reports.flatMap(({ restarts = [] }) => restarts),
-    data: reports.flatMap(({ data = [] }) => data),
-    problems: reports.flatMap(({ problems = [] }) => problems),
-    unrendered: reports.flatMap(({ unrendered = [] }) => unrendered),
-  };
-}
 
 export interface TreeFile {
   readonly root: string;

@@ -1,7 +1,8 @@
 import { readdirSync } from "node:fs";
 import { join, posix } from "node:path";
 import type { HostContext } from "../../cluster/context/context.ts";
-import { joinReports, type NodeReport, readTreeFile, type TreeFile } from "./node-files.ts";
+import { readTreeFile, type TreeFile } from "./node-files.ts";
+import { type DiffReport, mergeReports } from "./documents.ts";
 
 interface Trees {
   readonly before: string;
@@ -13,14 +14,14 @@ const CLUSTER_NAME = /^castle: *["']?([\w-]+)/m;
 const SPEC_NAME = /(^|\/)castle\.ya?ml$/;
 
 /** What the changes to castle.yaml, its files, and other Talos configuration do to the nodes. */
-export async function findNodeRestarts(context: HostContext, trees: Trees): Promise<NodeReport> {
+export async function findNodeRestarts(context: HostContext, trees: Trees): Promise<DiffReport> {
   const changed = new Set(trees.changed);
   const paths = [
     ...new Set([...listCandidates(trees), ...trees.changed.filter((path) => /\.ya?ml$/.test(path))]),
   ];
   const [before, after] = [readSpecs(trees.before, paths), readSpecs(trees.after, paths)];
   const added = after.filter(({ path }) => before.every((old) => old.path !== path));
-  const reports: Partial<NodeReport>[] = [];
+  const reports: Partial<DiffReport>[] = [];
   for (const old of before) {
     const next = after.find(({ path }) => path === old.path) ?? added.find(({ name }) => name === old.name);
     if (![...old.inputs, ...(next?.inputs ?? [])].some((path) => changed.has(path))) continue;
@@ -34,7 +35,7 @@ export async function findNodeRestarts(context: HostContext, trees: Trees): Prom
   }
   const managed = new Set([...before, ...after].flatMap(({ inputs }) => inputs));
   const others = trees.changed.filter((path) => !managed.has(path));
-  return joinReports([...reports, ...others.map((path) => compareTalosFile(trees, path))]);
+  return mergeReports([...reports, ...others.map((path) => compareTalosFile(trees, path))]);
 }
 
 /** With -f, the file can have any name. Such a file is found in the folders above a changed one. */
@@ -101,7 +102,7 @@ function isTalosFile(path: string, text: string): boolean {
 }
 
 /** For talhelper's files, machine configurations, and patches that no castle.yaml refers to. */
-function compareTalosFile({ before, after }: Trees, path: string): Partial<NodeReport> {
+function compareTalosFile({ before, after }: Trees, path: string): Partial<DiffReport> {
   if (!/\.(ya?ml|j2|tftpl|tmpl|tpl|tfvars|patch)$/.test(path)) return {};
   const texts = [before, after].map((root) =>
     (readTreeFile(root, path)?.text ?? "").replaceAll(/^ *(#.*)?\n/gm, ""),

@@ -18,7 +18,8 @@ import { renderConfigs } from "../../clients/talos/config.ts";
 import { buildPatches } from "../../clients/talos/patches.ts";
 import { generateSecrets } from "../../clients/talos/secrets.ts";
 import { QUICK_SECRETS_CONTRACT, UNUSED_DISK_KEY } from "../../clients/talos/validate.ts";
-import { joinReports, MAX_FILE_MIB, type NodeReport, readTreeFile, type TreeFile } from "./node-files.ts";
+import { MAX_FILE_MIB, readTreeFile, type TreeFile } from "./node-files.ts";
+import { type DiffReport, mergeReports } from "./documents.ts";
 import { explainRestart, findRemovedDisks, findShrunkDisks } from "./node-machines.ts";
 
 const MAX_TOTAL_BYTES = 24 * 2 ** 20;
@@ -51,7 +52,7 @@ export async function compareSpecs(
   context: HostContext,
   oldFile: TreeFile,
   file: TreeFile,
-): Promise<Partial<NodeReport>> {
+): Promise<Partial<DiffReport>> {
   const subject = { object: `File ${file.path}` };
   const explain = (reason: string, isAffected = true) => ({
     unrendered: [{ ...subject, reason, isAffected }],
@@ -65,7 +66,7 @@ export async function compareSpecs(
   if ("problems" in old)
     return explain("it is invalid in the base; castle plan shows which nodes restart", false);
   const [before, after] = [old.castle, next.castle];
-  const reports: Partial<NodeReport>[] = listUnreadChanges(before, after).map((name) =>
+  const reports: Partial<DiffReport>[] = listUnreadChanges(before, after).map((name) =>
     explain(
       `${name} is encrypted, missing from the repository, or larger than ${MAX_FILE_MIB} MiB; castle plan shows which nodes restart`,
     ),
@@ -109,7 +110,7 @@ export async function compareSpecs(
   const nodes = base.nodes.map((node) =>
     compareNode(node, { before: base, after }, settings?.get(node.name) ?? [], `${file.path}:1`),
   );
-  return joinReports([...reports, ...nodes]);
+  return mergeReports([...reports, ...nodes]);
 }
 
 function setVersions(castle: Castle, { talos }: Castle, { kubernetes }: Castle): Castle {
@@ -130,7 +131,7 @@ function compareNode(
   { before, after }: Record<"before" | "after", Castle>,
   settings: readonly string[],
   place: string,
-): NodeReport {
+): Partial<DiffReport> {
   const subject = { object: `Node ${node.name}`, place };
   const next = after.nodes.find(({ name }) => name === node.name);
   const refusals = next === undefined ? [] : findShrunkDisks(node, next);

@@ -7,6 +7,8 @@ export interface Base {
   readonly name: string;
   /** Its merge base with HEAD. */
   readonly commit: string;
+  /** Its newest commit, if that is another one. */
+  readonly tip?: string;
 }
 
 /** A pull request's target in GitHub and Forgejo, GitLab, Woodpecker, Jenkins, Bitbucket, and Azure Pipelines. */
@@ -22,10 +24,7 @@ const TARGET_VARIABLES = [
 const MAIN_BRANCHES = ["main", "master"];
 
 /** @throws CastleError diff/no-base, diff/incomplete-clone */
-export async function findBase(
-  checkout: Checkout,
-  given: string | undefined,
-): Promise<Base & { readonly laterCommits: number }> {
+export async function findBase(checkout: Checkout, given: string | undefined): Promise<Base> {
   const [head, merging] = await Promise.all([verify(checkout, "HEAD"), verify(checkout, "MERGE_HEAD")]);
   if (head === "") {
     throw new CastleError("diff/no-base", {
@@ -41,8 +40,7 @@ export async function findBase(
   const parents = merging === "" ? [head] : [head, merging];
   const commit = await readGit(checkout, ["merge-base", tip, ...parents], { accept: [1] });
   if (commit === "") throw await explain(checkout, `${quoteMessage(name)} and HEAD have no common commit`);
-  const later = await readGit(checkout, ["rev-list", "--count", `${commit}..${tip}`, "--"]);
-  return { name, commit, laterCommits: Number(later) };
+  return { name, commit, ...(tip !== commit && { tip }) };
 }
 
 async function chooseDefault(checkout: Checkout): Promise<string> {
@@ -68,7 +66,11 @@ async function chooseDefault(checkout: Checkout): Promise<string> {
 }
 
 /** Empty if the revision does not exist. */
-async function verify(checkout: Checkout, revision: string, ...options: readonly string[]): Promise<string> {
+export async function verify(
+  checkout: Checkout,
+  revision: string,
+  ...options: readonly string[]
+): Promise<string> {
   if (/^[-^]|\.\./.test(revision)) return "";
   return readGit(checkout, ["rev-parse", "--quiet", "--verify", ...options, revision], { accept: [1, 128] });
 }

@@ -10,12 +10,12 @@ import {
 import { dirname, join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { readBlobs } from "../../clients/git/blobs.ts";
-import { isFile, isUnsafePath, SUBMODULE, type TreeEntry } from "../../clients/git/tree-entry.ts";
+import { isFile, isUnsafePath, parseTree, SUBMODULE, type TreeEntry } from "../../clients/git/tree-entry.ts";
+import { MAX_COPY_BYTES } from "../../manifests/read/repository/source-files.ts";
 import { formatBytes } from "../../support/format.ts";
 import { tryCall } from "../../support/try-call.ts";
 import { type Checkout, createPartialCloneError, readGit, runGit } from "./trees-git.ts";
 
-export const MAX_FILE_BYTES = 16 * 1024 ** 2;
 /** In place of the ID of an uncommitted file that is too large to read. */
 export const OVERSIZED = "oversized";
 
@@ -24,6 +24,18 @@ const MAX_TOTAL_BYTES = 2 * 1024 ** 3;
 
 /** By path. */
 export type Tree = ReadonlyMap<string, TreeEntry>;
+
+export async function readTree(checkout: Checkout, id: string, env = {}): Promise<Tree> {
+  const listing = await runGit(checkout, ["ls-tree", "-r", "-z", id], { env });
+  return new Map(parseTree(listing).map((entry) => [entry.path, entry]));
+}
+
+export function listChanged(before: Tree, after: Tree): readonly string[] {
+  return [...new Set([...before.keys(), ...after.keys()])].sort().filter((path) => {
+    const [one, other] = [before.get(path), after.get(path)];
+    return one === undefined || one.id !== other?.id || isFile(one) !== isFile(other);
+  });
+}
 
 /** @throws CastleError diff/too-large */
 export function assertWithinLimits(files: number, bytes = 0): void {
@@ -69,7 +81,7 @@ export async function exportTrees(
   }
   for (const { path } of [...oversized].flatMap((id) => targets.get(id) ?? [])) {
     writeFileSync(path, "");
-    truncateSync(path, MAX_FILE_BYTES + 1);
+    truncateSync(path, MAX_COPY_BYTES + 1);
   }
   // Links come last, so that nothing is written through one. None may lead to this machine's files.
   const created = links.filter(({ content, path }) => attempt(() => symlinkSync(content, path)));
@@ -111,7 +123,7 @@ function sortBySize(listing: string) {
   for (const line of listing.split("\n").filter(Boolean)) {
     const [id = "", , size] = line.split(" ");
     if (size === undefined) throw createPartialCloneError();
-    if (Number(size) > MAX_FILE_BYTES) oversized.add(id);
+    if (Number(size) > MAX_COPY_BYTES) oversized.add(id);
     else readable.push({ id, size: Number(size) });
   }
   const total = readable.reduce((sum, { size }) => sum + size, 0);

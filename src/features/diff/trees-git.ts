@@ -54,7 +54,7 @@ export async function runGit(
     ([name]) => !/^GIT_(?!CONFIG_|CEILING_|DISCOVERY_)/.test(name),
   );
   const result = await spawnGit([...options, ...args], {
-    settings: ["core.safecrlf=false"],
+    settings: ["core.safecrlf=false", "core.splitIndex=false"],
     cwd,
     env: { ...Object.fromEntries(inherited), ...READ_ONLY, ...call.env },
     input: call.input,

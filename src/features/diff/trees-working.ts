@@ -2,8 +2,9 @@ import { type BigIntStats, lstatSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { LINK, SUBMODULE, type TreeEntry } from "../../clients/git/tree-entry.ts";
+import { MAX_COPY_BYTES } from "../../manifests/read/repository/source-files.ts";
 import { quoteMessage } from "../../support/quote.ts";
-import { assertWithinLimits, MAX_FILE_BYTES, OVERSIZED, type Tree } from "./trees-export.ts";
+import { assertWithinLimits, OVERSIZED, type Tree } from "./trees-export.ts";
 import { type Checkout, listGit, readGit } from "./trees-git.ts";
 
 interface WorkingTree {
@@ -44,7 +45,7 @@ export async function readWorkingTree(checkout: Checkout, objects: string): Prom
         mode: LINK,
         id: await store("--stdin", readlinkSync(join(checkout.cwd, path))),
       });
-    } else if (status.isFile() && status.size > MAX_FILE_BYTES) {
+    } else if (status.isFile() && status.size > MAX_COPY_BYTES) {
       tree.set(path, { path, mode: "100644", id: OVERSIZED });
     } else if (status.isFile()) {
       files.push(path);

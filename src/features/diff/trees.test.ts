@@ -11,8 +11,9 @@ import {
 import { dirname, join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { createRepository } from "../../../test/fixtures/diff-repository.ts";
+import { MAX_COPY_BYTES } from "../../manifests/read/repository/source-files.ts";
 import { withTrees } from "./trees.ts";
-import { assertWithinLimits, MAX_FILE_BYTES } from "./trees-export.ts";
+import { assertWithinLimits } from "./trees-export.ts";
 
 function listFiles(root: string) {
   return readdirSync(root, { recursive: true, encoding: "utf8" }).map((path) => ({
@@ -23,7 +24,7 @@ function listFiles(root: string) {
 
 function readFiles(root: string) {
   const files = listFiles(root).filter(
-    ({ status }) => !status.isDirectory() && status.size <= MAX_FILE_BYTES,
+    ({ status }) => !status.isDirectory() && status.size <= MAX_COPY_BYTES,
   );
   return Object.fromEntries(files.map(({ path }) => [path, readFileSync(join(root, path), "utf8")]));
 }
@@ -130,7 +131,7 @@ describe("the trees", () => {
 
   it("have limits", async () => {
     const repository = createRepository({ "a.yaml": "", "b.iso": "" });
-    for (const name of ["a.yaml", "b.iso"]) truncateSync(join(repository.cwd, name), MAX_FILE_BYTES + 1);
+    for (const name of ["a.yaml", "b.iso"]) truncateSync(join(repository.cwd, name), MAX_COPY_BYTES + 1);
     repository.git("add", "b.iso");
     expect((await read(repository)).unrendered).toMatchObject([
       { object: "File a.yaml", reason: "it is larger than 16 MiB", isAffected: true },
@@ -191,7 +192,7 @@ describe("the base", () => {
     commit({ a: "2" }, "On topic");
     const { base, changed, messages } = await read(repository);
     expect([base, changed, messages.match(/On \w+/g)]).toEqual([
-      { name: "main", commit: first },
+      { name: "main", commit: first, tip: second },
       ["a"],
       ["On topic"],
     ]);

@@ -1,24 +1,21 @@
 import { existsSync, realpathSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { isFile, parseTree, type TreeEntry, SUBMODULE } from "../../clients/git/tree-entry.ts";
+import { type TreeEntry, SUBMODULE } from "../../clients/git/tree-entry.ts";
+import { MAX_COPY_BYTES } from "../../manifests/read/repository/source-files.ts";
 import { formatBytes } from "../../support/format.ts";
 import { openScratch } from "../../support/scratch-folder.ts";
-import { type Base, findBase } from "./trees-base.ts";
-import { exportTrees, MAX_FILE_BYTES, type Tree } from "./trees-export.ts";
-import { type Checkout, openCheckout, readGit, runGit } from "./trees-git.ts";
+import { type Base, findBase, verify } from "./trees-base.ts";
+import { exportTrees, listChanged, readTree, type Tree } from "./trees-export.ts";
+import { type Checkout, openCheckout, readGit } from "./trees-git.ts";
+import { mergeTrees } from "./trees-merge.ts";
+import type { TreePair } from "./render/render.ts";
 import { readWorkingTree } from "./trees-working.ts";
 import type { Unrendered } from "./documents.ts";
 
-/** Private copies of the merge base and the working tree. They share files, so do not write to them. */
-export interface Trees {
-  readonly before: string;
-  readonly after: string;
-  /** The relative paths that differ. */
-  readonly changed: readonly string[];
+/** Private copies of the base and of the result of the merge. They share files, so do not write to them. */
+export interface Trees extends TreePair {
   readonly base: Base;
-  /** How many commits the base has after the merge base. They are not compared. */
-  readonly laterCommits: number;
   /** The real working tree. */
   readonly root: string;
   /** The messages of the commits since the merge base. */
@@ -32,8 +29,9 @@ export interface Trees {
   readonly findTrusted: (path: string) => string | undefined;
 }
 
-/** Such files are often large or in Git LFS, and do not describe objects. */
-const MEDIA = /\.(?:png|jpe?g|gif|webp|svg|pdf|mp[34]|mov|mkv|iso|img|raw|qcow2|xz|zst|zip|bin|age)$/i;
+const MAX_EARLIER_COMMITS = 500;
+/** Such files do not describe objects. */
+const MEDIA = /\.(?:md|png|jpe?g|gif|webp|svg|pdf|mp[34]|mov|mkv|iso|img|raw|qcow2|xz|zst|zip|bin|age)$/i;
 
 /** Changes nothing in the repository. @throws CastleError diff/… */
 export async function withTrees<T>(
@@ -42,52 +40,59 @@ export async function withTrees<T>(
   work: (trees: Trees) => Promise<T>,
 ): Promise<T> {
   const checkout = await openCheckout(context);
-  const { laterCommits, ...base } = await findBase(checkout, baseName);
-  const [listing, messages] = await Promise.all([
-    runGit(checkout, ["ls-tree", "-r", "-z", base.commit]),
-    readGit(checkout, ["rev-list", "--format=%B", "--encoding=UTF-8", `${base.commit}..HEAD`, "--"]),
+  const base = await findBase(checkout, baseName);
+  const tip = base.tip ?? base.commit;
+  const [old, messages] = await Promise.all([
+    readTree(checkout, tip),
+    readGit(checkout, ["rev-list", "--format=%B", "--encoding=UTF-8", `${tip}..HEAD`, "--"]),
   ]);
-  const old = new Map(parseTree(listing).map((entry) => [entry.path, entry]));
   const scratch = await openScratch("diff");
   try {
     const [before, after] = [join(scratch.path, "before"), join(scratch.path, "after")];
     const objects = join(scratch.path, "objects");
     await mkdir(objects);
-    const { index, tree, filtered } = await readWorkingTree(checkout, objects);
+    const { index, tree: working, filtered } = await readWorkingTree(checkout, objects);
+    const { tree, conflicts } = await mergeTrees(checkout, base, old, working, objects);
     const oversized = await exportTrees(
       checkout,
       new Map<string, Tree>().set(before, old).set(after, tree),
       objects,
     );
-    const changed = [...new Set([...old.keys(), ...tree.keys()])]
-      .filter((path) => !isSame(old.get(path), tree.get(path)))
-      .sort();
+    const changed = listChanged(old, tree);
     const unrendered = [
       ...changed.flatMap((path) => findGap(path, [old.get(path), tree.get(path)], oversized)),
       ...filtered.map((path) =>
         describeFile(path, "it has unstaged edits that need a Git filter; stage them with git add"),
       ),
+      ...conflicts.map((path) =>
+        describeFile(
+          path,
+          `${base.name} has changed it too; run git merge ${base.name}, and then castle diff again`,
+        ),
+      ),
     ];
     const root = checkout.cwd;
     const findTrusted = (path: string) => findTrustedFile(path, { root, before, versions: [old, index] });
-    return await work({
-      before,
-      after,
-      changed,
-      base,
-      laterCommits,
-      root,
-      messages,
-      unrendered,
-      findTrusted,
-    });
+    let [depth, newer] = [0, old];
+    const readEarlier: Trees["readEarlier"] = async (isInput) => {
+      while (depth < MAX_EARLIER_COMMITS) {
+        depth += 1;
+        const commit = await verify(checkout, `${tip}~${depth}`);
+        if (commit === "") break;
+        const [older, last] = [await readTree(checkout, commit), newer];
+        newer = older;
+        if (listChanged(older, last).every((path) => older.has(path) && last.has(path) && !isInput(path)))
+          continue;
+        const folder = join(scratch.path, commit);
+        await exportTrees(checkout, new Map([[folder, older]]), objects);
+        return { commit, before: folder, changed: listChanged(older, tree) };
+      }
+      return undefined;
+    };
+    return await work({ before, after, changed, base, root, messages, unrendered, findTrusted, readEarlier });
   } finally {
     await scratch.remove();
   }
-}
-
-function isSame(one: TreeEntry | undefined, other: TreeEntry | undefined): boolean {
-  return one !== undefined && one.id === other?.id && isFile(one) === isFile(other);
 }
 
 function findGap(
@@ -104,7 +109,7 @@ function findGap(
       },
     ];
   if (!versions.some((entry) => oversized.has(entry?.id ?? ""))) return [];
-  return [describeFile(path, `it is larger than ${formatBytes(MAX_FILE_BYTES)}`)];
+  return [describeFile(path, `it is larger than ${formatBytes(MAX_COPY_BYTES)}`)];
 }
 
 function describeFile(path: string, reason: string): Unrendered {

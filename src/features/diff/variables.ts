@@ -4,6 +4,7 @@ import {
   replaceVariables,
   type Variables,
 } from "../../manifests/read/repository/substitute.ts";
+import { ESCAPE_FIX, LITERAL_FIELD } from "../doctor/rules/flux-variable.ts";
 import { formatObject, identify, indexObjects } from "./owner.ts";
 import { indexOwners, type RenderedCluster, type RenderedOwner } from "./render/rendered.ts";
 import type { Problem } from "./documents.ts";
@@ -14,7 +15,7 @@ const DECISIVE_FIELD =
 
 const SIZE = /^\d+[KMGT]i$/;
 
-function listUses({ objects }: RenderedOwner) {
+function listUses({ objects }: Pick<RenderedOwner, "objects">) {
   return objects.flatMap((object) => {
     const marks = { ...object.labels, ...selectMap(object.body, "metadata.annotations") };
     const isOff = marks["kustomize.toolkit.fluxcd.io/substitute"] === "disabled";
@@ -58,6 +59,33 @@ export function findLostVariables(
         base !== undefined && changed.has(base.name) ? compareSources(base, owner) : [],
       );
     });
+}
+
+/** Text such as a script's `${HOME}`, which the base applies as it is, and which Flux now takes for a variable. */
+export function findNewSubstitutions({ before, after }: RenderedCluster): readonly Problem[] {
+  const isActive = ({ variables }: RenderedOwner) =>
+    Boolean(variables?.sources.length || variables?.values.size);
+  const old = indexObjects(before);
+  return [...indexObjects(after)].flatMap(([id, { object, owner }]): Problem | [] => {
+    const base = old.get(id);
+    if (!base || !object.template || !isActive(owner) || (base.object.template && isActive(base.owner)))
+      return [];
+    const literal = new Set(listUses({ objects: [base.object] }).map(({ name }) => name));
+    const uses = listUses({ objects: [object] }).filter(
+      ({ name, path }) =>
+        literal.has(name) && !owner.variables?.values.has(name) && !LITERAL_FIELD.test(path),
+    );
+    // In a Secret, what looks like a variable may be part of a password.
+    const names = new Set(uses.map(({ name, path }) => (object.kind === "Secret" ? path : name)));
+    if (names.size === 0) return [];
+    return {
+      rule: "lost-variable",
+      object: formatObject(object),
+      place: object.origin,
+      message: `${owner.name} now substitutes \${...} that the base applies as text, and the repository has no value for ${[...names].join(", ")}`,
+      fix: ESCAPE_FIX,
+    };
+  });
 }
 
 function compareSources(before: RenderedOwner, after: RenderedOwner): readonly Problem[] {

@@ -73,13 +73,19 @@ export async function diagnosePaths(
   const inputs = read.flatMap((one) => one.charts);
   const found = inputs.flatMap((input) => diagnose(input).map((one) => traceToPatches(one, input.manifests)));
   const diagnoses = [...read.flatMap((one) => one.diagnoses), ...found];
-  const unread = [...new Set(read.flatMap((one) => one.unread))];
+  const unread = new Set(read.flatMap((one) => one.unread));
+  const unseen = new Set(read.flatMap((one) => one.unseen));
+  const objects = new Set(
+    inputs.flatMap(({ manifests, others }) => [...manifests, ...others]).map(objectKey),
+  );
+  if (objects.size + diagnoses.length + unread.size + unseen.size === 0)
+    unread.add(`found nothing to check in ${paths.join(", ")}; specify a path with Kubernetes manifests`);
   return {
-    read: new Set(inputs.flatMap(({ manifests, others }) => [...manifests, ...others]).map(objectKey)).size,
+    read: objects.size,
     // The same finding in several clusters is reported once.
     diagnoses: [...new Map(diagnoses.map((one) => [JSON.stringify(one), one])).values()],
-    unknown: unread.map((reason) => ({ disease: "manifests", reason })),
-    blindSpots: [...new Set(read.flatMap((one) => one.unseen))],
+    unknown: [...unread].map((reason) => ({ disease: "manifests", reason })),
+    blindSpots: [...unseen],
   };
 }
 

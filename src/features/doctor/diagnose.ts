@@ -106,6 +106,20 @@ export const rules: readonly Rule[] = [
   staticTag,
 ];
 
+/** Their fixes change a pod template. */
+const POD_RULES = new Set([
+  podSecurity,
+  podPending,
+  imagePull,
+  missingConfig,
+  rootImage,
+  outOfMemory,
+  crashLoop,
+  staticTag,
+]);
+const JOB_NOTE =
+  "if you change its pod, give the Job a new name, because it cannot be updated; it then runs again";
+
 /** All findings, ordered by rule and then by location. */
 export function diagnose(input: DoctorInput): readonly RuleFinding[] {
   return traceToValues(input, diagnoseAmong(rules, input));
@@ -118,6 +132,8 @@ export function diagnoseAmong(selection: readonly Rule[], input: DoctorInput): r
       rule.diagnose(input).map((finding) => ({
         disease: rule.id,
         ...finding,
+        ...(finding.object.startsWith("Job ") &&
+          POD_RULES.has(rule) && { fix: `${finding.fix ?? "correct it"}; ${JOB_NOTE}` }),
         ...(input.isLeftOver === true ? { severity: "warning" as const } : {}),
       })),
     );

@@ -32,14 +32,17 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
     "correct the values: the chart cannot be rendered with them",
   ],
   [/chart requires kubeVersion/, "choose a chart version that supports this Kubernetes version"],
-  [/cannot be imported into the current release/, "rename the object, or remove it from its other owner"],
+  [
+    /cannot be imported into the current release/,
+    "rename the object; removing it from its other owner deletes it, with any data in it",
+  ],
   [/is SOPS encrypted/, "set spec.decryption, with provider sops and the Secret that holds the key"],
   [
     /decryption failed|error decrypting|sops data key|decryption Secret|secrets? "\S*sops\S*" not found/i,
     "add the file's SOPS key to the Secret in spec.decryption; with castle: CASTLE_SOPS_AGE_KEY=FILE castle up",
   ],
   [/namespaces "\S+" not found/, "add a manifest for that Namespace"],
-  [/namespace not specified/, "set metadata.namespace in the manifest, or namespace in kustomization.yaml"],
+  [/namespace not specified/, "set metadata.namespace in the manifest"],
   [
     /no matches for kind "HelmRelease" in version "\S+\/v2"/,
     "install helm-controller; if castle manages the cluster, run castle up",

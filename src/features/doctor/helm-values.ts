@@ -1,4 +1,4 @@
-import { z } from "zod";
+import { selectValues } from "../../manifests/read/objects/fields.ts";
 import type { DoctorInput } from "./rule.ts";
 import { editCommand, openCommand } from "../../manifests/read/remedy.ts";
 
@@ -11,14 +11,13 @@ export interface HelmValues {
   readonly command: string;
 }
 
-const Release = z.object({ kind: z.literal("HelmRelease"), spec: z.object({ values: z.unknown() }) });
-
 /** Collects values from standalone files, embedded YAML and HelmReleases. */
 export function collectHelmValues(input: DoctorInput): readonly HelmValues[] {
   return [
     ...input.others.map(({ body, origin }) => ({ values: body, origin, command: openCommand(origin) })),
     ...input.manifests.flatMap((manifest) => {
-      const values = Release.safeParse(manifest.body).data?.spec.values;
+      const values =
+        manifest.kind === "HelmRelease" ? selectValues(manifest.body, "spec.values")[0] : undefined;
       const { origin } = manifest;
       return values === undefined ? [] : [{ values, origin, command: editCommand(input, manifest) }];
     }),

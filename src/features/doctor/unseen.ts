@@ -1,23 +1,9 @@
-import { z } from "zod";
 import { APPS } from "../../manifests/platform/app-names.ts";
 import type { DoctorInput } from "./rule.ts";
 import type { UnseenObjects } from "../../manifests/read/objects/input.ts";
+import { selectString, selectStrings } from "../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../manifests/read/objects/manifest.ts";
 import { isVariable } from "../../manifests/read/objects/variables.ts";
-
-const Release = z.object({
-  kind: z.enum(["HelmRelease", "HelmChart"]),
-  spec: z.object({ targetNamespace: z.string().optional() }).default({}),
-});
-const ChartSource = z.object({ chart: z.string() });
-const Application = z.object({
-  kind: z.literal("Application"),
-  spec: z.object({
-    source: z.unknown().optional(),
-    sources: z.array(z.unknown()).default([]),
-    destination: z.object({ namespace: z.string().optional() }).default({}),
-  }),
-});
 
 /** Sources that may add objects to a namespace. Empty for a running cluster, whose objects are all visible. */
 export function findUnseenObjects(
@@ -66,19 +52,19 @@ export function unseenObjects({
 }
 
 /** The Helm charts that a Flux, k3s or Argo CD object installs. */
-function chartObjects({ name, namespace, body, origin }: Manifest): readonly UnseenObjects[] {
+function chartObjects({ kind, name, namespace, body, origin }: Manifest): readonly UnseenObjects[] {
   // This release only deploys folders, which are read directly.
   if (name === APPS) return [];
-  const release = Release.safeParse(body).data;
-  if (release !== undefined) {
-    return [{ namespace: release.spec.targetNamespace ?? namespace, source: `Helm chart ${name}`, origin }];
-  }
-  const spec = Application.safeParse(body).data?.spec;
-  if (spec === undefined) return [];
-  const charts = [spec.source, ...spec.sources].flatMap((source) => ChartSource.safeParse(source).data ?? []);
-  return charts.map(({ chart }) => ({
-    namespace: spec.destination.namespace,
-    source: `Helm chart ${chart}`,
-    origin,
-  }));
+  if (kind === "HelmRelease" || kind === "HelmChart")
+    return [
+      {
+        namespace: selectString(body, "spec.targetNamespace") ?? namespace,
+        source: `Helm chart ${name}`,
+        origin,
+      },
+    ];
+  const target = selectString(body, "spec.destination.namespace");
+  return (kind === "Application" ? ["spec.source.chart", "spec.sources.chart"] : [])
+    .flatMap((path) => selectStrings(body, path))
+    .map((chart) => ({ namespace: target, source: `Helm chart ${chart}`, origin }));
 }

@@ -7,6 +7,7 @@ import { findLab } from "../../lab/daemon/launch.ts";
 import { overridesFolder } from "../../manifests/platform/flux-sync.ts";
 import { getLab } from "../../spec/lab.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreCode } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { Secret } from "../../support/secret.ts";
 import { pinSite } from "../publish/lock/pin-site.ts";
@@ -75,7 +76,8 @@ export async function createSource(
       from: resolve(cwd, from),
       remote: { url, username, password: new Secret(token) },
       complete: async (workTree) => {
-        await pinSite(host, workTree);
+        // Without a lock, castle publish says how to choose the pages.
+        await pinSite(host, workTree).catch(ignoreCode("source/unknown-build"));
       },
       environment,
       signal,

@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { gitEnvironment } from "../../../test/fixtures/git-remote.ts";
@@ -19,12 +19,17 @@ beforeEach(async () => {
 });
 afterEach(() => source.remove());
 
-async function build(siteBuild: SiteBuild, more: Partial<ReleaseOptions & SiteLock> = {}) {
+async function build(
+  siteBuild: SiteBuild,
+  more: Partial<ReleaseOptions & Omit<SiteLock, "hugo">> = {},
+  pinned: Partial<SiteLock> = {},
+) {
   const lock: SiteLock = {
     layout: more.layout ?? LAYOUT,
     base: `registry.lan/castle/nginx@${digest}`,
     build: siteBuild,
-    ...(more.notSecret === undefined ? {} : { notSecret: more.notSecret }),
+    notSecret: more.notSecret,
+    ...pinned,
   };
   await source.commit({ "castle.lock": renderSiteLock(lock) }).catch(() => undefined);
   await source.git("push", "-q");
@@ -64,11 +69,62 @@ it("runs a custom build command with the commit's time and without the user's en
   const script = `mkdir dist && { env | grep -E '^(SOURCE|TZ|LC|TOKEN)'; date -d @0 +%H; } > dist/env.html && cp index.html dist/`;
   const release = await build(command(script), { environment });
   const text = await readFile(join(source.home, `work-${runs}`, "tree/dist/env.html"), "utf8").catch(String);
-  expect(text).toContain(`SOURCE_DATE_EPOCH=${Date.parse(release.committedAt) / 1000}\n`);
+  expect(text).toContain(
+    `SOURCE_DATE_EPOCH=${Date.parse(release.annotations["org.opencontainers.image.created"] ?? "") / 1000}\n`,
+  );
   expect(text).toContain("TZ=UTC\n");
   expect(text).toContain("LC_ALL=C\n");
   expect(text).toMatch(/\n00\n$/);
   expect(text).not.toContain("hunter2");
+});
+
+it("gives a build command the user's proxy, registries and Python packages, and prints no password", async () => {
+  const proxy = "http://me:hunter2@proxy.test:3128";
+  const environment = {
+    ...gitEnvironment,
+    HOME: "/home/me",
+    https_proxy: proxy,
+    npm_config_registry: "http://npm.test",
+  };
+  const script = "echo $https_proxy $npm_config_registry $PYTHONUSERBASE $NPM_CONFIG_USERCONFIG; false";
+  await expect(build(command(script), { environment })).rejects.toMatchObject({
+    message: expect.stringContaining(
+      "http://***@proxy.test:3128 http://npm.test /home/me/.local /home/me/.npmrc",
+    ),
+    hint: expect.stringContaining("empty HOME"),
+  });
+});
+
+it("puts the lock's Hugo on the PATH of a build command", async () => {
+  const program = join(source.home, "part/hugo");
+  await mkdir(join(source.home, "part"));
+  await writeFile(program, "#!/bin/sh\nmkdir dist && echo Pinned > dist/index.html\n", { mode: 0o755 });
+  const { pages } = await build(command("hugo"), { hugo: async () => program }, { hugo: "0.1.0" });
+  expect(pages).toBe(1);
+});
+
+it.each([
+  ["Jekyll", { "_drafts/plan.md": "Not yet" }],
+  ["Vite", { "vite.config.ts": "" }],
+])("refuses to publish the source of a %s site, although it has a home page", async (name, files) => {
+  await source.commit({ ...files, "www/index.html": "Finished" });
+  await expect(build(none)).rejects.toMatchObject({
+    code: "build/source-tree",
+    message: expect.stringContaining(name),
+  });
+  expect((await build({ kind: "none", output: "www" })).files).toMatchObject([{ path: "index.html" }]);
+});
+
+it("refuses to publish a whole repository without a home page", async () => {
+  await source.git("mv", "index.html", "template.html");
+  await expect(build(none)).rejects.toMatchObject({ code: "build/source-tree", exitCode: 20 });
+});
+
+it("leaves out the settings for other hosts, with a warning", async () => {
+  await source.commit({ _redirects: "/old /new", "docs/_headers": "An example" });
+  const { files, warnings } = await build(none);
+  expect(files.map(({ path }) => path)).toEqual(["README.md", "docs/_headers", "index.html"]);
+  expect(warnings).toEqual([expect.stringMatching(/have no effect.*: _redirects$/)]);
 });
 
 it("builds the same image twice, in another folder and another umask", async () => {

@@ -1,10 +1,11 @@
 import { mkdir } from "node:fs/promises";
-import { join } from "node:path";
+import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { parseImageName } from "../../clients/registry/image-name.ts";
 import { openRegistry, openUpstream } from "../../clients/registry/open-registry.ts";
 import { versions } from "../../support/versions.ts";
 import { findHugo } from "./build/find-hugo.ts";
+import { assertFinishedPages } from "./build/generators.ts";
 import { isMissingHomeLayout } from "./build/hugo-messages.ts";
 import { buildWithHugo, createPageLister } from "./build/hugo.ts";
 import { placeOutput } from "./build/output-address.ts";
@@ -23,7 +24,7 @@ import { assertSupportedLayout } from "./lock/site-lock.ts";
 import { assertArchitecture, CASTLE_BASE_IMAGE, findBase } from "../../clients/registry/base-image.ts";
 import { isPage, packRelease } from "./pack/pack-release.ts";
 import type { PublishHost } from "./publish-site.ts";
-import type { PackedRelease, SiteLock, SourceFacts } from "./release.ts";
+import { type PackedRelease, publishesRoot, type SiteLock, type SourceFacts } from "./release.ts";
 import { exportCommit } from "./source/export-commit.ts";
 
 export interface ReleaseOptions {
@@ -39,7 +40,7 @@ export interface ReleaseOptions {
   readonly work: string;
   /** Folder for layers and resized pictures of earlier releases; may be deleted at any time. */
   readonly cache: string;
-  /** The caller's environment; the site's program only gets its PATH. */
+  /** The caller's environment; the site's program gets only a part of it. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Finds castle's own Hugo; undefined if it has another version. */
   readonly hugo: (version: string) => Promise<string | undefined>;
@@ -57,11 +58,11 @@ export interface ReleaseOptions {
 export async function buildRelease(options: ReleaseOptions): Promise<PackedRelease> {
   const { source, lock, work } = options;
   assertSupportedLayout(lock);
-  const start = performance.now();
   const empty = buildFolders(work);
   for (const folder of [empty.output, empty.home]) await mkdir(folder, { recursive: true });
   // Started early: asking a program for its version takes as long as exporting a small site.
-  const program = findSiteProgram(options);
+  const program =
+    lock.hugo === undefined ? Promise.resolve("") : findHugo(lock.hugo, options.environment, options.hugo);
   program.catch(() => {});
   const folders = { ...empty, tree: await exportCommit(source, empty.tree, options) };
   const site = await buildPages(options, folders, await program);
@@ -77,24 +78,16 @@ export async function buildRelease(options: ReleaseOptions): Promise<PackedRelea
       notSecret: lock.notSecret ?? [],
       ...(lock.build.kind === "none" ? { leftOut: REPOSITORY_FILES } : {}),
     });
-    const built = performance.now();
     const packed = await packRelease({ ...options, output, layout: join(work, "image") });
     const warnings = [...site.warnings, ...(await dated)];
     checkPages({ ...output, warnings }, await options.livePages, options);
-    const times = { build: Math.round(built - start), pack: Math.round(performance.now() - built) };
-    return { ...packed, times, warnings: [...warnings, ...output.warnings] };
+    return { ...packed, warnings: [...warnings, ...output.warnings] };
   } finally {
     await listed;
   }
 }
 
-/** The program that builds the pages; empty if the files are the pages. @throws CastleError build/hugo-missing */
-async function findSiteProgram({ lock, environment, hugo }: ReleaseOptions): Promise<string> {
-  const { build, hugo: version = "" } = lock;
-  if (build.kind === "hugo") return findHugo(version, environment, hugo);
-  return build.kind === "command" ? (build.command[0] ?? "") : "";
-}
-
+/** @param program the lock's Hugo; empty if it has none */
 async function buildPages(
   options: ReleaseOptions,
   folders: BuildFolders,
@@ -118,9 +111,11 @@ async function buildPages(
     });
   }
   if (build.kind === "command") {
-    const args = build.command.slice(1);
-    await runSiteProgram({ file: program, args, tree: folders.tree, env, signal });
+    if (isAbsolute(program)) env["PATH"] = `${dirname(program)}${delimiter}${env["PATH"]}`;
+    const [file = "", ...args] = build.command;
+    await runSiteProgram({ file, args, tree: folders.tree, env, signal });
   }
+  if (publishesRoot(build)) await assertFinishedPages(folders.tree);
   const pages = join(folders.tree, build.output);
   const listPages =
     build.kind === "command" ? await createPageLister(pages, { folders, env, signal }) : undefined;

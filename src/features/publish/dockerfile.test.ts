@@ -25,7 +25,9 @@ describe("the Dockerfile of a site", () => {
   ])("of kind %s is reproducible, and matches the golden file", async (name, lock) => {
     const text = renderDockerfile({ lock, basePort: 80 });
     expect(renderDockerfile({ lock: structuredClone(lock), basePort: 80 })).toBe(text);
-    await expect(text).toMatchFileSnapshot(`golden/${name}.Dockerfile`);
+    // The nginx configuration is the same for all kinds.
+    const own = name === "folder" ? text : text.replace(/^ARG RELEASE\n[^]*?\n\n(?=# Stage 2)/m, "");
+    await expect(own).toMatchFileSnapshot(`golden/${name}.Dockerfile`);
     await expect(renderDockerignore(lock)).toMatchFileSnapshot(`golden/${name}.dockerignore`);
   });
 
@@ -40,6 +42,16 @@ describe("the Dockerfile of a site", () => {
     }
   });
 
+  it("listens on the lock's ports, and builds with Node.js if a shell runs npm", () => {
+    const build = {
+      kind: "command",
+      command: ["sh", "-c", "npm ci && npm run build"],
+      output: "dist",
+    } as const;
+    const text = renderDockerfile({ lock: { ...command, build, ports: [3000] }, basePort: 8080 });
+    expect(text).toMatch(/BUILDER=docker.io\/library\/node:[^]*'listen 3000;'[^]*EXPOSE 8080 3000\n/);
+  });
+
   it("lets Hugo fetch from the hosts that the lock names", () => {
     const text = renderDockerfile({ lock: { ...hugo, remote: ["fonts.lan"] }, basePort: 80 });
     expect(text).toMatch(/^ENV .* HUGO_SECURITY_HTTP_URLS='[^'\\]*fonts\[\.\]lan[^'\\]*'$/m);
@@ -52,14 +64,14 @@ describe("the Dockerfile of a site", () => {
     expect(last.match(/^(?:FROM|COPY|RUN|ADD|EXPOSE) .*$/gm)).toEqual([
       "FROM --platform=linux/arm64 ${BASE}",
       "COPY --from=builder /site/ /",
-      "EXPOSE 8080",
+      "EXPOSE 8080 80",
     ]);
   });
 
   it("generates the same nginx configuration as castle's own image, byte for byte", () => {
     const release = "blog-0123456789ab";
     const text = renderDockerfile({ lock: folder, basePort: 80 }).replaceAll("\\\n", "\n");
-    for (const [path, wanted] of Object.entries(renderServerConfiguration({ release, basePort: 80 }))) {
+    for (const [path, wanted] of Object.entries(renderServerConfiguration({ release, ports: [8080, 80] }))) {
       const script = new RegExp(
         `RUN mkdir -p \\S+ && (printf (?:(?!\\nRUN)[\\s\\S])*?) > /site/${path}\\n`,
       ).exec(text)?.[1];

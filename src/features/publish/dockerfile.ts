@@ -1,19 +1,16 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import { resolveSiteBase } from "./build-release.ts";
 import { remoteUrls } from "./build/hugo-settings.ts";
-import { REPOSITORY_FILES, VISIBLE_IGNORED_FILES } from "./build/output-rules.ts";
+import { HOST_FILES, REPOSITORY_FILES, VISIBLE_IGNORED_FILES } from "./build/output-rules.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { assertSupportedLayout, LOCK_FILE, parseSiteLock } from "./lock/site-lock.ts";
-import {
-  type Architecture,
-  CASTLE_BASE_IMAGE,
-  readBaseImage,
-  SITE_PORT,
-} from "../../clients/registry/base-image.ts";
-import { FIRST_TIME, SMALLEST_COMPRESSED, TEXT_ENDINGS, TIME_SPAN } from "./pack/served-file.ts";
-import { renderServerConfiguration, SITE_ROOT } from "./pack/server-configuration.ts";
+import { type Architecture, CASTLE_BASE_IMAGE, readBaseImage } from "../../clients/registry/base-image.ts";
+import { FIRST_TIME, TIME_SPAN } from "../../clients/registry/site-image.ts";
+import { SMALLEST_COMPRESSED, TEXT_ENDINGS } from "./pack/served-file.ts";
+import { listPorts, renderServerConfiguration, SITE_ROOT } from "./pack/server-configuration.ts";
 import type { PublishHost } from "./publish-site.ts";
 import type { SiteLock } from "./release.ts";
 import { quoteAlways } from "../../support/quote.ts";
@@ -39,6 +36,7 @@ const STAGE = "/site";
  * as castle's own; compressed copies have the same content.
  */
 export function renderDockerfile({ lock, basePort, architecture = "amd64" }: DockerfileOptions): string {
+  const ports = listPorts(basePort, lock);
   return `# ${DOCKERFILE_MARK} for use with buildah or Docker; castle publish needs neither.
 #   docker build --build-arg RELEASE=SITE-$(git rev-parse --short=12 HEAD) \\
 #     --build-arg COMMITTED=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd) .
@@ -53,8 +51,8 @@ WORKDIR /src
 COPY . .
 ARG COMMITTED
 ${renderBuildStep(lock)}
-# Remove hidden files and desktop metadata.
-RUN cd ${STAGE}/${SITE_ROOT} && find . -mindepth 1 \\( -name '.*' ! -name .well-known ${VISIBLE_IGNORED_FILES.map((name) => `-o -iname ${name}`).join(" ")} \\) \\
+# Remove settings for other hosts, hidden files and desktop metadata.
+RUN cd ${STAGE}/${SITE_ROOT} && rm -f ${HOST_FILES.join(" ")} && find . -mindepth 1 \\( -name '.*' ! -name .well-known ${VISIBLE_IGNORED_FILES.map((name) => `-o -iname ${name}`).join(" ")} \\) \\
       -prune -exec rm -rf {} +
 RUN chmod -R u=rwX,go=rX ${STAGE}
 # Derive modification times from the content: nginx computes its ETag from time and size, and an edit may keep the size.
@@ -68,14 +66,14 @@ RUN cd ${STAGE}/${SITE_ROOT} && find . -type f -size +${SMALLEST_COMPRESSED - 1}
       [ -e "$file.gz" ] || { gzip -9nc "$file" > "$file.gz" && touch -r "$file" "$file.gz"; } || exit 1; \\
     done
 ARG RELEASE
-${Object.entries(renderServerConfiguration({ release: RELEASE, basePort }))
+${Object.entries(renderServerConfiguration({ release: RELEASE, ports }))
   .map(([path, text]) => writeText(`${STAGE}/${path}`, text))
   .join("\n")}
 
 # Stage 2: the server and the pages, without compiler and source.
 FROM --platform=linux/${architecture} \${BASE}
 COPY --from=builder ${STAGE}/ /
-EXPOSE ${SITE_PORT}
+EXPOSE ${ports.join(" ")}
 `;
 }
 
@@ -88,7 +86,7 @@ function chooseBuilderImage({ build, hugo }: SiteLock): string {
     case "none":
       return "docker.io/library/busybox:1.36.1";
     case "command":
-      return `docker.io/library/${/^(?:node|npm|npx|yarn|pnpm)$/.test(build.command[0] ?? "") ? "node:20.19.5-bookworm" : "buildpack-deps:bookworm"}`;
+      return `docker.io/library/${/^(?:sh -c )?(?:node|npm|npx|yarn|pnpm)\b/.test(build.command.join(" ")) ? "node:20.19.5-bookworm" : "buildpack-deps:bookworm"}`;
     default:
       return build satisfies never;
   }
@@ -144,7 +142,14 @@ export async function writeDockerFiles(
   const files = await Promise.all(
     Object.entries(texts).map(async ([name, text]) => {
       const path = join(folder, name);
-      return { path, text, present: await presentText(path) };
+      // A folder or an unreadable file is never castle's.
+      return {
+        path,
+        text,
+        present: await readFile(path, "utf8")
+          .catch(ignoreMissingFile)
+          .catch(() => ""),
+      };
     }),
   );
   const others = files.filter(({ present }) => present !== undefined && !isOwn(present));
@@ -156,17 +161,6 @@ export async function writeDockerFiles(
 /** The mark elsewhere in the file is only a quotation. */
 function isOwn(text: string): boolean {
   return text.split("\n", 1)[0]?.includes(DOCKERFILE_MARK) === true;
-}
-
-/** Undefined if the file does not exist. */
-async function presentText(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
-    // A folder or an unreadable file is never castle's.
-    return "";
-  }
 }
 
 function foreignFiles(paths: readonly string[]): CastleError {

@@ -10,8 +10,10 @@ export const publishDocuments = {
       site: z.string(),
       action: z.enum(["publish", "rollback", "resume"]),
       outcome: z
-        .enum(["live", "committed"])
-        .describe("live: verified in every pod; committed: there was no cluster to check"),
+        .enum(["live", "committed", "pushed"])
+        .describe(
+          "live: verified in every pod; committed: there was no cluster to check; pushed: --push-only",
+        ),
       at: z.string().describe("ISO 8601, UTC"),
       image: z.string(),
       commit: z.string().describe("The commit in the site's repository"),
@@ -31,7 +33,9 @@ export const publishDocuments = {
         commit: z.string(),
         file: z.string(),
         previous: z.string().optional().describe("The previous release: TAG@DIGEST"),
-        pushed: z.boolean().describe("False if the manifests already referenced the release"),
+        pushed: z
+          .boolean()
+          .describe("False if the manifests already referenced the release, and with --push-only"),
       }),
       pods: z.array(
         z.object({

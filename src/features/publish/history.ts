@@ -1,24 +1,31 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { findImage } from "../../clients/git/edit/image-edit.ts";
 import { type FileCommit, findTrailer } from "../../clients/git/file-history.ts";
 import type { Tip } from "../../clients/git/repository.ts";
+import { isSameImage, splitReference } from "../../clients/registry/image-name.ts";
 import { mapLimit } from "../../support/map-limit.ts";
+import { tryCall } from "../../support/try-call.ts";
 import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
-import { ignorePlaceholderCommit, type LiveRelease, readLiveRelease } from "./delivery/live-release.ts";
+import { type LiveRelease, readLiveRelease } from "./delivery/live-release.ts";
 import { TRAILERS } from "./delivery/manifest-commit.ts";
 import { parseReleaseTag } from "./release.ts";
 import type { KnownRelease } from "./documents.ts";
 
-/** A release in the history of the manifests. */
+type ImageVersion = Pick<LiveRelease, "tag" | "digest">;
+
+/** An image that was live according to the history of the manifests, whoever committed it. */
 export interface PastRelease {
-  /** The site's commit: forty digits, or as many as its tag has. */
+  /** The site's commit: forty digits, as many as its tag has, or none. */
   readonly commit: string;
+  /** Empty if the manifests had only its digest. */
   readonly tag: string;
-  /** Undefined for releases that were committed manually. */
+  /** Undefined if the manifests had only its tag. */
   readonly digest: string | undefined;
-  /** Time of its first commit in the manifests, ISO 8601. */
+  /** Its first commit in the manifests, and the time of that in ISO 8601. */
+  readonly revision: string;
   readonly at: string;
-  /** Tag of the release that it replaced then; undefined for the first one. */
-  readonly before: string | undefined;
+  /** The release that it replaced when it was published; undefined for the first one. */
+  readonly before: ImageVersion | undefined;
 }
 
 export interface ReleaseHistory {
@@ -37,22 +44,37 @@ export async function readReleaseHistory(
   const tip = seen ?? (await repository.fetchTip());
   const live = await readLiveRelease(delivery, tip);
   const past = await repository.fileHistory(tip, live.place.file);
-  return { tip, live, releases: collectReleases(delivery.site.name, past) };
+  const contents = await repository.contents(past.map(({ blob }) => blob));
+  return { tip, live, releases: collectReleases(delivery.site, past, contents) };
 }
 
-/** @param past newest first */
-export function collectReleases(site: string, past: readonly FileCommit[]): readonly PastRelease[] {
-  const releases = new Map<string, PastRelease>();
-  let before: string | undefined;
-  for (const release of past.toReversed().flatMap((commit) => parseReleases(site, commit))) {
-    const { tag, digest } = release;
-    const known = releases.get(tag);
+/** @param past newest first @param contents of the file, by blob */
+export function collectReleases(
+  site: Pick<Delivery["site"], "name" | "image">,
+  past: readonly FileCommit[],
+  contents: ReadonlyMap<string, Uint8Array>,
+): readonly PastRelease[] {
+  const releases: PastRelease[] = [];
+  let before: PastRelease | undefined;
+  for (const change of past.toReversed()) {
+    const found = parseRelease(site, change, contents.get(change.blob));
+    if (found === undefined) continue;
+    const known = findRelease(releases, found);
+    const isPublished = known !== before && change.message.startsWith(`${site.name}: release `);
     // The last digest counts: a manual commit may have none, and an image that the registry lost is built again.
-    if (known === undefined) releases.set(tag, { ...release, before });
-    else if (digest !== undefined) releases.set(tag, { ...known, digest });
-    before = tag;
+    before =
+      known === undefined
+        ? { ...found, revision: change.commit, at: change.at, before }
+        : { ...known, digest: found.digest ?? known.digest, ...(isPublished ? { before } : {}) };
+    releases[known === undefined ? releases.length : releases.indexOf(known)] = before;
   }
-  return [...releases.values()];
+  return releases;
+}
+
+function findRelease(releases: readonly PastRelease[], { tag = "", digest }: ImageVersion) {
+  return releases.find((one) =>
+    tag === "" ? digest !== undefined && one.digest === digest : one.tag === tag,
+  );
 }
 
 /**
@@ -63,46 +85,51 @@ export function findPreviousRelease({
   releases,
   live,
 }: Pick<ReleaseHistory, "releases"> & {
-  readonly live: Pick<LiveRelease, "tag" | "digest">;
+  readonly live: ImageVersion;
 }): PastRelease | undefined {
-  const current = releases.find(({ tag, digest }) =>
-    live.tag === undefined ? digest !== undefined && digest === live.digest : tag === live.tag,
-  );
-  return releases.find(({ tag }) => tag === current?.before);
+  const before = findRelease(releases, live)?.before;
+  return before && findRelease(releases, before);
 }
 
-/** The releases that a commit names, in its trailers or in its added lines. */
-function parseReleases(site: string, past: FileCommit): readonly Omit<PastRelease, "before">[] {
-  const { at, added } = past;
-  const [digest, source] = [findTrailer(past, TRAILERS.digest), findTrailer(past, TRAILERS.source)];
-  if (findTrailer(past, TRAILERS.site) === site && digest !== undefined && source !== undefined) {
-    const image = findTrailer(past, TRAILERS.image) ?? "";
-    return [{ commit: source, tag: image.slice(image.lastIndexOf(":") + 1), digest, at }];
-  }
-  const digests = [...new Set(added.flatMap((line) => line.match(/sha256:[0-9a-f]{64}/g) ?? []))];
-  const tags = added.flatMap((line) => line.match(/[\w][\w.-]{0,127}-[0-9a-f]{7,40}(?![0-9a-f])/g) ?? []);
-  return [...new Set(tags)].flatMap((tag) => {
-    const commit = ignorePlaceholderCommit(parseReleaseTag(site, tag));
-    if (commit === undefined) return [];
-    return [{ commit, tag, at, digest: tags.length === 1 && digests.length === 1 ? digests[0] : undefined }];
-  });
+/** The release that a commit names in its trailers, else the site's image in its version of the file. */
+function parseRelease(
+  { name, image }: Pick<Delivery["site"], "name" | "image">,
+  change: FileCommit,
+  bytes: Uint8Array = new Uint8Array(),
+): Pick<PastRelease, "commit" | "tag" | "digest"> | undefined {
+  const isOwn = findTrailer(change, TRAILERS.site) === name;
+  const { tag = "", digest } = isOwn
+    ? splitReference(`${findTrailer(change, TRAILERS.image)}@${findTrailer(change, TRAILERS.digest)}`)
+    : (tryCall(() => findImage([{ path: "", bytes }], { name, isOurs: (one) => isSameImage(one, image) })) ??
+      {});
+  // Other pipelines put the commit anywhere in the tag: blog-41-COMMIT, sha-COMMIT, main-COMMIT-TIME.
+  const digits =
+    parseReleaseTag(name, tag) ?? /(?<![a-z\d])(?=\d*[a-f])[\da-f]{7,40}(?![a-z\d])/.exec(tag)?.[0] ?? "";
+  if (/^0+$/.test(digits) || (tag === "" && digest === undefined)) return undefined;
+  return { commit: (isOwn ? findTrailer(change, TRAILERS.source) : undefined) ?? digits, tag, digest };
+}
+
+/** Other pipelines may move their tags, so the digest counts for their images. */
+function readDigest(
+  { registry, image, site }: Pick<Delivery, "registry" | "image" | "site">,
+  { tag, digest = tag }: Pick<PastRelease, "tag" | "digest">,
+): Promise<string | undefined> {
+  return registry.digest(image.repository, parseReleaseTag(site.name, tag) === undefined ? digest : tag);
 }
 
 /** Checks that the registry still has the image that Git's history names. */
-export async function resolvePastRelease(
-  { registry, image }: Delivery,
-  { commit, tag, digest }: PastRelease,
-): Promise<ReleaseName> {
-  const found = await registry.digest(image.repository, tag);
-  if (digest !== undefined && found === digest) return { commit, tag, digest };
+export async function resolvePastRelease(delivery: Delivery, past: PastRelease): Promise<ReleaseName> {
+  const { registry, image } = delivery;
+  const { commit, tag, digest } = past;
+  const found = await readDigest(delivery, past);
   if (found === undefined) {
     throw new CastleError("publish/digest-changed", {
-      message: `${registry.host} no longer has ${image.repository}:${tag}`,
+      message: `${registry.host} no longer has ${image.repository}:${tag || digest}`,
       hint: `restore its content in a new commit and publish that, or choose another release: castle releases`,
     });
   }
   // Releases from before castle have no recorded digest.
-  if (digest === undefined) return { commit, tag, digest: found };
+  if (found === (digest ?? found)) return { commit, tag, digest: found };
   throw new CastleError("publish/digest-changed", {
     message: `${image.repository}:${tag} is ${found} in the registry but ${digest} in the GitOps history: it was overwritten`,
     hint: "castle releases shows which releases are intact",
@@ -129,36 +156,13 @@ export async function listReleases(
   const known = new Set(history.releases.map(({ tag }) => tag));
   const uncommitted = tags
     .filter((tag) => !known.has(tag) && parseReleaseTag(site.name, tag) !== undefined)
-    .slice(0, MAX_TAGS);
-  const queriedTags = [...past.map(({ tag }) => tag), ...uncommitted];
-  const digests = new Map(
-    await mapLimit(
-      queriedTags,
-      MAX_PARALLEL_REQUESTS,
-      async (tag) => [tag, await registry.digest(image.repository, tag)] as const,
-    ),
-  );
-  return [
-    ...past.map(({ tag, commit, digest, at }) => ({
-      tag,
-      commit,
-      digest: digest ?? digests.get(tag),
-      at,
-      live: tag === history.live.tag,
-      registry: compareDigests(digests.get(tag), digest),
-    })),
-    ...uncommitted.map((tag) => ({
-      tag,
-      commit: parseReleaseTag(site.name, tag) ?? "",
-      digest: digests.get(tag),
-      at: undefined,
-      live: false,
-      registry: "there" as const,
-    })),
-  ];
-}
-
-function compareDigests(found: string | undefined, recorded: string | undefined): KnownRelease["registry"] {
-  if (found === undefined) return "gone";
-  return recorded === undefined || found === recorded ? "there" : "changed";
+    .slice(0, MAX_TAGS)
+    .map((tag) => ({ tag, commit: parseReleaseTag(site.name, tag) ?? "", digest: undefined, at: undefined }));
+  const live = findRelease(history.releases, history.live);
+  return mapLimit([...past, ...uncommitted], MAX_PARALLEL_REQUESTS, async (release) => {
+    const found = await readDigest(delivery, release);
+    const { tag, commit, digest = found, at } = release;
+    const state = found === undefined ? "gone" : found === digest ? "there" : "changed";
+    return { tag, commit, digest, at, live: release === live, registry: state };
+  });
 }

@@ -1,12 +1,10 @@
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
 import { ignoreCode } from "../../support/errors/failure.ts";
 import type { Delivery } from "./delivery/delivery.ts";
-import { runPreflight } from "./delivery/preflight.ts";
 import { adoptPushedImage, compareFiles } from "./delivery/pushed-image.ts";
 import { readReleaseFacts, type ReleaseFacts } from "./delivery/release-facts.ts";
-import { DeliveryRun, ReleaseProgress } from "./delivery/run.ts";
-import type { PublishOptions } from "./publish.ts";
-import { type PackedRelease, releaseTag } from "./release.ts";
+import { type PublishOptions, runBuildPhase, startRun } from "./publish.ts";
+import type { PackedRelease } from "./release.ts";
 import type { PublishPlan } from "./documents.ts";
 
 /**
@@ -15,21 +13,13 @@ import type { PublishPlan } from "./documents.ts";
  */
 export async function planRelease(
   delivery: Delivery,
-  { source, tip, build }: Pick<PublishOptions, "source" | "tip" | "build">,
+  options: Omit<PublishOptions, "autoRollback">,
 ): Promise<PublishPlan> {
-  const tag = releaseTag(delivery.site.name, source.commit);
-  const run = new DeliveryRun(delivery, new ReleaseProgress(tag));
-  const preflight = await run.phase({ phase: "source", step: "preflight", title: "Preflight" }, () =>
-    runPreflight(delivery, run, { commit: source.commit, tip }),
-  );
+  const { run, preflight } = await startRun(delivery, options);
   const { live } = preflight;
-  const liveFacts = await readLiveFacts(delivery, live.digest);
-  const packed = await run.phase({ phase: "build", step: "build", title: "Build" }, async () => {
-    const release = await build(Promise.resolve(liveFacts?.pages));
-    return { ...release, detail: `${release.pages} pages` };
-  });
-  const warnings = [...source.warnings, ...preflight.warnings, ...packed.warnings];
-  for (const message of warnings) delivery.report({ type: "warning", message });
+  const name = live.digest === undefined ? undefined : { commit: "", tag: "", digest: live.digest };
+  const liveFacts = name && (await readReleaseFacts(delivery, name).catch(ignoreCode("image/not-found")));
+  const packed = await runBuildPhase(delivery, run, live, options.build);
   const current = preflight.current === undefined ? undefined : liveFacts;
   const push = await run.phase({ phase: "registry", step: "registry", title: "Registry" }, () =>
     planPush(delivery, packed, current),
@@ -37,8 +27,8 @@ export async function planRelease(
   const { digest, files, pages = packed.pages } = push.facts;
   return {
     site: delivery.site.name,
-    commit: source.commit,
-    tag,
+    commit: packed.commit,
+    tag: packed.tag,
     digest,
     live: live.tag,
     same: live.digest === digest,
@@ -46,20 +36,9 @@ export async function planRelease(
     unlisted: live.digest !== undefined && (liveFacts === undefined || liveFacts.files.length === 0),
     pages,
     bytes: packed.files.reduce((sum, { bytes }) => sum + bytes, 0),
-    push: {
-      blobs: push.blobs.length,
-      bytes: push.blobs.reduce((sum, { size }) => sum + size, 0),
-    },
-    warnings: [...warnings, ...push.warnings],
+    push: { blobs: push.blobs.length, bytes: push.blobs.reduce((sum, { size }) => sum + size, 0) },
+    warnings: [...preflight.warnings, ...packed.warnings, ...push.warnings],
   };
-}
-
-async function readLiveFacts(
-  delivery: Delivery,
-  digest: string | undefined,
-): Promise<ReleaseFacts | undefined> {
-  if (digest === undefined) return undefined;
-  return readReleaseFacts(delivery, { commit: "", tag: "", digest }).catch(ignoreCode("image/not-found"));
 }
 
 /** @param current the live release, if it is that of this commit */

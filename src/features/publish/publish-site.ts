@@ -7,10 +7,8 @@ import { chooseBuildRoot } from "./build/build-root.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { readSiteLock } from "./lock/site-lock.ts";
 import type { Architecture } from "../../clients/registry/base-image.ts";
-import { planRelease } from "./publish-plan.ts";
-import { publish, type PublishOptions } from "./publish.ts";
+import type { PublishOptions } from "./publish.ts";
 import { checkSource } from "./source/check-source.ts";
-import type { PublishPlan, Receipt } from "./documents.ts";
 
 export interface SiteSource {
   readonly site: Site;
@@ -51,21 +49,8 @@ interface SitePublication extends SiteSource {
   readonly allowFewerPages: boolean;
 }
 
-/** @throws CastleError whose exit code is that of the phase */
-export function publishSite(
-  host: PublishHost,
-  publication: SitePublication,
-  { autoRollback }: Pick<PublishOptions, "autoRollback">,
-): Promise<Receipt> {
-  return withSource(host, publication, (target, options) => publish(target, { ...options, autoRollback }));
-}
-
-/** Builds the site and compares it with the live release; changes nothing outside of this machine. */
-export function planSite(host: PublishHost, publication: SitePublication): Promise<PublishPlan> {
-  return withSource(host, publication, planRelease);
-}
-
-async function withSource<T>(
+/** Checks the site's source, and gives the work a function that builds it. Closes the target afterward. */
+export async function withSource<T>(
   host: PublishHost,
   { site, folder, target: opening, allowFewerPages }: SitePublication,
   work: (target: PublishTarget, options: Omit<PublishOptions, "autoRollback">) => Promise<T>,

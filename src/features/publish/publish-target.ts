@@ -6,6 +6,7 @@ import { openRegistry } from "../../clients/registry/open-registry.ts";
 import { RegistryClient } from "../../clients/registry/registry-client.ts";
 import { findCredentials } from "../../clients/registry/registry-credentials.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
+import { currentEntries } from "../../clients/kubernetes/kubeconfig.ts";
 import { savePullLogin } from "../../cluster/platform/cluster-secrets.ts";
 import { FLUX_NAMESPACE } from "../../manifests/platform/flux-controller.ts";
 import { generatedFolder, overridesFolder } from "../../manifests/platform/flux-sync.ts";
@@ -23,6 +24,7 @@ import { hasLabServices } from "../../spec/lab.ts";
 import type { Publication } from "../../spec/publication.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import { Secret } from "../../support/secret.ts";
+import { tryCall } from "../../support/try-call.ts";
 import { prepareAccessFile } from "../../cluster/context/access.ts";
 import {
   type CastleContext,
@@ -242,21 +244,29 @@ function openSiteRegistry(
 async function findConfiguredKubeconfig({
   env,
   cwd,
+  report,
   signal,
 }: HostContext): Promise<(() => Promise<Secret>) | undefined> {
   const file = env["KUBECONFIG"];
   if (file === undefined || file === "") return undefined;
   const path = resolve(cwd, file);
-  const bytes = await readFile(path).catch((cause: unknown) => {
+  const text = await readFile(path).then(decodeText, () => undefined);
+  // A CI job writes an empty file if its secret is not set.
+  if (text?.trim() === "") {
+    const message = `KUBECONFIG points to ${file}, which is empty, so castle does not use a cluster`;
+    report({ type: "warning", message });
+    return undefined;
+  }
+  const kubeconfig = new Secret(text ?? "");
+  if (tryCall(() => currentEntries(kubeconfig)) === undefined) {
     throw new CastleError("kubernetes/kubeconfig", {
-      message: `KUBECONFIG points to ${file}, which cannot be read`,
+      message: `KUBECONFIG points to ${file}, which ${text === undefined ? "cannot be read" : "has no current context with a cluster and a user"}`,
       hint: "unset KUBECONFIG to stop after the commit, or set it to a single kubeconfig",
-      cause,
     });
-  });
+  }
   // Loaded on demand, because kubeconfigs that castle generates do not need it.
   const { flattenKubeconfig } = await import("../../clients/kubernetes/flatten-kubeconfig.ts");
-  return () => flattenKubeconfig(new Secret(decodeText(bytes)), { folder: dirname(path), signal });
+  return () => flattenKubeconfig(kubeconfig, { folder: dirname(path), signal });
 }
 
 /** The files on this machine that a site is built with. */

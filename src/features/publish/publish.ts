@@ -1,32 +1,29 @@
-import { ignoreCode, ignoreFailure } from "../../support/errors/failure.ts";
-import type { Tip } from "../../clients/git/repository.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../clients/kubernetes/unready-pods.ts";
 import { formatBytes } from "../../support/format.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery/delivery.ts";
-import { assertForward } from "./delivery/live-release.ts";
+import { assertForward, type LiveRelease } from "./delivery/live-release.ts";
 import { type ManifestCommit, runCommitPhase } from "./delivery/manifest-commit.ts";
-import { type PreflightResult, runPreflight } from "./delivery/preflight.ts";
-import { type Proof, proveRollout } from "./delivery/prove-rollout.ts";
+import { checkPorts } from "./delivery/port-check.ts";
+import { type PreflightOptions, type PreflightResult, runPreflight } from "./delivery/preflight.ts";
+import { proveRelease } from "./delivery/prove-rollout.ts";
 import { ensurePullAccess } from "./delivery/pull-access.ts";
 import { adoptPushedImage, assertStillTagged } from "./delivery/pushed-image.ts";
 import { createReceipt } from "./delivery/receipt.ts";
-import { pushRelease, type PushSummary } from "./delivery/registry-push.ts";
+import { addTag, pushRelease, type PushSummary } from "./delivery/registry-push.ts";
 import {
   readPageCount,
   readReleaseFacts,
   type ReleaseFacts,
   toReleaseFacts,
 } from "./delivery/release-facts.ts";
-import { DeliveryRun, NO_CLUSTER_REASON, ReleaseProgress } from "./delivery/run.ts";
-import { type PackedRelease, releaseTag, type SourceFacts } from "./release.ts";
+import { DeliveryRun } from "./delivery/run.ts";
+import { type PackedRelease, releaseTag, sortableTag } from "./release.ts";
 import { rollBackFailed } from "./rollback.ts";
 import type { Receipt } from "./documents.ts";
 
-export interface PublishOptions {
-  readonly source: SourceFacts;
-  /** The manifests' last commit, if it was fetched a moment ago. */
-  readonly tip?: Tip | undefined;
+export interface PublishOptions extends PreflightOptions {
   /**
    * Builds and packs the commit; only called if the release is not live yet. The number of live pages may still be
    * loading.
@@ -45,22 +42,24 @@ export interface PublishOptions {
  */
 export async function publish(delivery: Delivery, options: PublishOptions): Promise<Receipt> {
   const { source } = options;
-  const run = new DeliveryRun(delivery, new ReleaseProgress(releaseTag(delivery.site.name, source.commit)));
-  const preflight = await run.phase({ phase: "source", step: "preflight", title: "Preflight" }, () =>
-    runPreflight(delivery, run, { commit: source.commit, tip: options.tip }),
-  );
-  const earlierWarnings = [...source.warnings, ...preflight.warnings];
-  for (const message of earlierWarnings) delivery.report({ type: "warning", message });
+  const { run, preflight } = await startRun(delivery, options);
   const {
     release,
     facts,
     pushed,
     warnings: built,
   } = await ensureInRegistry(delivery, run, preflight, options);
-  const warnings = [...earlierWarnings, ...built];
+  const warnings = [...preflight.warnings, ...built];
+  if (options.pushOnly === true) {
+    const tagged = { ...release, tag: sortableTag(delivery.site.name, source) };
+    await run.phase({ phase: "registry", step: "tag", title: "Sortable tag" }, () =>
+      addTag(delivery, tagged),
+    );
+    const committed = { commit: preflight.tip ?? "", file: preflight.live.place.file, pushed: false };
+    const outcome = { release: tagged, committed, proof: undefined, pushed, warnings };
+    return { ...createReceipt(delivery, run, { action: "publish", ...outcome }), outcome: "pushed" };
+  }
   await ensurePullAccess(delivery, run, { release, live: preflight.live });
-  const finish = (committed: ManifestCommit, proof: Proof | undefined): Receipt =>
-    createReceipt(delivery, run, { action: "publish", release, committed, proof, pushed, warnings });
   const committed =
     reuseCommit(run, preflight) ??
     (await runCommitPhase(delivery, run, {
@@ -74,22 +73,43 @@ export async function publish(delivery: Delivery, options: PublishOptions): Prom
           : assertForward(release.commit, live.commit, delivery.ancestry),
     }));
   const { cluster } = delivery;
-  if (cluster === undefined) {
-    run.skip({ phase: "rollout", step: "rollout", title: "Rollout" }, NO_CLUSTER_REASON);
-    return finish(committed, undefined);
-  }
   try {
-    if (!committed.pushed) await retryPulls(delivery, cluster, release, committed);
-    const proof = await proveRollout(delivery, cluster, run, {
-      facts: () => facts,
-      committed: { ...committed, release },
-      sync: preflight.sync,
-    });
-    return finish(committed, proof);
+    if (cluster !== undefined && !committed.pushed) await retryPulls(delivery, cluster, release, committed);
+    const proof = await proveRelease(delivery, run, { release, committed, sync: preflight.sync, facts });
+    return createReceipt(delivery, run, { action: "publish", release, committed, proof, pushed, warnings });
   } catch (error) {
     if (!options.autoRollback) throw error;
     throw await rollBackFailed(delivery, run, { error, release });
   }
+}
+
+/** Starts a publication or its dry run with the preflight. */
+export async function startRun(delivery: Delivery, options: PreflightOptions) {
+  const run = new DeliveryRun(delivery, releaseTag(delivery.site.name, options.source.commit));
+  const preflight = await run.phase({ phase: "source", step: "preflight", title: "Preflight" }, () =>
+    runPreflight(delivery, run, options),
+  );
+  for (const message of preflight.warnings) delivery.report({ type: "warning", message });
+  return { run, preflight };
+}
+
+/** Builds the release, and checks it against the live one and the manifests. */
+export async function runBuildPhase(
+  delivery: Delivery,
+  run: DeliveryRun,
+  live: LiveRelease,
+  build: PublishOptions["build"],
+): Promise<PackedRelease> {
+  const packed = await run.phase({ phase: "build", step: "build", title: "Build" }, async () => {
+    const pages = run.within("registry", readPageCount(delivery, live));
+    pages.catch(() => {});
+    const release = await build(pages);
+    return { ...release, detail: `${release.pages} pages, ${release.digest.slice(7, 19)}` };
+  });
+  const warnings = [...packed.warnings, ...(await run.within("gitops", checkPorts(delivery, live, packed)))];
+  // Reported before the push, so that the user can still stop it.
+  for (const message of warnings) delivery.report({ type: "warning", message });
+  return { ...packed, warnings };
 }
 
 /**
@@ -112,7 +132,7 @@ function reuseCommit(run: DeliveryRun, { current, tip, live }: PreflightResult):
   if (current === undefined || tip === undefined) return undefined;
   run.skip({ phase: "gitops", step: "gitops", title: "GitOps repository" }, "already up to date");
   run.progress.committed = tip;
-  return { commit: tip, previous: undefined, pushed: false, file: live.place.file, place: live.place };
+  return { commit: tip, pushed: false, file: live.place.file, place: live.place };
 }
 
 interface PushedRelease {
@@ -137,16 +157,7 @@ async function ensureInRegistry(
     facts.catch(() => {});
     return { release: current, facts, pushed: undefined, warnings: [] };
   }
-  const packed = await run.phase({ phase: "build", step: "build", title: "Build" }, async () => {
-    const pages = readLivePages(delivery, preflight).catch((error: unknown) => {
-      throw run.failed(error, "registry");
-    });
-    pages.catch(() => {});
-    const release = await build(pages);
-    return { ...release, detail: `${release.pages} pages, ${release.digest.slice(7, 19)}` };
-  });
-  // Reported before the push, so that the user can still stop it.
-  for (const message of packed.warnings) delivery.report({ type: "warning", message });
+  const packed = await runBuildPhase(delivery, run, preflight.live, build);
   const { adopted, ...pushed } = await run.phase(
     { phase: "registry", step: "registry", title: "Registry" },
     async () => {
@@ -169,10 +180,4 @@ async function ensureInRegistry(
 function describePush({ written, uploaded, mounted, present }: PushSummary): string {
   if (!written) return "already has the release";
   return `${uploaded.blobs} blobs uploaded (${formatBytes(uploaded.bytes)}), ${present} present, ${mounted} mounted`;
-}
-
-/** Number of pages in the live release; undefined for images that castle did not build. */
-async function readLivePages(delivery: Delivery, { live }: PreflightResult): Promise<number | undefined> {
-  if (live.digest === undefined) return undefined;
-  return readPageCount(delivery, live.digest).catch(ignoreCode("image/not-found"));
 }

@@ -44,11 +44,7 @@ export interface ReleaseLayer extends Descriptor {
 
 /** The image of a commit, as an OCI layout on disk. */
 export interface PackedRelease {
-  readonly site: string;
   readonly commit: string;
-  /** The commit's digits in the tag. */
-  readonly shortCommit: string;
-  readonly committedAt: string;
   /** `SITE-SHORTCOMMIT`; `/healthz` returns it, and every response has it in the header `Castle-Release`. */
   readonly tag: string;
   /** Of the image's manifest: `sha256:…`. */
@@ -69,8 +65,10 @@ export interface PackedRelease {
   readonly sbomBlobs: readonly Descriptor[];
   /** Problems of the pages that do not prevent a publication, a message each. */
   readonly warnings: readonly string[];
-  /** Milliseconds: the site's own program; checks, hashes, archives. */
-  readonly times: { readonly build: number; readonly pack: number };
+  /** The ports that it listens on, starting with castle's own. */
+  readonly ports: readonly number[];
+  /** Those below 1024 that castle.lock adds to the base image's. */
+  readonly lowPorts: readonly number[];
 }
 
 /** Castle's own annotations on the image's manifest, for readers that only have the registry. */
@@ -84,10 +82,15 @@ export const releaseAnnotations = {
 } as const;
 
 /** Digits of the commit in a tag. A fixed number, because Git's short form grows with the repository. */
-export const SHORT_COMMIT = 12;
+const SHORT_COMMIT = 12;
 
 export function releaseTag(site: string, commit: string): string {
   return `${site}-${commit.slice(0, SHORT_COMMIT)}`;
+}
+
+/** A second tag that Flux's image policies can sort: `SITE-UNIXTIME-COMMIT`, with the commit's time. */
+export function sortableTag(site: string, { commit, committedAt }: SourceFacts): string {
+  return releaseTag(`${site}-${Date.parse(committedAt) / 1000}`, commit);
 }
 
 /** The commit's digits in a tag of this site. Earlier releases have seven. Undefined: not a tag of this site. */
@@ -105,6 +108,11 @@ export type SiteBuild =
   /** A program with its arguments, run in the exported tree; it leaves the pages in `output`. */
   | { readonly kind: "command"; readonly command: readonly string[]; readonly output: string };
 
+/** Whether the site's whole folder is published as it is. */
+export function publishesRoot(build: SiteBuild): boolean {
+  return build.kind === "none" && /^[./]+$/.test(build.output);
+}
+
 /**
  * Version of the image format. For the changes that need a new number, see docs/decisions/release-bytes.md.
  */
@@ -116,11 +124,13 @@ export interface SiteLock {
   readonly layout: number;
   /** `REGISTRY/REPOSITORY@sha256:…` of one platform's manifest, never of an index. */
   readonly base: string;
-  /** Exact version, for example 0.169.0; only with `build: hugo`. */
-  readonly hugo?: string;
+  /** Exact version, for example 0.169.0; a build command finds it on its PATH. */
+  readonly hugo?: string | undefined;
   readonly build: SiteBuild;
+  /** More ports to listen on, for a Deployment that was written for another image. */
+  readonly ports?: readonly number[] | undefined;
   /** "PATH: RULE" for findings that are not secrets. */
-  readonly notSecret?: readonly string[];
+  readonly notSecret?: readonly string[] | undefined;
   /** Hosts that Hugo may fetch files from, `HOST` or `HOST:PORT`; only with `build: hugo`. */
-  readonly remote?: readonly string[];
+  readonly remote?: readonly string[] | undefined;
 }

@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
 import { createReceipt } from "./delivery/receipt.ts";
-import { DeliveryRun, ReleaseProgress } from "./delivery/run.ts";
+import { DeliveryRun } from "./delivery/run.ts";
 import { readReleaseHistory } from "./history.ts";
 import type { Receipt } from "./documents.ts";
 
@@ -11,7 +11,7 @@ import type { Receipt } from "./documents.ts";
  * @throws CastleError as a publication does from its rollout on
  */
 export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> {
-  const run = new DeliveryRun(delivery, new ReleaseProgress("the current release"));
+  const run = new DeliveryRun(delivery, "the current release");
   const { release, committed } = await run.phase(
     { phase: "gitops", step: "gitops", title: "GitOps repository" },
     async () => {
@@ -25,26 +25,15 @@ export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> 
       }
       const past = releases.find((one) => one.tag === tag);
       const name = { commit: past?.commit ?? commit ?? "", tag: tag ?? "", digest };
-      const place = {
-        commit: tip.commit,
-        previous: undefined,
-        pushed: false,
-        file: live.place.file,
-        place: live.place,
-      };
+      const place = { commit: tip.commit, pushed: false, file: live.place.file, place: live.place };
       return { release: name, committed: place, detail: name.tag };
     },
   );
   run.progress.committed = committed.commit;
-  const { cluster } = delivery;
-  if (cluster === undefined) {
-    throw run.failed(
-      new CastleError("publish/unverified", {
-        message: "There is no kubeconfig, so the release cannot be checked",
-        hint: "set KUBECONFIG, or run the command on the machine that manages the cluster",
-      }),
-      "rollout",
-    );
+  if (delivery.cluster === undefined) {
+    const message = "There is no kubeconfig, so the release cannot be checked";
+    const hint = "set KUBECONFIG, or run the command on the machine that manages the cluster";
+    throw run.failed(new CastleError("publish/unverified", { message, hint }), "rollout");
   }
   const proof = await proveRelease(delivery, run, { release, committed });
   return createReceipt(delivery, run, { action: "resume", release, committed, proof });

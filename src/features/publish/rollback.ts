@@ -6,9 +6,10 @@ import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
 import { type FluxSync, readFluxObjects, waitForFluxSync } from "./delivery/flux-sync.ts";
 import type { LiveRelease } from "./delivery/live-release.ts";
 import { commitRelease, runCommitPhase } from "./delivery/manifest-commit.ts";
+import { checkPastPorts } from "./delivery/port-check.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
 import { createReceipt } from "./delivery/receipt.ts";
-import { DeliveryRun, NO_CLUSTER_REASON, ReleaseProgress } from "./delivery/run.ts";
+import { DeliveryRun } from "./delivery/run.ts";
 import {
   findPreviousRelease,
   type PastRelease,
@@ -20,26 +21,23 @@ import type { Receipt } from "./documents.ts";
 
 /**
  * Commits an earlier release to the manifests again. Nothing is built or pushed.
- * @param digits of the site's commit; undefined: the release before the live one
+ * @param digits of the site's commit, or a tag or digest; undefined: the release before the live one
  * @param seen the manifests' last commit, if it was fetched a moment ago
  * @throws CastleError publish/unknown-release, publish/digest-changed, publish/flux before anything is changed, and
  *   all that a publication throws
  */
 export async function rollback(delivery: Delivery, digits: string | undefined, seen?: Tip): Promise<Receipt> {
-  const run = new DeliveryRun(delivery, new ReleaseProgress(digits ?? "the previous release"));
+  const run = new DeliveryRun(delivery, digits ?? "the previous release");
   const findSync = createSyncLookup(delivery);
   const target = await run.phase({ phase: "source", step: "history", title: "History" }, async () => {
-    const history = await readReleaseHistory(delivery, seen).catch((error: unknown) => {
-      throw run.failed(error, "gitops");
-    });
+    const history = await run.within("gitops", readReleaseHistory(delivery, seen));
     run.progress.live = history.live.tag;
     const past = chooseRelease(history, digits);
     const [release, sync] = await Promise.all([
-      resolvePastRelease(delivery, past).catch((error: unknown) => {
-        throw run.failed(error, "registry");
-      }),
+      run.within("registry", resolvePastRelease(delivery, past)),
       findSync(history.live.place.file, history.tip.commit),
     ]);
+    await run.within("gitops", checkPastPorts(delivery, history.live, { ...past, ...release }));
     return { release, sync, seen: history, detail: release.tag };
   });
   const { release, sync, seen: history } = target;
@@ -49,12 +47,7 @@ export async function rollback(delivery: Delivery, digits: string | undefined, s
     guard: async () => {},
     known: history,
   });
-  const { cluster } = delivery;
-  if (cluster === undefined) {
-    run.skip({ phase: "rollout", step: "rollout", title: "Rollout" }, NO_CLUSTER_REASON);
-  }
-  const proof =
-    cluster === undefined ? undefined : await proveRelease(delivery, run, { release, committed, sync });
+  const proof = await proveRelease(delivery, run, { release, committed, sync });
   return createReceipt(delivery, run, { action: "rollback", release, committed, proof });
 }
 
@@ -66,18 +59,12 @@ function createSyncLookup({ cluster, manifests, signal }: Delivery) {
   if (cluster === undefined) return async () => undefined;
   const reading = readFluxObjects(cluster, signal);
   reading.catch(() => {});
-  return async (file: string, tip: string | undefined): Promise<FluxSync | undefined> => {
-    try {
-      return await waitForFluxSync(
-        { cluster, signal, tip },
-        await reading,
-        manifests.repository.remote,
-        file,
-      );
-    } catch (error) {
-      return ignoreUnreachableApi(error);
-    }
-  };
+  return (file: string, tip: string | undefined): Promise<FluxSync | undefined> =>
+    reading
+      .then((objects) =>
+        waitForFluxSync({ cluster, signal, tip }, objects, manifests.repository.remote, file),
+      )
+      .catch(ignoreUnreachableApi);
 }
 
 function chooseRelease(history: ReleaseHistory, digits: string | undefined): PastRelease {
@@ -87,8 +74,12 @@ function chooseRelease(history: ReleaseHistory, digits: string | undefined): Pas
     if (before !== undefined) return before;
     throw unknownReleaseError("There is no release before the live one", releases);
   }
+  const named = releases.find(({ tag, digest }) => tag === digits || digest === digits);
+  if (named !== undefined) return named;
   const wanted = digits.toLowerCase();
-  const found = releases.filter(({ commit }) => commit.startsWith(wanted) || wanted.startsWith(commit));
+  const found = releases.filter(
+    ({ commit }) => commit !== "" && (commit.startsWith(wanted) || wanted.startsWith(commit)),
+  );
   const [match] = found;
   if (match === undefined)
     throw unknownReleaseError(`The GitOps history has no release of ${digits}`, releases);
@@ -100,7 +91,7 @@ function chooseRelease(history: ReleaseHistory, digits: string | undefined): Pas
 }
 
 function unknownReleaseError(what: string, releases: readonly PastRelease[]): CastleError {
-  const list = releases.slice(-8).map(({ tag, at }) => `  ${tag} ${at}`);
+  const list = releases.slice(-8).map(({ tag, digest, at }) => `  ${tag || digest} ${at}`);
   return new CastleError("publish/unknown-release", {
     message: `${what}${list.length === 0 ? "" : "; available releases:"}${list.map((line) => `\n${line}`).join("")}`,
     hint: "castle releases",
@@ -135,7 +126,7 @@ async function commitPreviousRelease(
   run: DeliveryRun,
   failed: ReleaseName,
 ): Promise<string> {
-  let progress: ReleaseProgress | undefined;
+  let isCommitted = false;
   try {
     const guard = (live: LiveRelease) => assertNotSuperseded(live, failed);
     const history = await readReleaseHistory(delivery);
@@ -145,23 +136,21 @@ async function commitPreviousRelease(
       return `Cannot roll back: the GitOps history has no release before ${failed.tag}`;
     }
     const release = await resolvePastRelease(delivery, past);
-    const { tag } = release;
-    progress = new ReleaseProgress(tag);
-    progress.live = history.live.tag;
-    const rollbackRun = new DeliveryRun(delivery, progress, run.times);
+    const tag = release.tag || release.digest;
+    const rollbackRun = new DeliveryRun(delivery, tag, run.times);
+    rollbackRun.progress.live = history.live.tag;
     const title = `Rollback to ${tag}`;
     const committed = await rollbackRun.phase({ phase: "gitops", step: "rollback", title }, async () => {
       const done = await commitRelease(delivery, { release, kind: "rollback", guard, known: history });
       return { ...done, detail: tag };
     });
-    progress.committed = committed.commit;
+    rollbackRun.progress.committed = committed.commit;
+    isCommitted = true;
     await proveRelease(delivery, rollbackRun, { release, committed });
     return `Rolled back: ${tag} is live again and verified in every pod`;
   } catch (error) {
     const why = error instanceof CastleError ? error.message : String(error);
-    return progress?.committed === undefined
-      ? `The rollback failed: ${why}`
-      : `Rolled back, but not verified: ${why}`;
+    return isCommitted ? `Rolled back, but not verified: ${why}` : `The rollback failed: ${why}`;
   }
 }
 

@@ -2,7 +2,8 @@ import { recordRun } from "../../cluster/change/record-run.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { listReleases } from "./history.ts";
 import { pinSite } from "./lock/pin-site.ts";
-import { planSite, type PublishHost, publishSite, type PublishTarget } from "./publish-site.ts";
+import { planRelease } from "./publish-plan.ts";
+import { type PublishHost, type PublishTarget, withSource } from "./publish-site.ts";
 import {
   createPublishHost,
   findSite,
@@ -10,6 +11,7 @@ import {
   openTarget,
   type TargetOptions,
 } from "./publish-target.ts";
+import { publish, type PublishOptions } from "./publish.ts";
 import { proveCurrentRelease } from "./resume.ts";
 import { rollback } from "./rollback.ts";
 import type { PublishPlan, Receipt } from "./documents.ts";
@@ -24,6 +26,7 @@ export interface SiteRequest {
 
 interface ReleaseRequest extends SiteRequest {
   readonly autoRollback: boolean;
+  readonly pushOnly: boolean;
   readonly allowFewerPages: boolean;
 }
 
@@ -36,17 +39,18 @@ export interface Released {
 /** Builds a site, and compares it with the live release. */
 export async function previewRelease(context: HostContext, request: ReleaseRequest): Promise<PublishPlan> {
   const site = await findSite(context, request.file, request.name);
-  return planSite(createHost(context, site), openPublication(context, site, request));
+  return withRelease(context, site, request, planRelease);
 }
 
 /** Builds a site, pushes it, and verifies that it is live. */
 export async function releaseSite(context: HostContext, request: ReleaseRequest): Promise<Released> {
   const site = await findSite(context, request.file, request.name);
-  return withJournal(context, site, "publish", async (recorded) => {
-    const publication = openPublication(recorded, site, request);
-    const receipt = await publishSite(createHost(recorded, site), publication, request);
-    return { receipt, url: (await publication.target).url };
-  });
+  return withJournal(context, site, "publish", (recorded) =>
+    withRelease(recorded, site, request, async (target, options) => ({
+      receipt: await publish(target, options),
+      url: target.url,
+    })),
+  );
 }
 
 /** Verifies the release that is already committed. */
@@ -80,10 +84,10 @@ export function listSiteReleases(context: HostContext, request: SiteRequest) {
 }
 
 /** Writes castle.lock. */
-export function lockSite(context: HostContext, request: SiteRequest) {
+export function lockSite(context: HostContext, request: SiteRequest & { readonly pages?: string }) {
   return withSite(context, request, async ({ cluster }, found) => ({
     site: found.site,
-    ...(await pinSite(createHost(context, found), found.folder, cluster?.api)),
+    ...(await pinSite(createHost(context, found), found.folder, cluster?.api, request.pages)),
   }));
 }
 
@@ -102,12 +106,20 @@ function createHost(context: HostContext, { from }: FoundSite): PublishHost {
 }
 
 /** Does not wait for the target, so that the source is read meanwhile. */
-function openPublication(
+function withRelease<T>(
   context: HostContext,
   site: FoundSite,
-  { timeout, allowFewerPages }: ReleaseRequest,
-) {
-  return { ...site, target: openTarget(context, site, { timeout, fetchTip: true }), allowFewerPages };
+  { timeout, allowFewerPages, autoRollback, pushOnly }: ReleaseRequest,
+  work: (target: PublishTarget, options: PublishOptions) => Promise<T>,
+): Promise<T> {
+  const publication = {
+    ...site,
+    target: openTarget(context, site, { timeout, fetchTip: true }),
+    allowFewerPages,
+  };
+  return withSource(createHost(context, site), publication, (target, options) =>
+    work(target, { ...options, autoRollback, pushOnly }),
+  );
 }
 
 /** A site without a cluster has no journal. */

@@ -17,6 +17,7 @@ import { editVersions } from "../../spec/edit/versions-edit.ts";
 import { assertUnlocked } from "../../spec/locked-files.ts";
 import { listFileBytes } from "../../spec/values.ts";
 import { exists } from "../../support/exists.ts";
+import { quoteForShell } from "../../support/quote.ts";
 import { findBackup, findBackupFile, openStorageAt, readBackup } from "../../cluster/context/backups.ts";
 import type { HostContext, SpecFile } from "../../cluster/context/context.ts";
 import { loadUserIdentity } from "../../cluster/context/secret-store.ts";
@@ -83,7 +84,7 @@ export async function openRestore(context: HostContext, backup: string, flags: O
 /** The names of the files show their clusters. */
 async function findWithoutSpec(context: HostContext, backup: string, from: string) {
   const storage = openStorageAt(context, from, context.cwd);
-  const found = (name: string) => ({ storage, name, argument: `${name} --from ${from}` });
+  const found = (name: string) => ({ storage, name, argument: `${name} --from ${quoteForShell(from)}` });
   if (backup !== "newest") return found(backup);
   const names = new Set((await storage.list()).flatMap(({ name }) => parseBackupName(name)?.castle ?? []));
   const lists = await Promise.all([...names].map((castle) => readBackups(storage, castle, 0)));

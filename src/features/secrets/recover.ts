@@ -27,6 +27,7 @@ import { Secret } from "../../support/secret.ts";
 import { addHomeAuthorities } from "./home-authorities.ts";
 import { readCommittedVersions, readSavedVersions, selectVersion } from "./versions.ts";
 import { isFailure } from "../../support/errors/failure.ts";
+import { quoteForShell } from "../../support/quote.ts";
 
 export interface RecoverOptions {
   /** The path of another copy of the store, or the ID of a version. */
@@ -109,7 +110,7 @@ export async function assertRecovered(context: CastleContext, from: string | und
     if (later === undefined) throw error;
     throw new CastleError(error.code, {
       message: `${error.message}. The history has the secrets of a later cluster with this name`,
-      hint: `to use them, rename ${context.castle.name}.secrets.age, and run castle secrets recover ${later.id}${from === undefined ? "" : ` --from ${from}`}`,
+      hint: `to use them, rename ${context.castle.name}.secrets.age, and run castle secrets recover ${later.id}${from === undefined ? "" : ` --from ${quoteForShell(from)}`}`,
     });
   });
 }

@@ -1,7 +1,7 @@
 import { Kustomizations } from "../../clients/flux/model.ts";
 import { objectShape } from "../../clients/kubernetes/model/meta.ts";
 import { APP_ANNOTATION } from "../platform/app-names.ts";
-import { quoteForShell } from "../../support/quote.ts";
+import { quoteFileName, quoteForShell } from "../../support/quote.ts";
 import { findFluxOwner } from "./objects/flux-objects.ts";
 import type { ManifestInput } from "./objects/input.ts";
 import { parseObject } from "./objects/live-objects.ts";
@@ -54,7 +54,7 @@ export function addGitHint(input: RemedyInput, manifest: Manifest, fix: string):
 /** @param origin FILE:LINE */
 export function openCommand(origin: string): string {
   const colon = origin.lastIndexOf(":");
-  return `\${EDITOR:-vi} +${origin.slice(colon + 1)} ${quoteForShell(origin.slice(0, colon))}`;
+  return `\${EDITOR:-vi} +${origin.slice(colon + 1)} ${quoteFileName(origin.slice(0, colon))}`;
 }
 
 interface GitOrigin {

@@ -92,7 +92,10 @@ sites:
   });
 
   it("stops after the push without a kubeconfig, says so, and prints the receipt", async () => {
-    expect((await castle("publish", "--lock")).exitCode).toBe(0);
+    const unasked = await castle("publish", "--lock");
+    expect(unasked).toMatchObject({ exitCode: 10, stderr: expect.stringContaining("--lock --pages FOLDER") });
+    expect((await castle("publish", "--lock", "--pages", "../elsewhere")).exitCode).toBe(2);
+    expect((await castle("publish", "--lock", "--pages", ".")).exitCode).toBe(0);
     await site.commit({});
     await site.git("push", "-q");
     const { exitCode, stdout } = await castle("publish", "--auto-rollback", "-o", "json");
@@ -160,6 +163,28 @@ sites:
       await writeFile(join(folder, "site.yaml"), spec);
       closed.close();
     }
+  });
+
+  it("takes an empty KUBECONFIG for none, and names one without a context", async () => {
+    const KUBECONFIG = join(folder, "unset-secret");
+    await writeFile(KUBECONFIG, "\n");
+    expect(await castleWith({ KUBECONFIG }, "publish")).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining("which is empty"),
+      stdout: expect.stringContaining("not verified"),
+    });
+    await writeFile(KUBECONFIG, "kind: Config\n");
+    expect((await castleWith({ KUBECONFIG }, "publish")).stderr).toMatch(
+      /no current context[^]*unset KUBECONFIG/,
+    );
+  });
+
+  it("prints the sortable tag with --push-only, and warns that no line is marked for Flux", async () => {
+    const { stdout, stderr } = await castle("publish", "--push-only");
+    expect(stdout).toMatch(new RegExp(`^Pushed ${image}:blog-\\d{10}-[0-9a-f]{12};`));
+    expect(stderr).toContain("Flux will not deploy this image");
+    expect((await castle("publish", "--push-only", "-o", "json")).stdout).toContain('"outcome": "pushed"');
+    expect((await castle("publish", "--push-only", "--auto-rollback")).exitCode).toBe(2);
   });
 
   it("exits with code 50 for --resume without a kubeconfig", async () => {

@@ -33,6 +33,7 @@ describe.skipIf(!canRunLab)("the official base, from a mirror, on a machine with
   beforeEach(async () => {
     registry = await openRegistry({ isPrivate: true });
     folder = await mkdtemp(join(tmpdir(), "castle-official-"));
+    await writeFile(join(folder, "hugo.toml"), "");
     digests = await mirrorOfficialBase(registry.client, folder);
   });
   afterEach(async () => {
@@ -53,7 +54,6 @@ describe.skipIf(!canRunLab)("the official base, from a mirror, on a machine with
     );
 
   it("is pinned for a Proxmox cluster's nodes, and stays until its line is removed", async () => {
-    await writeFile(join(folder, "hugo.toml"), "");
     const { lock, path, text } = await pin();
     expect(lock).toMatchObject({ base: `${OFFICIAL_BASE}@${digests.amd64}`, hugo: versions.hugo.slice(1) });
     const { amd64 } = await mirrorOfficialBase(registry.client, folder, "2");

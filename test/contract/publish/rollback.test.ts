@@ -1,8 +1,11 @@
+import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { pushImage } from "../../../src/clients/registry/image-push.ts";
 import { publish } from "../../../src/features/publish/publish.ts";
 import { rollback } from "../../../src/features/publish/rollback.ts";
 import { canRunLab } from "../../fixtures/parts.ts";
 import { openRegistry, type TestRegistry } from "../../fixtures/registry.ts";
+import { writeFakeBase } from "../../fixtures/site-base.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 import { COMMITS, MANIFEST, manifest, SITE, tagOf, World } from "./world.ts";
 
@@ -59,6 +62,16 @@ describe.skipIf(!canRunLab)("the rollback of a release", () => {
     await world.remote.commit({ [MANIFEST]: manifest(`${SITE.image}:blog-1111111`) });
     await expect(attempt(COMMITS.second)).rejects.toThrow("Rolled back: blog-1111111 is live again");
     expect(await world.manifest()).toContain(`:blog-1111111@${digest}`);
+  });
+
+  it("with --auto-rollback restores and verifies the image of another pipeline", async () => {
+    const layout = join(world.folder, "other");
+    await writeFakeBase(layout);
+    const digest = await pushImage(registry.client, layout, { repository: world.repository, tag: "v1.4" });
+    await world.remote.commit({ [MANIFEST]: manifest(`${SITE.image}:v1.4`) });
+    cluster.refused.add(first ?? "");
+    await expect(attempt(COMMITS.first)).rejects.toThrow("Rolled back: v1.4 is live again");
+    expect(await world.manifest()).toContain(`:v1.4@${digest}`);
   });
 
   it("with --auto-rollback does not replace a release that was published in the meantime", async () => {

@@ -13,11 +13,14 @@ export interface YamlFile {
 export interface WantedImage {
   /** The image's name for people, without tag. */
   readonly name: string;
+  /** The gitops.path that limited the search, for the error. */
+  readonly folder?: string | undefined;
   /** Whether a name in a manifest refers to this image. */
   readonly isOurs: (name: string, place: ImagePlace) => boolean;
 }
 
 export interface Release {
+  /** Empty for an image that is named only by its digest. */
   readonly tag: string;
   /** sha256:… */
   readonly digest: string;
@@ -38,7 +41,7 @@ export function findImage(files: readonly YamlFile[], wanted: WantedImage): Imag
   const bound = matches.find(({ rule }) => rule !== undefined);
   if (bound?.rule !== undefined) throw imageUnwritableError(bound, bound.rule);
   const [match, ...others] = matches;
-  if (match === undefined) throw imageMissingError(wanted.name, places);
+  if (match === undefined) throw imageMissingError(wanted, places);
   if (others.length === 0) return match;
   throw new CastleError("gitops/image-ambiguous", {
     message: [
@@ -74,7 +77,7 @@ export function assertNotAutomated(place: ImagePlace): void {
   if (place.policy === undefined) return;
   throw new CastleError("gitops/image-automated", {
     message: describeAutomation(place),
-    hint: `remove the comment {"$imagepolicy": …} from ${place.file}:${place.line}, then commit and push; castle publish will update that line`,
+    hint: `remove the comment {"$imagepolicy": …} from ${place.file}:${place.line}, then commit and push; or, to let Flux update that line: castle publish --push-only`,
     details: { file: place.file, line: place.line, policy: place.policy },
   });
 }
@@ -110,7 +113,7 @@ export function writeImage(
 /** Whether the place already has the release's digest, and its tag if it has room for one. */
 export function showsRelease({ tag, digest, spans }: ImagePlace, release: Release): boolean {
   const hasTag = spans.some(({ holds }) => holds !== "digest");
-  return digest === release.digest && (!hasTag || tag === release.tag);
+  return digest === release.digest && (!hasTag || (tag ?? "") === release.tag);
 }
 
 function placesOf({ path, bytes }: YamlFile): readonly ImagePlace[] {
@@ -125,7 +128,7 @@ function spanText(
 ): string {
   switch (holds) {
     case "reference":
-      return `${name}:${tag}@${digest}`;
+      return tag === "" ? `${name}@${digest}` : `${name}:${tag}@${digest}`;
     case "tag-and-digest":
       return `${tag}@${digest}`;
     case "tag":
@@ -171,16 +174,16 @@ function line(place: ImagePlace): string {
 /** How many places a message shows. */
 const MAX_SHOWN_PLACES = 5;
 
-function imageMissingError(image: string, places: readonly ImagePlace[]): CastleError {
+function imageMissingError({ name: image, folder }: WantedImage, places: readonly ImagePlace[]): CastleError {
   const nearest = places
     .toSorted((one, other) => countSharedWords(other.name, image) - countSharedWords(one.name, image))
     .slice(0, MAX_SHOWN_PLACES);
   return new CastleError("gitops/image-missing", {
     message: [
-      `No manifest references the image ${image}${nearest.length === 0 ? " or any other image" : "; closest matches:"}`,
+      `No manifest ${folder === undefined ? "" : `below ${folder} (gitops.path) `}references the image ${image}${nearest.length === 0 ? " or any other image" : "; closest matches:"}`,
       ...nearest.map(line),
     ].join("\n"),
-    hint: "commit a manifest that runs this image to the GitOps repository, or correct the site's image",
+    hint: `${folder === undefined ? "" : "if the manifest is in another folder, set gitops.path to that; otherwise "}commit a manifest that runs this image to the GitOps repository, or correct the site's image`,
     details: { image, nearest: nearest.map(placeText) },
   });
 }

@@ -16,8 +16,7 @@ export function findDecidingPlaces(
 ): readonly ImagePlace[] {
   const transformers = places.filter(({ kind }) => kind === "kustomize");
   if (places.length < 2 || transformers.length === 0) return places;
-  const byPath = new Map(files.map((file) => [file.path, file]));
-  const taken = transformers.map((place) => ({ place, paths: filesUnder(byPath, place) }));
+  const taken = transformers.map((place) => ({ place, paths: filesUnder(files, place) }));
   return places.filter(
     (one) =>
       !taken.some(({ place, paths }) => place !== one && place.selects === one.name && paths.has(one.file)),
@@ -25,7 +24,8 @@ export function findDecidingPlaces(
 }
 
 /** All files that the Kustomization of this place builds, directly or through others. */
-function filesUnder(files: ReadonlyMap<string, YamlFile>, place: ImagePlace): ReadonlySet<string> {
+export function filesUnder(all: readonly YamlFile[], place: ImagePlace): ReadonlySet<string> {
+  const files = new Map(all.map((file) => [file.path, file]));
   const found = new Set<string>();
   const take = (path: string) => {
     if (found.has(path) || !files.has(path)) return;

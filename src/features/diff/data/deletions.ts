@@ -10,7 +10,7 @@ import {
   pairObjects,
 } from "../owner.ts";
 import { findImmutableChanges, isForced } from "../rules/immutable.ts";
-import { findClassChange } from "../rules/refused.ts";
+import { findDefaultConflicts } from "../rules/refused.ts";
 import {
   deletesGenerated,
   explainNoPruning,
@@ -201,7 +201,7 @@ export class Deletions {
       this.#delete(before, { type: "forced", reason });
       return;
     }
-    const fields = [...findImmutableChanges(before, after), ...findClassChange(pair, change)];
+    const fields = [...findImmutableChanges(before, after), ...findDefaultConflicts(pair, change)];
     if (fields.length === 0) return;
     const refusal = `The API server refuses to change ${fields.join(", ")} of ${name}, so ${owner.name}`;
     const old = this.before.asOwner(owner.manifest);

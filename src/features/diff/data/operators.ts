@@ -58,6 +58,8 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
     "openebs.io/DiskPool": unknown,
     "piraeus.io/LinstorCluster": unknown,
     "objectbucket.io/ObjectBucketClaim": deletes,
+    "objectstorage.k8s.io/BucketClaim": unknown,
+    "objectstorage.k8s.io/Bucket": deleteIf("deletionPolicy", "Delete"),
     "snapshot.storage.k8s.io/VolumeSnapshot": unknown,
     "cdi.kubevirt.io/DataVolume": deletes,
   }),

@@ -190,7 +190,12 @@ function assessStorage(object: Manifest, next: Manifest | undefined, deletions: 
   const retainer = findRetainer(object, before);
   if (object.kind === CLAIM) return assessClaim(object, next, deletions);
   if (object.kind === VOLUME) return assessVolume(object, next, after);
-  const disposal = findDisposal(object);
+  const className = selectString(object.body, "spec.bucketClassName");
+  const policy = selectString(
+    before.list("BucketClass").find(({ name }) => name === className)?.body,
+    "deletionPolicy",
+  );
+  const disposal = policy === "Retain" ? "retains" : findDisposal(object);
   if (disposal === "retains")
     return deleted.has(
       identify({ ...object, apiVersion: "v1", kind: "Namespace", namespace: "", name: object.namespace }),

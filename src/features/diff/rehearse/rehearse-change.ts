@@ -1,6 +1,7 @@
 import { REGISTRY } from "../../../cluster/backup/files/snapshot/history.ts";
 import { decryptBackup, findBackup, findBackupFile } from "../../../cluster/context/backups.ts";
 import type { CastleContext } from "../../../cluster/context/context.ts";
+import { formatSudo } from "../../../cluster/context/lab.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
@@ -100,7 +101,7 @@ export async function rehearseChange(
   return { backup: origin, ...result };
 }
 
-function assertRehearsable({ uid }: CastleContext, clusters: readonly AffectedCluster[]): void {
+function assertRehearsable(context: CastleContext, clusters: readonly AffectedCluster[]): void {
   const owners = clusters.flatMap(({ before, after, affected }) =>
     [...before, ...after].filter(({ name }) => affected.includes(name)),
   );
@@ -110,10 +111,10 @@ function assertRehearsable({ uid }: CastleContext, clusters: readonly AffectedCl
       hint: "run castle diff without --rehearse",
     });
   }
-  if (uid === 0) return;
+  if (context.uid === 0) return;
   throw new CastleError("lab/not-root", {
     message: "A rehearsal runs a twin of the cluster in a lab, which requires root on Linux",
-    hint: "run the same command with sudo, or without --rehearse",
+    hint: `omit --rehearse, or run: ${formatSudo(context)}`,
   });
 }
 

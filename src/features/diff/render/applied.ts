@@ -1,3 +1,4 @@
+import { isReplicated } from "../../../manifests/read/objects/flux-objects.ts";
 import { isDeepStrictEqual } from "node:util";
 import { selectString } from "../../../manifests/read/objects/fields.ts";
 import { type Manifest, manifestOf } from "../../../manifests/read/objects/manifest.ts";
@@ -5,7 +6,7 @@ import type { WrittenApps } from "../../../manifests/read/repository/apps.ts";
 import { CLUSTER_SCOPED } from "../../../manifests/read/repository/fallback.ts";
 import { type BuiltObject, type Fields, nameOf } from "../../../manifests/read/repository/objects.ts";
 import { memoize } from "../../../support/memoize.ts";
-import { isReplicated, predictSecret } from "./variable-sources.ts";
+import { toProvided } from "./variable-sources.ts";
 import { asMapping, asText } from "../../../spec/config-tree.ts";
 
 const REFERRED_KIND = /^(?:ConfigMap|Secret|(?:Git|Helm|OCI)Repository|HelmChart|Bucket)$/;
@@ -44,8 +45,7 @@ export class AppliedObjects {
 
   add(objects: readonly Manifest[]): void {
     for (const object of objects) {
-      const secret = predictSecret(asMapping(object.body));
-      const one = secret === undefined ? object : { ...object, kind: "Secret", ...secret };
+      const one = toProvided(object);
       if (!REFERRED_KIND.test(one.kind)) continue;
       const key = `${one.kind} ${one.name}`;
       const all = memoize(this.#objects, key, () => new Map<string, Manifest>());

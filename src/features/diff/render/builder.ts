@@ -1,4 +1,4 @@
-import { join, relative } from "node:path";
+import { dirname, join, relative } from "node:path";
 import type { Charts, Release } from "../../../manifests/read/charts/release.ts";
 import { selectString } from "../../../manifests/read/objects/fields.ts";
 import type { UnseenObjects } from "../../../manifests/read/objects/input.ts";
@@ -6,7 +6,13 @@ import type { App } from "../../../manifests/read/repository/app.ts";
 import { isApp, WrittenApps } from "../../../manifests/read/repository/apps.ts";
 import { type Build, readDirectory } from "../../../manifests/read/repository/build.ts";
 import { buildWithoutProgram } from "../../../manifests/read/repository/fallback.ts";
-import { type KustomizationTree, listEntries } from "../../../manifests/read/repository/kustomization.ts";
+import {
+  type Entry,
+  isResource,
+  type Kustomization,
+  type KustomizationTree,
+  listEntries,
+} from "../../../manifests/read/repository/kustomization.ts";
 import { Kustomize } from "../../../manifests/read/repository/kustomize.ts";
 import type { KustomizeProgram } from "../../../manifests/read/repository/kustomize-program.ts";
 import { loadTree } from "../../../manifests/read/repository/load-tree.ts";
@@ -28,7 +34,7 @@ export interface Plan {
   readonly files: readonly string[];
   readonly releases: readonly Release[];
   /** @param isNeeded false allows a draft, which starts no program */
-  render(isNeeded: boolean): Promise<Output>;
+  render(isNeeded: boolean, isUpgrade: boolean): Promise<Output>;
 }
 
 /** Fields that the fallback builds exactly as kustomize does. */
@@ -87,9 +93,9 @@ export class Builder {
 
   /** @param hidden the values that only the cluster can read, as the repository has them */
   planRelease(release: Release, { body, file, line }: BuiltObject, hidden = release.hidden ?? ""): Plan {
-    const render = async (isNeeded: boolean): Promise<Output> => {
+    const render = async (isNeeded: boolean, isUpgrade: boolean): Promise<Output> => {
       if (!isNeeded && !this.#createsOwners(release)) return { ...EMPTY_OUTPUT, isDraft: true };
-      const chart = await this.charts.render(release);
+      const chart = await this.charts.render(release, isUpgrade);
       const name = `chart ${[release.chart, release.version].filter(Boolean).join(" ")}`;
       if ("failure" in chart) {
         const reason = `${name}: ${chart.failure}`;
@@ -144,7 +150,10 @@ export class Builder {
       if (/^(?:encrypted|plugin ksops)/.test(unseen.source) || unseen.isGeneratorInput === true)
         return SECRETS_ONLY;
       if (unseen.source.startsWith("plugin")) return inputs;
-      const steps = entries.filter(({ field }) => !ADDING_FIELD.test(field));
+      const folder = dirname(locateFile(files, unseen.origin));
+      const steps = (listReaching(tree.root, folder) ?? entries).filter(
+        ({ field }) => !ADDING_FIELD.test(field),
+      );
       const release = releases[tree.charts.findIndex((chart) => chart.unseen.origin === unseen.origin)];
       const values = steps.map(({ field, value, files: read }) => [
         field,
@@ -226,6 +235,21 @@ export class Builder {
   }
 }
 
+/**
+ * The entries that can change the objects of the kustomization in `folder`: all but those of the bases beside it.
+ * Undefined if the tree lacks that kustomization.
+ */
+function listReaching(kustomization: Kustomization, folder: string): readonly Entry[] | undefined {
+  let isFound = kustomization.folder === folder;
+  const entries = kustomization.entries.flatMap((entry) => {
+    if (entry.child === undefined) return entry;
+    const inner = listReaching(entry.child, folder);
+    isFound ||= inner !== undefined;
+    return isResource(entry) ? (inner ?? []) : [entry, ...listEntries(entry.child)];
+  });
+  return isFound ? entries : undefined;
+}
+
 function planMissing({ source, path, place, origin }: App, isHere: boolean): Plan {
   const isProblem = isHere && !/\$\{|\{\{/.test(path);
   const reason = isProblem
@@ -240,7 +264,7 @@ function planMissing({ source, path, place, origin }: App, isHere: boolean): Pla
   } = asMapping(origin.body["spec"]);
 
   const problems = isProblem
-    ? [{ place, message: reason, fix: "correct the path, or restore the folder" }]
+    ? [{ place, message: reason, fix: "correct the path, or restore the folder", missing: path }]
     : [];
   return planOmission(reason, JSON.stringify(spec), problems);
 }

@@ -2,6 +2,7 @@ import { availableParallelism } from "node:os";
 import { dirname, relative } from "node:path";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { isApp } from "../../../manifests/read/repository/apps.ts";
+import { isFluxApp } from "../../../manifests/read/repository/flux.ts";
 import { type BuiltObject, groupOf, nameOf } from "../../../manifests/read/repository/objects.ts";
 import type { Root } from "../../../manifests/read/repository/roots.ts";
 import { isBelow } from "../../../manifests/read/repository/source-files.ts";
@@ -53,12 +54,23 @@ export class Entry {
   }
 
   isDeployedBy(other: Entry): boolean {
+    const isApplied = ({ file, line, isFromChart }: BuiltObject) =>
+      isFromChart !== true &&
+      other.owners.some(({ built }) => built.some((one) => one.file === file && one.line === line));
+    // If Flux's own Kustomization picks files from this folder, or lies below it, the other files are disabled.
+    if (this.#lacksSync() && !other.isLeftOver && !other.#lacksSync() && other.#roots.every(isFluxApp))
+      return this.#roots.some(isApplied) || isBelow(other.folder, this.folder);
+    return (this.isLeftOver || !other.isLeftOver) && this.#roots.every(isApplied);
+  }
+
+  #lacksSync(): boolean {
+    const { folders } = this.#builder.apps;
     return (
-      (this.isLeftOver || !other.isLeftOver) &&
+      !this.isLeftOver &&
       this.#roots.every(
-        ({ file, line, isFromChart }) =>
-          isFromChart !== true &&
-          other.owners.some(({ built }) => built.some((one) => one.file === file && one.line === line)),
+        (root) =>
+          root.body["kind"] === "Kustomization" &&
+          !folders.get(root)?.some((folder) => isBelow(root.file, folder)),
       )
     );
   }
@@ -107,17 +119,9 @@ export class Entry {
 
   /** `flux bootstrap` and its alternatives apply the folder with the first Kustomizations, and prune. */
   #listRootTasks(): readonly Task[] {
-    const { apps } = this.#builder;
     const start = { parents: [], destination: "" };
     const [first] = this.#roots;
-    const lacksSync =
-      !this.isLeftOver &&
-      this.#roots.every(
-        (root) =>
-          root.body["kind"] === "Kustomization" &&
-          !apps.folders.get(root)?.some((folder) => isBelow(root.file, folder)),
-      );
-    if (first === undefined || !lacksSync)
+    if (first === undefined || !this.#lacksSync())
       return this.#roots.flatMap((object) => this.#listTasks({ ...start, object }));
     return [assumeRoot(this.#builder, first, this.folder)];
   }
@@ -126,7 +130,7 @@ export class Entry {
     return owner?.isDraft === true && this.#shared.needed.has(owner.name) ? undefined : owner;
   }
 
-  async #renderOwner(task: Task, manifest: Manifest): Promise<RenderedOwner> {
+  async #renderOwner(task: Task, manifest: Manifest, isUpgrade = false): Promise<RenderedOwner> {
     const { object, generator, parents, destination, variables, revision = "" } = task;
     const name = formatObject(manifest);
     const isNeeded = this.#shared.needed.has(name);
@@ -139,11 +143,11 @@ export class Entry {
       variables?.sources,
       generator && nameOf(generator),
     ]);
-    const id = own + JSON.stringify([values, task.context]);
+    const id = own + JSON.stringify([values, task.context, isUpgrade]);
     const known = this.#reuse(this.#rendered.get(id));
     if (known !== undefined) return known;
     const plans = task.plan();
-    const outputs = await Promise.all(plans.map((plan) => plan.render(isNeeded)));
+    const outputs = await Promise.all(plans.map((plan) => plan.render(isNeeded, isUpgrade)));
     const inputs = own + plans.map((plan) => plan.inputs).join("\0");
     const built = outputs.flatMap((output) => output.built);
     const releases = plans.flatMap((plan) => plan.releases);
@@ -169,6 +173,7 @@ export class Entry {
       doubts: outputs.flatMap((output) => output.doubts),
       isDraft: outputs.some((output) => output.isDraft),
       gaps: [],
+      renderUpgrade: () => this.#renderOwner(task, manifest, true),
     };
     this.#rendered.set(id, owner);
     return owner;

@@ -10,6 +10,9 @@ import { Builder, type RenderTools } from "./builder.ts";
 import { findClusters } from "./clusters.ts";
 import { Entry, type Shared } from "./entry.ts";
 import { findChangedOwners, type RenderedCluster, type RenderedOwner } from "./rendered.ts";
+import { toProvided } from "./variable-sources.ts";
+import { readEntries } from "../rules/fields.ts";
+import { HASH } from "../rules/restarts.ts";
 import { ASSUMED_ROOT } from "./tasks.ts";
 
 export interface TreePair {
@@ -18,6 +21,17 @@ export interface TreePair {
   readonly after: string;
   /** Relative paths of the files that differ. */
   readonly changed: readonly string[];
+  /** Each call goes back to the next commit of the base's history that has other paths, or another version of an input. */
+  readonly readEarlier?: (
+    isInput: (path: string) => boolean,
+  ) => Promise<{ commit: string; before: string; changed: readonly string[] } | undefined>;
+}
+
+interface RenderOptions {
+  /** Shared between calls, so that each text is parsed once. */
+  readonly parsed?: Map<string, YamlFile>;
+  /** All other owners stay drafts. */
+  readonly isWanted?: (owner: RenderedOwner) => boolean;
 }
 
 /** Variables that define each other never settle. */
@@ -27,8 +41,11 @@ const MAX_PASSES = 20;
  * Renders both trees. Every owner starts as a draft. Those that differ between the trees, and those that the difference
  * can reach, are then rendered with the real programs, until nothing more differs.
  */
-export async function renderTrees({ before, after, changed }: TreePair, tools: RenderTools) {
-  const parsed = new Map<string, YamlFile>();
+export async function renderTrees(
+  { before, after, changed }: TreePair,
+  tools: RenderTools,
+  { parsed = new Map(), isWanted = () => true }: RenderOptions = {},
+) {
   const open = (root: string) => new SourceFiles(".", root, { parsed });
   const sources = [open(before), open(after)] as const;
   const builders = sources.map((files) => new Builder(files, changed, tools));
@@ -43,7 +60,7 @@ export async function renderTrees({ before, after, changed }: TreePair, tools: R
   const [old = [], next = []] = await Promise.all(builders.map((builder) => renderEntries(builder, shared)));
   for (let pass = 0; pass < MAX_PASSES; pass += 1) {
     const clusters = findClusters(old, next);
-    for (const name of clusters.flatMap(listNeeded)) shared.needed.add(name);
+    for (const name of clusters.flatMap((one) => listNeeded(one, isWanted))) shared.needed.add(name);
     const results = await Promise.all(
       [old, next].map((entries) => mapLimit(entries, 2, (entry) => entry.render())),
     );
@@ -81,7 +98,10 @@ async function renderEntries(builder: Builder, shared: Shared): Promise<readonly
   return entries;
 }
 
-function listNeeded(cluster: RenderedCluster): readonly string[] {
+function listNeeded(
+  cluster: RenderedCluster,
+  isWanted: (owner: RenderedOwner) => boolean,
+): readonly string[] {
   const changed = findChangedOwners(cluster);
   const after = indexObjects(cluster.after);
   const namespaces = new Set<string>();
@@ -99,21 +119,29 @@ function listNeeded(cluster: RenderedCluster): readonly string[] {
         one.objects.some((kept) => kept.kind === kind && kept.name === name),
     );
     if (!isAtRisk && isDeepStrictEqual(body, next?.object.body)) continue;
-    if (kind === "CustomResourceDefinition") isAllNeeded ||= isAtRisk;
+    if (/^(?:CustomResourceDefinition|PriorityClass|RuntimeClass)$/.test(kind)) isAllNeeded ||= isAtRisk;
     else if (kind === "Namespace" && isAtRisk) namespaces.add(name);
-    else if (kind === "PersistentVolumeClaim" && isAtRisk) namespaces.add(namespace);
+    else if (/^(?:PersistentVolumeClaim|ServiceAccount)$/.test(kind) && isAtRisk) namespaces.add(namespace);
     else if (kind === "ConfigMap" || kind === "Secret") mentioned.add(JSON.stringify(name));
+    // A chart can require a Secret or ConfigMap by a name that its values do not show.
+    const provided = toProvided(object);
+    if (!/^(?:ConfigMap|Secret)$/.test(provided.kind) || HASH.test(name)) continue;
+    const entries = readEntries(next?.object ?? object);
+    const losesKey = Object.keys(readEntries(object)).some((key) => !(key in entries));
+    if (isAtRisk || losesKey || provided !== object) namespaces.add(namespace);
   }
-  return [...cluster.before, ...cluster.after].flatMap(({ name, manifest, releases, parents }) => {
-    const isReached =
-      releases.length > 0 &&
-      (isAllNeeded ||
-        releases.some(({ namespace }) => namespaces.has(namespace)) ||
-        [...mentioned].some((one) => JSON.stringify(manifest.body).includes(one)));
-    if (!changed.has(name) && !isReached) return [];
-    // A draft of its parent may have patched a release only approximately.
-    return manifest.kind === "HelmRelease" ? [name, ...parents.slice(-1)] : [name];
-  });
+  return [...cluster.before, ...cluster.after]
+    .filter(isWanted)
+    .flatMap(({ name, manifest, releases, parents }) => {
+      const isReached =
+        releases.length > 0 &&
+        (isAllNeeded ||
+          releases.some(({ namespace }) => namespaces.has(namespace)) ||
+          [...mentioned].some((one) => JSON.stringify(manifest.body).includes(one)));
+      if (!changed.has(name) && !isReached) return [];
+      // A draft of its parent may have patched a release only approximately.
+      return manifest.kind === "HelmRelease" ? [name, ...parents.slice(-1)] : [name];
+    });
 }
 
 function isSameInstallation(...owners: readonly RenderedOwner[]): boolean {

@@ -50,6 +50,8 @@ export interface RenderedOwner extends Owner, Output {
   readonly files: readonly string[];
   readonly releases: readonly NonNullable<Owner["release"]>[];
   readonly variables: VariableSources | undefined;
+  /** The same owner, for a release that already exists. */
+  readonly renderUpgrade: () => Promise<RenderedOwner>;
 }
 
 /** One cluster in both trees. */

@@ -1,4 +1,6 @@
 import { selectMap, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
+import { isReplicated } from "../../../manifests/read/objects/flux-objects.ts";
+import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import type { Fields } from "../../../manifests/read/repository/objects.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { asMapping, asText } from "../../../spec/config-tree.ts";
@@ -44,13 +46,13 @@ export function readVariableSources(
   return { values, sources };
 }
 
-/** Whether a controller copies it from or to other namespaces. */
-export function isReplicated(body: unknown): boolean {
-  return Object.keys(selectMap(body, "metadata.annotations")).some((key) => /reflect|replicat/.test(key));
+/** The Secret that a controller creates for an object, or else the object. It has no data if its keys are unknown. */
+export function toProvided(object: Manifest): Manifest {
+  const secret = predictSecret(asMapping(object.body));
+  return secret === undefined ? object : { ...object, kind: "Secret", ...secret };
 }
 
-/** The Secret that a controller creates for an object. It has no data if its keys are unknown. */
-export function predictSecret(body: Fields): { name: string; body: Fields } | undefined {
+function predictSecret(body: Fields): { name: string; body: Fields } | undefined {
   if (!/^(?:(?:External|Sealed|VaultStatic|Bitwarden)Secret|OnePasswordItem)$/.test(asText(body["kind"])))
     return undefined;
   const [name = ""] = [

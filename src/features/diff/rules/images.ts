@@ -2,7 +2,9 @@ import { selectString, selectStrings, selectValues } from "../../../manifests/re
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { readDocuments } from "../../../manifests/read/objects/yaml-documents.ts";
 import type { Fields } from "../../../manifests/read/repository/objects.ts";
-import type { ClusterChange, ObjectPair, Owner } from "../owner.ts";
+import type { Problem } from "../documents.ts";
+import { isVariable } from "../../../manifests/read/objects/variables.ts";
+import { type ClusterChange, formatObject, type ObjectPair, type Owner } from "../owner.ts";
 import { qualifyKind, readPath } from "./fields.ts";
 import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
 
@@ -40,6 +42,44 @@ export function listImages(object: Manifest): readonly ImageUse[] {
       const image = selectString(item, "image") ?? selectString(item, "image.reference");
       return image === undefined ? [] : [{ name: selectString(item, "name") ?? "", image, parents: [] }];
     });
+}
+
+/** The grammar of github.com/distribution/reference, which the kubelet uses. */
+const REFERENCE =
+  /^(?:(?:[a-zA-Z\d](?:[\w.-]*[a-zA-Z\d])?|\[[\da-fA-F:]+\])(?::\d+)?\/)?[a-z\d]+(?:(?:[._/]|__|-+)[a-z\d]+)*(?::\w[\w.-]{0,127})?(?:@sha(?:256:[\da-f]{64}|384:[\da-f]{96}|512:[\da-f]{128}))?$/;
+const MAX_NAME_LENGTH = 255;
+/** Go's templates print `<nil>` and `<no value>` for a missing value. */
+const PLACEHOLDER = /^[A-Z_-]+(?::(?!v?\d)|$)|<(?!nil>|no value>).*>|PLACEHOLDER|(?:REPLACE|CHANGE)[_-]?ME/;
+
+function isInvalid(image: string): boolean {
+  if (isVariable(image) || PLACEHOLDER.test(image)) return false;
+  return !REFERENCE.test(image) || image.replace(/[:@][^/]*$/, "").length > MAX_NAME_LENGTH;
+}
+
+function listInvalid(owners: readonly Owner[]) {
+  return (
+    owners
+      .flatMap(({ objects }) => objects)
+      .flatMap((object) => listImages(object).map((use) => ({ ...use, object })))
+      // An operator's field may hold a file, or only a part of a reference.
+      .filter(
+        ({ image, object }) => isInvalid(image) && (readPodSpec(object) || /^\w[^:]*\/.*:\w/.test(image)),
+      )
+  );
+}
+
+/** The new images that the API server accepts, and the kubelet does not. */
+export function findInvalidImages({ before, after }: ClusterChange): readonly Problem[] {
+  const known = new Set(listInvalid(before).map(({ object, image }) => `${formatObject(object)} ${image}`));
+  return listInvalid(after)
+    .filter(({ object, image }) => !known.has(`${formatObject(object)} ${image}`))
+    .map(({ object, name, image }) => ({
+      rule: "invalid-image",
+      object: formatObject(object),
+      place: object.origin,
+      message: `"${image}" is not a valid image, so container ${name} cannot start (InvalidImageName)`,
+      fix: "write it as REGISTRY/NAME:TAG or REGISTRY/NAME:TAG@sha256:DIGEST, with the name in lower case",
+    }));
 }
 
 function formatImage(value: unknown): string {

@@ -12,8 +12,12 @@ type Rule = (before: Manifest, after: Manifest) => readonly string[];
 export const SIZE = "spec.resources.requests.storage";
 
 /** In bytes; NaN if a size is unknown. */
-export function measureGrowth(before: Manifest, after: Manifest): number {
-  return parseQuantity(readPath(after.body, SIZE)) - parseQuantity(readPath(before.body, SIZE));
+export function measureGrowth(before: Manifest, after: Manifest, path = SIZE): number {
+  return parseQuantity(readPath(after.body, path)) - parseQuantity(readPath(before.body, path));
+}
+
+function forbidShrinking(...paths: readonly string[]): Rule {
+  return (before, after) => paths.filter((path) => measureGrowth(before, after, path) < 0);
 }
 
 function freeze(...paths: readonly string[]): Rule {
@@ -35,7 +39,6 @@ const compareClaims: Rule = (before, after) => {
   const source = sources.find((path) => readPath(after.body, path) !== undefined);
   const old = sources.flatMap((path) => selectValues(before.body, path))[0];
   return [
-    ...(measureGrowth(before, after) < 0 ? [SIZE] : []),
     ...(selectString(before.body, "spec.volumeName") ? freeze("spec.volumeName")(before, after) : []),
     ...(source && listDifferences(old, readPath(after.body, source), source).length > 0 ? [source] : []),
   ];
@@ -105,6 +108,7 @@ const RULES = new Map<string, readonly Rule[]>(
     PersistentVolumeClaim: [
       freeze("spec.accessModes", "spec.volumeMode", "spec.selector", "spec.resources.limits"),
       freezeOnceSet("spec.storageClassName"),
+      forbidShrinking(SIZE),
       compareClaims,
     ],
     PersistentVolume: [
@@ -146,6 +150,14 @@ const RULES = new Map<string, readonly Rule[]>(
     "EndpointSlice.discovery.k8s.io": [freeze("addressType")],
     "ResourceClaim.resource.k8s.io": [freeze("spec")],
     "ResourceClaimTemplate.resource.k8s.io": [freeze("spec")],
+    "Cluster.postgresql.cnpg.io": [
+      forbidShrinking(
+        "spec.storage.size",
+        "spec.walStorage.size",
+        "spec.storage.pvcTemplate.resources.requests.storage",
+      ),
+    ],
+    "MariaDB.k8s.mariadb.com": [forbidShrinking("spec.storage.size")],
     "CustomResourceDefinition.apiextensions.k8s.io": [compareDefinitions],
   }),
 );

@@ -1,5 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
-import { isTrue, selectString, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
+import {
+  isTrue,
+  selectMap,
+  selectString,
+  selectStrings,
+  selectValues,
+} from "../../../manifests/read/objects/fields.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import {
   type ClusterChange,
@@ -14,9 +20,14 @@ import { findFrozenFields } from "./definitions.ts";
 import { compareField, isUnknown, qualifyKind, readAnnotation, readPath } from "./fields.ts";
 import { findImmutableChanges, isForced, measureGrowth, SIZE } from "./immutable.ts";
 import { explainProtection, explainReinstall, isSkipped, readSyncOption } from "../data/policies.ts";
+import { asText } from "../../../spec/config-tree.ts";
 import type { Problem } from "../documents.ts";
 
 const CLASS = "spec.storageClassName";
+const STRATEGIES = new Map([
+  ["Deployment.apps", "spec.strategy"],
+  ["StatefulSet.apps", "spec.updateStrategy"],
+]);
 /** Flux and Argo CD create an expired Job again, so one with a longer lifetime nearly always exists. */
 const SHORT_TTL_SECONDS = 3600;
 
@@ -39,7 +50,7 @@ export function findRefusals(change: ClusterChange): readonly Problem[] {
     ];
     const fields = [
       ...findImmutableChanges(before, after),
-      ...findClassChange(pair, change),
+      ...findDefaultConflicts(pair, change),
       ...findFrozenFields(before, after, definitions),
     ].filter((path) => !isIgnored(pair, path));
     if (fields.length > 0)
@@ -109,8 +120,34 @@ function findDefaultClass(owners: readonly Owner[]): string | undefined {
   return defaults.length === 1 ? defaults[0]?.name : undefined;
 }
 
-/** Adds to `findImmutableChanges`: a claim that got the default class now names one that is known to be another. */
-export function findClassChange({ before, after }: ObjectPair, change: ClusterChange): readonly string[] {
+/** Adds to `findImmutableChanges` the fields that conflict with a default that the object got in the cluster. */
+export function findDefaultConflicts(pair: ObjectPair, change: ClusterChange): readonly string[] {
+  const { before, after } = pair;
+  const path = STRATEGIES.get(qualifyKind(after));
+  if (path === undefined) return findClassChange(pair, change);
+  const [old, next] = [selectMap(before.body, path), selectMap(after.body, path)];
+  // Server-side apply removes rollingUpdate only if the base sets one of its fields.
+  const hasDefaults =
+    Object.keys(selectMap(old, "rollingUpdate")).length === 0 &&
+    (after.kind === "Deployment" ? old["type"] !== "Recreate" : old["type"] === undefined);
+  return hasDefaults && /^(?:Recreate|OnDelete)$/.test(asText(next["type"])) && isServerSide(pair)
+    ? [`${path}.type`]
+    : [];
+}
+
+function isServerSide({ after, owner }: ObjectPair): boolean {
+  const { kind, body } = owner.manifest;
+  if (kind === "Application")
+    return (
+      readSyncOption(after, owner, "ServerSideApply") === "true" &&
+      readSyncOption(after, owner, "Replace") !== "true"
+    );
+  const mode = selectString(body, "spec.upgrade.serverSideApply") ?? "auto";
+  return mode === "auto" ? readPath(body, "spec.install.serverSideApply") !== false : mode === "enabled";
+}
+
+/** A claim that got the default class now names one that is known to be another. */
+function findClassChange({ before, after }: ObjectPair, change: ClusterChange): readonly string[] {
   if (after.kind !== "PersistentVolumeClaim" || readPath(before.body, CLASS) !== undefined) return [];
   const [old, next] = [findDefaultClass(change.before), readPath(after.body, CLASS)];
   if (next === undefined || next === old || isUnknown(next)) return [];
@@ -131,7 +168,10 @@ function explainFixedSize({ before, after }: ObjectPair, change: ClusterChange):
 }
 
 function describeFields({ kind }: Manifest, fields: readonly string[]): string {
-  if (kind === "PersistentVolumeClaim" && fields.join() === SIZE) return `${SIZE} cannot shrink`;
+  if (fields.every((path) => /\.(?:size|requests\.storage)$/.test(path)))
+    return `${fields.join(", ")} cannot shrink`;
+  if (fields.every(isStrategy))
+    return `${fields.join()} conflicts with the default of rollingUpdate, which server-side apply does not remove`;
   if (kind === "CustomResourceDefinition" && fields.join() === "spec.versions")
     return "spec.versions no longer has the version in which the objects are stored";
   return `${fields.join(", ")} cannot change after creation`;
@@ -143,8 +183,14 @@ function describeFailure({ name, manifest: { kind, body } }: Owner): string {
   return `${name} fails to upgrade${isTrue(body, "spec.upgrade.force") ? ", even with upgrade.force" : ""}`;
 }
 
+function isStrategy(path: string): boolean {
+  return path.endsWith("trategy.type");
+}
+
 /** No step deletes data. */
 function suggestFix({ after: { kind }, owner }: ObjectPair, fields: readonly string[]): string {
+  if (fields.every(isStrategy))
+    return `first set rollingUpdate: { ${kind === "Deployment" ? "maxSurge: 0, maxUnavailable: 1" : "partition: 1"} }; once that is applied, replace it with the new type in a second commit`;
   switch (kind) {
     case "PersistentVolumeClaim":
     case "PersistentVolume":

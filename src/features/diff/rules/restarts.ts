@@ -76,7 +76,7 @@ function formatChanges(names: readonly string[]): string | undefined {
 }
 
 function listConfigs(workload: Manifest): readonly Reference[] {
-  return listReferences({ ...workload, body: { spec: selectMap(workload.body, "spec.template.spec") } });
+  return listReferences(workload, readPodSpec(workload));
 }
 
 function explainRollout(pair: ObjectPair, configs: readonly Manifest[]): string | undefined {
@@ -99,7 +99,7 @@ function explainRollout(pair: ObjectPair, configs: readonly Manifest[]): string 
 }
 
 /** The suffix of kustomize's generators. */
-const HASH = /-[245-9bcdfghkmt]{10}$/;
+export const HASH = /-[245-9bcdfghkmt]{10}$/;
 const CONFIG_NAME = /\.(configMap|secret)(Ref|KeyRef)?\.(name|secretName)$/;
 
 /** Makes unknown variables plain text, because another variable most likely has another value. */

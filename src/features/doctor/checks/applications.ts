@@ -1,11 +1,12 @@
 import { z } from "zod";
 import { isFetchingSource } from "../../../clients/flux/readiness.ts";
-import { conditions, findCondition, text } from "../../../clients/kubernetes/model/meta.ts";
+import { conditions, findCondition } from "../../../clients/kubernetes/model/meta.ts";
 import { listComponents } from "../../../manifests/platform/components.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import type { Check } from "../check.ts";
 import type { Finding } from "../../../manifests/read/finding.ts";
 import { endpointsOf } from "../../../manifests/read/objects/endpoints.ts";
+import { selectString, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
 import { fluxObjects, keepsFlux } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import { services } from "../../../manifests/read/objects/services.ts";
@@ -77,32 +78,24 @@ function checkApiService(manifest: Manifest): Finding | undefined {
   };
 }
 
-const webhooksShape = z.object({
-  webhooks: z.array(
-    z.object({
-      name: z.string(),
-      failurePolicy: text,
-      clientConfig: z.object({ service: z.object({ namespace: text, name: text }).optional() }),
-      rules: z.array(z.object({ resources: z.array(z.string()).default([]) })).default([]),
-    }),
-  ),
-});
-
 function checkWebhooks({ kind, name, body }: Manifest, all: readonly Manifest[]): Finding | undefined {
-  if (!kind.endsWith("WebhookConfiguration")) return undefined;
-  for (const { clientConfig, failurePolicy, rules, ...webhook } of webhooksShape.safeParse(body).data
-    ?.webhooks ?? []) {
-    if (clientConfig.service === undefined || failurePolicy === "Ignore" || rules.length === 0) continue;
-    const wanted = objectName({ kind: "Service", ...clientConfig.service });
+  for (const webhook of kind.endsWith("WebhookConfiguration") ? selectValues(body, "webhooks") : []) {
+    const read = (path: string) => selectString(webhook, path) ?? "";
+    const service = {
+      namespace: read("clientConfig.service.namespace"),
+      name: read("clientConfig.service.name"),
+    };
+    const resources = [...new Set(selectStrings(webhook, "rules.resources"))].join(", ");
+    if (service.name === "" || read("failurePolicy") === "Ignore" || resources === "") continue;
+    const wanted = objectName({ kind: "Service", ...service });
     const isServed = services(all.filter((one) => objectName(one) === wanted)).some(
       (service) => service.type === "ExternalName" || endpointsOf(service, all).some(({ ready }) => ready),
     );
     if (isServed) continue;
-    const resources = [...new Set(rules.flatMap((rule) => rule.resources))].join(", ");
     return {
       severity: "critical",
       object: `${kind} ${name}`,
-      message: `${wanted} has no ready pod, so Kubernetes rejects every change that the webhook ${webhook.name} checks (${resources})`,
+      message: `${wanted} has no ready pod, so Kubernetes rejects every change that the webhook ${read("name")} checks (${resources})`,
       fix: `repair its pods, or remove the application and run: castle kubectl -- delete ${kind.toLowerCase()} ${name}`,
     };
   }

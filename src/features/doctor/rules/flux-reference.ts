@@ -1,7 +1,7 @@
 import { APPS, appKustomization } from "../../../manifests/platform/app-names.ts";
 import type { FindingBody, Rule } from "../rule.ts";
 import { isTrue, selectMap, selectString, selectValues } from "../../../manifests/read/objects/fields.ts";
-import { isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
+import { isReplicated, isSuspended } from "../../../manifests/read/objects/flux-objects.ts";
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import { type Inventory, checkFiles, locate } from "../references/inventory.ts";
 import { type Reference, checkReference, readTarget } from "../references/resolve.ts";
@@ -73,7 +73,7 @@ function listValueSources({ objects }: Inventory, from: Manifest): readonly Refe
       .filter((entry) => selectString(entry, "kind") === "ConfigMap" && !isTrue(entry, "optional"))
       .flatMap((entry) => readTarget(from, entry, "ConfigMap"))
       .filter(({ kind, name }) =>
-        objects.some((one) => one.kind === kind && one.name === name && !isReplicated(one)),
+        objects.some((one) => one.kind === kind && one.name === name && !isReplicated(one.body)),
       )
       .map((target) => ({
         from,
@@ -83,10 +83,6 @@ function listValueSources({ objects }: Inventory, from: Manifest): readonly Refe
         suggest: () => `create the ConfigMap in namespace ${from.namespace}`,
       })),
   );
-}
-
-function isReplicated({ body }: Manifest): boolean {
-  return /reflect|replicat|sync/.test(Object.keys(selectMap(body, "metadata.annotations")).join());
 }
 
 /** Objects that the Flux bootstrap or castle's apps chart creates without a manifest in Git. */

@@ -17,9 +17,9 @@ const EXPRESSION = /\$\$|\$\{#?([\p{L}\p{Nd}_]*)(?=(.{0,2}))/gsu;
 const OPERATOR = /^[}:=,^/#%]/;
 const DEFAULT_OPERATOR = /^(?:=|:[-=?+])/;
 /** Fields that no shell or application expands later. */
-const LITERAL_FIELD =
+export const LITERAL_FIELD =
   /^spec\.(?:rules\.host|tls\.hosts|hostnames|dnsNames|routes\.match|addresses|loadBalancerIP|template\.spec\.containers\.image|values\.ingress\.(?:\S+\.)?hosts?)$/;
-const ESCAPE_FIX =
+export const ESCAPE_FIX =
   "write $${...} to keep it as is, or annotate the object with kustomize.toolkit.fluxcd.io/substitute: disabled";
 
 export const fluxVariable: Rule = {

@@ -60,13 +60,17 @@ function checkSpecified(inventory: Inventory, manifest: Manifest): readonly Find
   const alternative = isKustomization(app)
     ? `targetNamespace in ${objectName(app)} (${app.origin})`
     : "namespace in a kustomization.yaml";
+  // A namespace for all objects would move the others, and so delete their data.
+  const movesOthers = inventory.objects.some(
+    (one) => one.appliedBy?.origin === app.origin && readNamespace(one) !== undefined,
+  );
   return [
     {
       severity: isLegacy ? "warning" : "critical",
       message: `it has no namespace, so Flux ${isLegacy ? "0.18 or later " : ""}fails with "namespace not specified"`,
       ...locate(manifest, "metadata.namespace is not set"),
       object: `${manifest.kind} ${manifest.name}`,
-      fix: `set metadata.namespace, or set ${alternative}`,
+      fix: `set metadata.namespace${movesOthers ? "" : `, or set ${alternative}`}`,
     },
   ];
 }
@@ -99,7 +103,7 @@ function checkCreated(inventory: Inventory, objects: readonly Manifest[]): reado
       severity: "warning",
       message: `no manifest creates namespace ${name}, so it must already exist in the cluster`,
       ...locate(manifest, `uses namespace ${name}`),
-      fix: "add a Namespace manifest, or correct the namespace",
+      fix: "add a Namespace manifest, or correct the namespace if it does not exist in the cluster",
     };
   });
 }

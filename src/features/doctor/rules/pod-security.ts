@@ -66,14 +66,17 @@ function diagnoseTemplates(input: DoctorInput): readonly FindingBody[] {
     const path = kind === "CronJob" ? "spec.jobTemplate.spec.template" : "spec.template";
     const violations = findViolations(kind === "Pod" ? body : selectMap(body, path), { ...policy, level });
     if (violations.length === 0) return [];
-    const isIdle = isSuspended(manifest) || selectValues(body, "spec.replicas").includes(0);
     return {
-      severity: policy.isCertain && !isIdle ? "critical" : "warning",
+      severity: policy.isCertain && !isIdle(manifest) ? "critical" : "warning",
       message: `its pods are rejected by Pod Security "${policy.level}" in namespace ${namespace}`,
       ...locate(manifest, `violates ${policy.level}`, [...violations, policy.evidence]),
       fix: POD_SECURITY_FIX,
     };
   });
+}
+
+export function isIdle(workload: Manifest): boolean {
+  return isSuspended(workload) || selectValues(workload.body, "spec.replicas").includes(0);
 }
 
 function diagnoseCharts(input: DoctorInput): readonly FindingBody[] {

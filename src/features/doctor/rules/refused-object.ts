@@ -93,7 +93,7 @@ function checkManifest(
       {
         severity: "warning",
         message: "the API server may reject or drop a field",
-        fix: "correct the listed fields, unless your cluster supports them; kubectl and Flux reject unknown fields, and other tools drop them silently",
+        fix: "correct the listed fields, unless your cluster supports them; kubectl rejects unknown fields, and other tools may drop them silently",
       },
     ),
   ];

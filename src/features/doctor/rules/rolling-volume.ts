@@ -10,6 +10,9 @@ import {
 import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import { patchCommand } from "../../../manifests/read/remedy.ts";
 
+/** Server-side apply, which Flux uses, keeps a default rollingUpdate, and the API server rejects that beside Recreate. */
+const FIX =
+  "set strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } }; once that is applied, replace it with strategy: { type: Recreate } in a second commit, so that the new pod waits until the old one has exited";
 const RECREATE = { type: "Recreate", rollingUpdate: null };
 
 export const rollingVolume: Rule = {
@@ -40,6 +43,10 @@ export const rollingVolume: Rule = {
           return effect === undefined ? [] : { name: mount.claim, claim, modes, effect };
         });
       });
+      const command = patchCommand(input, deployment, {
+        type: "merge",
+        value: { spec: { strategy: RECREATE } },
+      });
       return uses.slice(0, 1).map(({ name, claim, modes, effect }) => ({
         severity: "warning",
         object: objectName(deployment),
@@ -48,8 +55,8 @@ export const rollingVolume: Rule = {
           `${deployment.origin}: strategy RollingUpdate`,
           ...(claim === undefined ? [] : [`${claim.origin}: accessModes ${modes.join(", ")}`]),
         ],
-        fix: "set strategy: { type: Recreate, rollingUpdate: null }",
-        command: patchCommand(input, deployment, { type: "merge", value: { spec: { strategy: RECREATE } } }),
+        fix: command.includes("--type=merge") ? "set the strategy to Recreate" : FIX,
+        command,
       }));
     }),
 };

@@ -36,7 +36,7 @@ export const servicePods: Rule = {
                 `${input.at === undefined ? `${nearMatch.manifest.origin}: ` : ""}${objectName(nearMatch.manifest)}: ${formatLabels(nearMatch.labels)}`,
               ]),
         ],
-        fix: "make the selector match the pod labels",
+        fix: "make the Service's selector match the pod labels",
         command: editCommand(input, manifest),
         symptoms: addresses.flatMap((address) => service.ports.map(({ port }) => `${address}:${port}`)),
       };

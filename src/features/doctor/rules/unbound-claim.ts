@@ -96,7 +96,7 @@ function explainClaim(
   if (storageClass === undefined) {
     return {
       why: `StorageClass ${name} does not exist`,
-      fix: "install that class and its provisioner, or create the claim again with another storageClassName",
+      fix: "install that class and its provisioner, or use a claim with another name and storageClassName, because the class of a claim cannot change",
     };
   }
   return explainProvisioning(input, claim, storageClass);

@@ -1,10 +1,9 @@
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { parseObject } from "../../../manifests/read/objects/live-objects.ts";
-import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
-import { objectName } from "../../../manifests/read/objects/manifest.ts";
+import { type Manifest, objectName } from "../../../manifests/read/objects/manifest.ts";
 import { parseVersion } from "../../../support/version.ts";
 
 /** From the Kubernetes version skew policy. */

@@ -37,7 +37,7 @@ export async function hugoHint(build: FailedBuild): Promise<string> {
     return `the site uses Hugo modules: ${go}, or vendor them: hugo mod vendor && git add -f _vendor; ${PUBLISH}`;
   }
   if (/\b(?:POSTCSS|TAILWINDCSS|BABEL): .*(?:not found|not whitelisted)/.test(message)) {
-    return `the site needs npm packages: in castle.lock, replace build and hugo with build: [sh, -c, "npm ci && hugo --minify"] and output: public; ${PUBLISH}`;
+    return `the site needs npm packages: in castle.lock, set build: [sh, -c, "npm ci && hugo --minify"] and output: public; ${PUBLISH}`;
   }
   const named = await namedVersion(build.tree);
   if (named !== undefined && named.version !== version) {

@@ -1,15 +1,6 @@
 import { readdir, readFile, mkdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Whether a folder has a Hugo configuration. */
-export async function isHugoSite(folder: string): Promise<boolean> {
-  const list = (path: string) => readdir(join(folder, path)).catch((): string[] => []);
-  return (
-    (await list(".")).some((name) => /^(?:hugo|config)\.(?:toml|ya?ml|json)$/.test(name)) ||
-    (await list("config/_default")).some((name) => /\.(?:toml|ya?ml|json)$/.test(name))
-  );
-}
-
 /** The settings from `hugo config` that castle needs. */
 export interface HugoSettings {
   readonly baseurl: string;

@@ -4,14 +4,9 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
 import { findHugoOnPath } from "./find-hugo.ts";
+import { findGenerator } from "./generators.ts";
 import { hugoHint, parseHugoWarnings, remoteWarnings } from "./hugo-messages.ts";
-import {
-  isHugoSite,
-  parseHugoSettings,
-  readSettingFiles,
-  remoteFolder,
-  remoteUrls,
-} from "./hugo-settings.ts";
+import { parseHugoSettings, readSettingFiles, remoteFolder, remoteUrls } from "./hugo-settings.ts";
 import {
   assertOneHost,
   assertSiteHost,
@@ -88,6 +83,10 @@ export async function buildWithHugo(build: HugoBuild): Promise<BuiltPages> {
     warnings: [...parseHugoWarnings(all, tree), ...remoteWarnings(all), ...elsewhere],
     listPages: async () => (await run(["list", "all"], AT_ROOT)).stdout,
   };
+}
+
+async function isHugoSite(folder: string): Promise<boolean> {
+  return (await findGenerator(folder))?.name === "Hugo";
 }
 
 /** Lists the pages of a Hugo site that a custom command built, with the Hugo from npm or PATH. */

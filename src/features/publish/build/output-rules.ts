@@ -1,5 +1,3 @@
-import { formatPaths } from "../source/source-problem.ts";
-
 /**
  * Files of other hosts, Git and desktop systems that no visitor needs. In lower case, because some file systems ignore
  * case.
@@ -30,18 +28,8 @@ export function isIgnoredFile(name: string): boolean {
   return IGNORED_FILES.includes(name.toLowerCase()) || name.startsWith("._");
 }
 
-/** Other hidden files are left out with a warning for the author. */
-export function warnOfHiddenFiles(paths: readonly string[]): readonly string[] {
-  if (paths.length === 0) return [];
-  return [`Hidden files are not served and were left out: ${formatPaths(paths.toSorted())}`];
-}
-
-export function warnOfSimilarFolders(paths: readonly string[]): readonly string[] {
-  if (paths.length === 0) return [];
-  return [
-    `These folders differ only in case, so a build on macOS would merge them: ${formatPaths(paths.toSorted())}`,
-  ];
-}
+/** Settings of Netlify and Cloudflare Pages, at the top of the output. */
+export const HOST_FILES = ["_headers", "_redirects"];
 
 /** Files at the top of a repository for Git, people and other builders. */
 export const REPOSITORY_FILES: ReadonlySet<string> = new Set([

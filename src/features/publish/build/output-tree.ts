@@ -6,7 +6,8 @@ import { sha1 } from "../../../support/sha1.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { sniffMediaType } from "../pack/media-types.ts";
 import type { ReleaseFile } from "../release.ts";
-import { isIgnoredFile, warnOfHiddenFiles, warnOfSimilarFolders } from "./output-rules.ts";
+import { formatPaths } from "../source/source-problem.ts";
+import { HOST_FILES, isIgnoredFile } from "./output-rules.ts";
 import { findSecrets, hasCredentialName, SECRET_FILE_RULE } from "./secret-rules.ts";
 
 export interface OutputFile extends ReleaseFile {
@@ -48,6 +49,8 @@ export function readOutput(options: OutputOptions): OutputTree {
   const found: FoundOutput = { files: [], links: [], hidden: [], problems: [] };
   // A missing folder is reported later, as a site without pages.
   if (existsSync(folder)) walkFolder(options, "", found);
+  const hostFiles = found.files.filter((path) => HOST_FILES.includes(stripPrefix(options, path)));
+  found.files = found.files.filter((path) => !hostFiles.includes(path));
   addLinkedHiddenPages(options, found);
   for (const path of found.hidden) checkHiddenEntry(options, path, found);
   const redirects = new Set<string>();
@@ -67,15 +70,21 @@ export function readOutput(options: OutputOptions): OutputTree {
   found.problems.push(...problems);
   const [first, ...others] = found.problems.toSorted((a, b) => byBytes(a.path, b.path));
   if (first !== undefined) throw outputError([first, ...others]);
+  const hidden = found.hidden.filter((path) => !isIgnoredFile(posix.basename(path)));
   return {
     folder,
     files: files.toSorted(byPath),
     links: found.links.toSorted(byPath),
     warnings: [
-      ...warnOfHiddenFiles(found.hidden.filter((path) => !isIgnoredFile(posix.basename(path)))),
-      ...warnOfSimilarFolders(folders),
+      ...warn("Hidden files are not served and were left out", hidden),
+      ...warn("These settings for other hosts have no effect and were left out", hostFiles),
+      ...warn("These folders differ only in case, so a build on macOS would merge them", folders),
     ],
   };
+}
+
+function warn(text: string, paths: readonly string[]): readonly string[] {
+  return paths.length === 0 ? [] : [`${text}: ${formatPaths(paths.toSorted())}`];
 }
 
 /** Bytes; redirect pages are smaller. */
@@ -88,7 +97,7 @@ function isRedirect(path: string, content: Buffer): boolean {
 }
 
 interface FoundOutput {
-  readonly files: string[];
+  files: string[];
   readonly links: { readonly path: string; readonly target: string }[];
   /** Left out. */
   hidden: string[];
@@ -233,13 +242,9 @@ interface OutputProblem {
   readonly why: string;
 }
 
-const MAX_SHOWN_PROBLEMS = 10;
-
 /** Combines all problems into one error with the code of the first. */
 function outputError(problems: readonly [OutputProblem, ...OutputProblem[]]): CastleError {
-  const shown = problems.slice(0, MAX_SHOWN_PROBLEMS).map(({ path, why }) => `${path} (${why})`);
-  const more =
-    problems.length > MAX_SHOWN_PROBLEMS ? ` and ${problems.length - MAX_SHOWN_PROBLEMS} more` : "";
+  const shown = formatPaths(problems.map(({ path, why }) => `${path} (${why})`));
   const entries = problems
     .filter(({ code }) => code === "build/secret")
     .map(({ path, why }) => JSON.stringify(`${path}: ${why}`));
@@ -248,7 +253,7 @@ function outputError(problems: readonly [OutputProblem, ...OutputProblem[]]): Ca
       ? ""
       : `; if they contain no real secret, allow them in castle.lock: notSecret: [${entries.join(", ")}]`;
   return new CastleError(problems[0].code, {
-    message: `the site's output cannot be published: ${shown.join(", ")}${more}. Nothing was pushed`,
+    message: `the site's output cannot be published: ${shown}. Nothing was pushed`,
     hint: `fix or remove the files, then commit and push${allow}`,
     details: { faults: problems },
   });

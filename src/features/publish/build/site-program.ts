@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { execa, ExecaError } from "execa";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { withoutCredentials } from "../../../spec/problem.ts";
 import type { SourceFacts } from "../release.ts";
 
 /** Temporary folders of a build. */
@@ -27,16 +28,30 @@ export function buildFolders(work: string): BuildFolders {
   return { tree: join(work, "tree"), output: join(work, "output"), home: join(work, "home") };
 }
 
+/** Variables that say where tools and packages come from: proxies, certificates, registries, and installations. */
+const INHERITED =
+  /^(?:(?:https?|all|no)_proxy|SSL_CERT_(?:FILE|DIR)|NODE_EXTRA_CA_CERTS|(?:REQUESTS|CURL)_CA_BUNDLE|npm_config_(?:registry|cafile|userconfig)|(?:YARN|COREPACK)_NPM_REGISTRY(?:_SERVER)?|(?:PIP|UV)_(?:(?:EXTRA_)?INDEX_URL|DEFAULT_INDEX|TRUSTED_HOST|CERT|CONFIG_FILE)|GOPROXY|PYTHONUSERBASE|GEM_(?:HOME|PATH)|(?:PYENV|RBENV)_ROOT|(?:ASDF|MISE)_DATA_DIR|(?:VOLTA|RUSTUP)_HOME)$/i;
+
 /**
- * The complete environment of a site's program: PATH, and values that depend on the commit only. So a commit gives the
- * same result on every machine.
+ * The complete environment of a site's program: where its tools are, and values that depend on the commit only. So a
+ * commit gives the same result on every machine.
  */
 export function buildEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   source: Pick<SourceFacts, "committedAt">,
   home: string,
 ): Record<string, string> {
+  const user = environment["HOME"] ?? home;
+  const inherited = Object.entries(environment).flatMap(([name, value]) =>
+    value !== undefined && INHERITED.test(name) ? [[name, value] as const] : [],
+  );
   return {
+    // For custom build commands. Hugo uses its setting module.proxy, and the hashes in go.sum.
+    GOPROXY: "off",
+    PYTHONUSERBASE: join(user, ".local"),
+    PIP_CONFIG_FILE: join(user, ".config/pip/pip.conf"),
+    NPM_CONFIG_USERCONFIG: join(user, ".npmrc"),
+    ...Object.fromEntries(inherited),
     PATH: environment["PATH"] ?? "/usr/local/bin:/usr/bin:/bin",
     HOME: home,
     TMPDIR: home,
@@ -45,8 +60,6 @@ export function buildEnvironment(
     LC_ALL: "C",
     TZ: "UTC",
     SOURCE_DATE_EPOCH: String(Date.parse(source.committedAt) / 1000),
-    // For custom build commands. Hugo uses its setting module.proxy, and the hashes in go.sum.
-    GOPROXY: "off",
     GOFLAGS: "-mod=mod",
     GIT_CONFIG_NOSYSTEM: "1",
     GIT_CONFIG_GLOBAL: "/dev/null",
@@ -114,7 +127,7 @@ export async function runSiteProgram({
     const reason = extractCause(typeof error.all === "string" ? error.all : "", tree);
     throw new CastleError(error.timedOut ? "build/timed-out" : "build/failed", {
       message: `${name} ${error.timedOut ? `did not finish in ${PROGRAM_TIMEOUT_MS / 60_000} minutes` : "failed"}: ${reason}. Nothing was pushed`,
-      hint: "fix the site, then commit and push",
+      hint: "fix the site, then commit and push; if it builds in your shell, check what it needs from there: castle builds a clean checkout with an empty HOME and few variables (docs/publish.md)",
       details: { exitCode: error.exitCode, said: reason },
     });
   }
@@ -125,7 +138,7 @@ export async function runSiteProgram({
  * those of Node.js, with "Error:". Warnings are left out, because they did not stop the build.
  */
 export function extractCause(output: string, tree: string): string {
-  const text = stripFolder(output, tree);
+  const text = withoutCredentials(stripFolder(output, tree));
   const errors = messagesOf(text, /^(?:ERROR\b|Error:)/);
   if (errors.length > 0)
     return [...new Set(errors.flatMap((error) => error.split("\n")))].slice(0, MAX_ERROR_LINES).join("\n");

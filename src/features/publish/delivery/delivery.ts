@@ -61,6 +61,7 @@ export interface Delivery {
 export interface ReleaseName {
   /** Commit of the site: forty digits, or as many as are known. */
   readonly commit: string;
+  /** Empty for another pipeline's image that had none. */
   readonly tag: string;
   readonly digest: string;
 }

@@ -1,3 +1,4 @@
+import { posix } from "node:path";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import {
   findImage,
@@ -18,6 +19,8 @@ import type { Ancestry, Delivery } from "./delivery.ts";
 export interface LiveRelease {
   readonly place: ImagePlace;
   readonly file: YamlFile;
+  /** All files that were searched. */
+  readonly files: readonly YamlFile[];
   /** The placeholder page from before the first release is live. */
   readonly isPlaceholder: boolean;
   /** The release's tag; undefined for the placeholder, or if the manifest only has a digest. */
@@ -37,10 +40,11 @@ export async function readLiveRelease(
   const placeholder = manifests.isPlaceholder ?? (() => false);
   const wanted: WantedImage = {
     name: site.image,
+    folder: manifests.siteFolders === undefined ? manifests.folder : undefined,
     isOurs: (name, place) => isSameImage(name, site.image) || placeholder(place),
   };
   const files = await yamlFiles(manifests, tip);
-  const place = findImageInCandidates(files, wanted, site.image);
+  const place = findImageInCandidates(files, wanted);
   const file = files.find(({ path }) => path === place.file);
   if (file === undefined) throw new Error(`${place.file} is missing from the files that were read`);
   const isPlaceholder = placeholder(place);
@@ -49,22 +53,19 @@ export async function readLiveRelease(
   return {
     place,
     file,
+    files,
     isPlaceholder,
     tag,
     digest: isPlaceholder ? undefined : place.digest,
-    commit: tag === undefined ? undefined : ignorePlaceholderCommit(parseReleaseTag(site.name, tag)),
+    // Manifests may have zeros before the first release.
+    commit: /-0+$/.test(tag ?? "") ? undefined : parseReleaseTag(site.name, tag ?? ""),
     watched: findWatchedPlaces(files, wanted),
   };
 }
 
-/** Git uses zeros for "no commit", and manifests may have them before the first release. */
-export function ignorePlaceholderCommit(digits: string | undefined): string | undefined {
-  return digits === undefined || /^0+$/.test(digits) ? undefined : digits;
-}
-
 /** Parsing all files takes seconds, and most of them cannot contain this image. */
-function findImageInCandidates(files: readonly YamlFile[], wanted: WantedImage, image: string): ImagePlace {
-  const names = [image.slice(image.lastIndexOf("/") + 1), "placeholder"];
+function findImageInCandidates(files: readonly YamlFile[], wanted: WantedImage): ImagePlace {
+  const names = [posix.basename(wanted.name), "placeholder"];
   const likely = files.filter(({ bytes }) => {
     const text = Buffer.from(bytes).toString("latin1");
     return /image/i.test(text) && names.some((name) => text.includes(name));
@@ -99,16 +100,11 @@ async function yamlFiles(
 /** @throws CastleError publish/static-tag if the manifest does not name a release */
 function assertReleaseTag(place: ImagePlace): void {
   const { tag, digest } = place;
-  const why =
-    tag === undefined && digest === undefined
-      ? "no tag at all, which means latest"
-      : tag !== undefined && isMovingTag(tag)
-        ? `the static tag ${tag}`
-        : undefined;
-  if (why === undefined) return;
+  if (digest !== undefined || (tag !== undefined && !isMovingTag(tag))) return;
+  const why = tag === undefined ? "no tag at all, which means latest" : `the static tag ${tag}`;
   throw new CastleError("publish/static-tag", {
     message: `${placeText(place)} has ${why}: the running release is unknown, so no rollback can restore it`,
-    hint: "set the tag of the running release, or a placeholder such as SITE-0000000, then publish again",
+    hint: "append the running image's digest to it, as @sha256:… (the imageID in kubectl get pods -o yaml), then commit, push, and publish again",
     details: { file: place.file, line: place.line },
   });
 }
@@ -132,7 +128,8 @@ export async function assertForward(
     });
   }
   const way = await ancestry(live, commit);
-  if (way === "ancestor") return;
+  // Another pipeline's tag may look like a commit, and be a date or a Unix time: blog-20260131.
+  if (way === "ancestor" || (way === "unknown" && /^(?:20\d{6,12}|1\d{9})$/.test(live))) return;
   throw new CastleError("publish/diverged", {
     message:
       way === "unknown"

@@ -22,7 +22,7 @@ export interface ManifestCommit {
   /** The commit of the manifests that names the release. */
   readonly commit: string;
   /** The replaced release; undefined if there was none, or if it was this one. */
-  readonly previous: string | undefined;
+  readonly previous?: string | undefined;
   /** False if the manifests named the release already. */
   readonly pushed: boolean;
   readonly file: string;
@@ -53,9 +53,10 @@ export async function commitRelease(delivery: Delivery, request: CommitRequest):
     assertNotAutomated(live.place);
     await request.guard(live);
     const content = writeImage(live.file, live.place, release, live.isPlaceholder ? site.image : undefined);
-    const files = new Map<string, Uint8Array>([[live.file.path, content]]);
-    for (const [path, bytes] of await updateFolderRecord(delivery, tip, live, content))
-      files.set(path, bytes);
+    const { path, bytes: before } = live.file;
+    // castle's generated folder records what castle has written, which includes this edit.
+    const record = await recordEdit(manifests.repository, tip, { path, before, after: content });
+    const files = new Map([[path, content], ...record]);
     return { kind: "change", change: { files, message: commitMessage(site, request, live) } };
   };
   const outcome = await commitToTip(manifests.repository, plan, request.known?.tip);
@@ -75,33 +76,19 @@ export async function commitRelease(delivery: Delivery, request: CommitRequest):
   };
 }
 
-/** Castle's generated folder records what castle has written, which includes this edit. */
-function updateFolderRecord(
-  { manifests }: Delivery,
-  tip: Tip,
-  live: LiveRelease,
-  content: Uint8Array,
-): Promise<ReadonlyMap<string, Uint8Array>> {
-  return recordEdit(manifests.repository, tip, {
-    path: live.file.path,
-    before: live.file.bytes,
-    after: content,
-  });
-}
-
 function commitMessage(
   { name, image }: Delivery["site"],
   { release, kind, subject }: CommitRequest,
   live: LiveRelease,
 ): string {
   const { commit, tag, digest } = release;
-  const title = kind === "publish" ? `${name}: release ${tag}` : `${name}: back to ${tag}`;
+  const title = kind === "publish" ? `${name}: release ${tag}` : `${name}: back to ${tag || digest}`;
   const about =
     subject === undefined || subject === "" ? "" : `${subject.replaceAll(/\s+/g, " ").slice(0, 200)}\n\n`;
   const trailers = [
     `${TRAILERS.site}: ${name}`,
-    `${TRAILERS.source}: ${commit}`,
-    `${TRAILERS.image}: ${image}:${tag}`,
+    ...(commit === "" ? [] : [`${TRAILERS.source}: ${commit}`]),
+    `${TRAILERS.image}: ${image}${tag === "" ? "" : ":"}${tag}`,
     `${TRAILERS.digest}: ${digest}`,
     `${TRAILERS.previous}: ${releaseLabel(live) ?? "none"}`,
   ];

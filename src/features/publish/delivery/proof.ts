@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
@@ -6,8 +5,11 @@ import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { type Pod, Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { isApiServerError, unexpectedResponseError } from "../../../clients/kubernetes/read-resource.ts";
+import { SITE_PORT } from "../../../clients/registry/base-image.ts";
 import { parseJson } from "../../../support/json.ts";
 import { poll } from "../../../support/poll.ts";
+import { sha256 } from "../../../support/sha256.ts";
+import { tryCall } from "../../../support/try-call.ts";
 import type { ReleaseFile } from "../release.ts";
 import { queryCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster } from "./delivery.ts";
@@ -15,7 +17,7 @@ import type { ReleaseFacts } from "./release-facts.ts";
 import type { RolledOutWorkload } from "./rollout.ts";
 import { findHomePage, sampleFiles, toUrlPath } from "./sample.ts";
 import type { HttpRequester, HttpResponse, SiteEndpoint } from "./site-endpoint.ts";
-import { findContainer } from "./workload.ts";
+import { findContainer, selectWebPort } from "./workload.ts";
 import type { PodProof, PublicProof } from "../documents.ts";
 
 const RELEASE_HEADER = "castle-release";
@@ -54,17 +56,14 @@ async function provePod(
       subject,
     );
   }
-  const port =
-    container?.ports.find((one) => one.name === "http")?.containerPort ?? container?.ports[0]?.containerPort;
-  const request = createPodRequester(
-    api,
-    `${objectPath(Pods, pod.metadata)}${port === undefined ? "" : `:${port}`}/proxy`,
-  );
+  const port = selectWebPort(container?.ports ?? []) ?? (facts.isNamed ? SITE_PORT : 80);
+  const request = createPodRequester(api, `${objectPath(Pods, pod.metadata)}:${port}/proxy`);
+  const server = { subject, request, signal };
   const files = sampleFiles(facts.files);
   await queryCluster(async () => {
-    await checkReleaseHeader(request, facts, subject, signal);
+    await checkReleaseHeader(server, facts);
     // In sequence on one connection: opening one for each file would take longer.
-    for (const file of files) await proveThroughApi(request, file, subject, signal);
+    for (const file of files) await proveThroughApi(server, file);
   }, signal);
   return { namespace, pod: name, node: pod.spec.nodeName, imageId, files: files.length };
 }
@@ -106,9 +105,13 @@ async function proveFirst(
   signal: AbortSignal,
 ): Promise<PublicProof> {
   const failures: CastleError[] = [];
-  for (const endpoint of endpoints) {
+  const files = sampleFiles(facts.files);
+  for (const { url, request } of endpoints) {
+    const server = { subject: url, request, signal };
     try {
-      return await proveEndpoint(endpoint, facts, signal);
+      await checkReleaseHeader(server, facts);
+      await Promise.all(files.map((file) => proveBytes(server, file)));
+      return { url, files: files.length };
     } catch (error) {
       if (!isFailure(error)) throw error;
       if (failures.length === 0 && error.code !== "publish/no-answer") throw error;
@@ -122,86 +125,62 @@ async function proveFirst(
   });
 }
 
-async function proveEndpoint(
-  { url, request }: SiteEndpoint,
-  facts: ReleaseFacts,
-  signal: AbortSignal,
-): Promise<PublicProof> {
-  const files = sampleFiles(facts.files);
-  await checkReleaseHeader(request, facts, url, signal);
-  await Promise.all(files.map((file) => proveBytes(request, file, url, signal)));
-  return { url, files: files.length };
+/** A pod or a public URL. */
+interface Server {
+  /** Its name for people. */
+  readonly subject: string;
+  readonly request: HttpRequester;
+  readonly signal: AbortSignal;
 }
 
-async function checkReleaseHeader(
-  request: HttpRequester,
-  facts: ReleaseFacts,
-  subject: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const home = toUrlPath(findHomePage(facts.files)?.path ?? "");
-  const response = await request(home, signal);
-  if (response.status !== 200)
-    throw wrongBytesError(`${subject} returned ${response.status} for ${home}`, subject);
-  if (!facts.isNamed) return;
-  const found = response.header(RELEASE_HEADER);
-  if (found !== facts.tag)
-    throw wrongBytesError(`${subject} reports ${found ?? "no release"}, not ${facts.tag}`, subject);
+/** @throws CastleError publish/wrong-bytes unless the response is 200 or accepted */
+async function fetchPath(
+  { subject, request, signal }: Server,
+  path: string,
+  accepts: (response: HttpResponse) => boolean = () => false,
+): Promise<HttpResponse> {
+  const response = await request(path, signal);
+  if (response.status === 200 || accepts(response)) return response;
+  throw wrongBytesError(`${subject} returned ${response.status} for ${path}`, subject);
 }
 
-/** The API server's proxy changes links in HTML, but not in compressed pages, so those are compared. */
-async function proveThroughApi(
-  request: HttpRequester,
-  file: ReleaseFile,
-  subject: string,
-  signal: AbortSignal,
-): Promise<void> {
-  if (!/\.html?$/.test(file.path)) return proveBytes(request, file, subject, signal);
-  const response = await request(`/${file.path.split("/").map(encodeURIComponent).join("/")}.gz`, signal);
-  // Small pages have no compressed copy, so castle can only check that they exist.
-  if (response.status === 404) return provePresence(request, file, subject, signal);
-  if (response.status !== 200)
-    throw wrongBytesError(`${subject} returned ${response.status} for ${file.path}.gz`, subject);
-  compareHash(gunzip(response, subject, file), file, subject);
-}
-
-async function provePresence(
-  request: HttpRequester,
-  file: ReleaseFile,
-  subject: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const { status } = await request(toUrlPath(file.path), signal);
-  if (status !== 200) throw wrongBytesError(`${subject} returned ${status} for /${file.path}`, subject);
-}
-
-async function proveBytes(
-  request: HttpRequester,
-  file: ReleaseFile,
-  subject: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const response = await request(toUrlPath(file.path), signal);
-  if (response.status !== 200)
-    throw wrongBytesError(`${subject} returned ${response.status} for ${toUrlPath(file.path)}`, subject);
-  compareHash(response.bytes, file, subject);
-}
-
-function compareHash(bytes: Uint8Array, { path, sha256 }: ReleaseFile, subject: string): void {
-  const found = createHash("sha256").update(bytes).digest("hex");
-  if (found === sha256) return;
+async function checkReleaseHeader(server: Server, { files, isNamed, tag }: ReleaseFacts): Promise<void> {
+  const home = toUrlPath(findHomePage(files)?.path ?? "");
+  // Another pipeline's image may redirect to a page such as /en/. A redirect to HTTPS shows nothing.
+  const { header } = await fetchPath(
+    server,
+    home,
+    ({ header }) => !isNamed && /^(?:https?:\/\/[^/]+)?\/[^/]/.test(header("location") ?? ""),
+  );
+  if (!isNamed || header(RELEASE_HEADER) === tag) return;
   throw wrongBytesError(
-    `${subject} serves unexpected content for /${path}: ${found.slice(0, 12)}…, expected ${sha256.slice(0, 12)}…`,
-    subject,
+    `${server.subject} reports ${header(RELEASE_HEADER) ?? "no release"}, not ${tag}`,
+    server.subject,
   );
 }
 
-function gunzip({ bytes }: HttpResponse, subject: string, { path }: ReleaseFile): Uint8Array {
-  try {
-    return gunzipSync(bytes);
-  } catch {
-    throw wrongBytesError(`${subject} serves ${path}.gz, which is not gzip`, subject);
-  }
+/** The API server's proxy changes links in HTML, but not in compressed pages, so those are compared. */
+async function proveThroughApi(server: Server, file: ReleaseFile): Promise<void> {
+  if (!/\.html?$/.test(file.path)) return proveBytes(server, file);
+  const { status, bytes } = await fetchPath(
+    server,
+    toUrlPath(`${file.path}.gz`),
+    (one) => one.status === 404,
+  );
+  // Small pages have no compressed copy, so castle can only check that they exist.
+  if (status === 404) await fetchPath(server, toUrlPath(file.path));
+  else compareHash(server, file, tryCall(() => gunzipSync(bytes)) ?? bytes);
+}
+
+async function proveBytes(server: Server, file: ReleaseFile): Promise<void> {
+  compareHash(server, file, (await fetchPath(server, toUrlPath(file.path))).bytes);
+}
+
+function compareHash({ subject }: Server, { path, sha256: expected }: ReleaseFile, bytes: Uint8Array): void {
+  const found = sha256(bytes);
+  if (found === expected) return;
+  const hashes = `${found.slice(0, 12)}…, expected ${expected.slice(0, 12)}…`;
+  throw wrongBytesError(`${subject} serves unexpected content for /${path}: ${hashes}`, subject);
 }
 
 function createPodRequester(api: KubernetesApi, root: string): HttpRequester {
@@ -210,14 +189,7 @@ function createPodRequester(api: KubernetesApi, root: string): HttpRequester {
     const body = status < 400 ? undefined : parseJson(bytes.toString("utf8"));
     // The response is an error of the API server, not of the pod.
     if (isApiServerError({ status, body })) throw unexpectedResponseError(root, { status, body });
-    return {
-      status,
-      bytes,
-      header: (name) => {
-        const value = headers[name];
-        return Array.isArray(value) ? value[0] : value;
-      },
-    };
+    return { status, bytes, header: (name) => [headers[name]].flat()[0] };
   };
 }
 

@@ -1,5 +1,5 @@
 import { queryCluster } from "./cluster-poll.ts";
-import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
+import type { Delivery, ReleaseName } from "./delivery.ts";
 import { findFluxSync, type FluxSync, readFluxObjects } from "./flux-sync.ts";
 import type { ManifestCommit } from "./manifest-commit.ts";
 import { provePods, provePublic } from "./proof.ts";
@@ -14,32 +14,36 @@ export interface Proof {
   readonly public: PublicProof | undefined;
 }
 
+interface CommittedRelease {
+  readonly release: ReleaseName;
+  readonly committed: ManifestCommit;
+  /** Undefined if it is not known yet. */
+  readonly sync?: FluxSync | undefined;
+  /** By default they are read from the registry. */
+  readonly facts?: Promise<ReleaseFacts>;
+}
+
 /**
  * Proves a committed release: Flux, the rollout, every pod, the site's URL.
+ * @returns undefined without a cluster
  * @throws CastleError with the exit code of rollout or proof
  */
-export async function proveRollout(
+export async function proveRelease(
   delivery: Delivery,
-  cluster: DeliveryCluster,
   run: DeliveryRun,
-  {
-    facts,
-    committed,
-    sync,
-  }: {
-    readonly facts: () => Promise<ReleaseFacts>;
-    readonly committed: ManifestCommit & {
-      readonly release: Pick<ReleaseFacts, "commit" | "tag" | "digest">;
-    };
-    readonly sync: FluxSync | undefined;
-  },
-): Promise<Proof> {
-  const { release, commit, file, place } = committed;
+  { release, committed: { commit, file, place }, sync, facts }: CommittedRelease,
+): Promise<Proof | undefined> {
+  const { cluster } = delivery;
+  const step = { phase: "rollout", step: "rollout", title: "Rollout" } as const;
+  if (cluster === undefined) {
+    run.skip(step, "there is no kubeconfig: the release is committed, not verified");
+    return undefined;
+  }
   // Loaded from the registry during the rollout.
-  const pendingFacts = facts();
+  const pendingFacts = facts ?? readReleaseFacts(delivery, release);
   pendingFacts.catch(() => {});
   let workloads: readonly RolledOutWorkload[] = [];
-  await run.phase({ phase: "rollout", step: "rollout", title: "Rollout" }, async () => {
+  await run.phase(step, async () => {
     const tracker = trackRelease(delivery, release, commit);
     const found =
       sync ??
@@ -71,27 +75,5 @@ export async function proveRollout(
       public: publicProof,
       detail: `${pods.length} ${pods.length === 1 ? "pod" : "pods"}${where}`,
     };
-  });
-}
-
-interface CommittedRelease {
-  readonly release: ReleaseName;
-  readonly committed: ManifestCommit;
-  /** Undefined if it is not known yet. */
-  readonly sync?: FluxSync | undefined;
-}
-
-/** Proves a release with its data from the registry; undefined without a cluster. */
-export async function proveRelease(
-  delivery: Delivery,
-  run: DeliveryRun,
-  { release, committed, sync }: CommittedRelease,
-): Promise<Proof | undefined> {
-  const { cluster } = delivery;
-  if (cluster === undefined) return undefined;
-  return proveRollout(delivery, cluster, run, {
-    facts: () => readReleaseFacts(delivery, release),
-    committed: { ...committed, release },
-    sync,
   });
 }

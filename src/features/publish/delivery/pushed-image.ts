@@ -26,19 +26,30 @@ export async function adoptPushedImage(
 ): Promise<{ readonly facts: ReleaseFacts; readonly warnings: readonly string[] }> {
   const { commit, tag } = built;
   const conflict = await findConflict(delivery, built, digest);
-  if (conflict !== undefined) {
-    throw new CastleError("publish/tag-taken", {
-      message: `${delivery.site.image}:${tag} already exists in the registry as ${digest}, ${conflict}`,
-      hint: 'castle never overwrites a tag; to get a new one: git commit --allow-empty -m "Publish again" && git push',
-      details: { tag, found: digest, built: built.digest },
-    });
-  }
+  if (conflict !== undefined)
+    throw tagTakenError(
+      `${delivery.site.image}:${tag}`,
+      { tag, found: digest, built: built.digest },
+      conflict,
+    );
   const facts = await readReleaseFacts(delivery, { commit, tag, digest });
   const paths = Object.values(compareFiles(facts.files, built.files)).flat();
   const difference = paths.length === 0 ? "" : ` A new build differs in ${formatPaths(paths)}.`;
   const message = `Using the image already pushed as ${tag}.${difference} To publish a new build, create a new commit`;
   delivery.report({ type: "warning", message });
   return { facts, warnings: [message] };
+}
+
+export function tagTakenError(
+  image: string,
+  details: Record<"tag" | "found" | "built", string>,
+  why: string,
+) {
+  return new CastleError("publish/tag-taken", {
+    message: `${image} already exists in the registry as ${details.found}, ${why}`,
+    hint: 'castle never overwrites a tag; to get a new one: git commit --allow-empty -m "Publish again" && git push',
+    details,
+  });
 }
 
 async function findConflict(

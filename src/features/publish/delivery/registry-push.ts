@@ -10,7 +10,8 @@ import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
 import { tryPoll } from "../../../support/poll.ts";
 import type { PackedRelease } from "../release.ts";
-import type { Delivery } from "./delivery.ts";
+import type { Delivery, ReleaseName } from "./delivery.ts";
+import { tagTakenError } from "./pushed-image.ts";
 
 /** The uploaded data, without blobs that the registry had already. */
 export interface PushSummary {
@@ -47,19 +48,24 @@ export async function pushRelease(
   release: PackedRelease,
   options: PushOptions = {},
 ): Promise<PushSummary & { readonly tagged: string }> {
-  const { registry, image } = delivery;
-  const nothing = { uploaded: { blobs: 0, bytes: 0 }, mounted: 0, present: 0 };
-  const readTag = () => registry.digest(image.repository, release.tag);
+  const { registry, signal } = delivery;
+  const { repository } = delivery.image;
+  const pushed = { uploaded: { blobs: 0, bytes: 0 }, mounted: 0, present: 0 };
+  const readTag = () => registry.digest(repository, release.tag);
   const existing = await readTag();
-  if (existing !== undefined) return { written: false, ...nothing, tagged: existing };
+  if (existing !== undefined) return { written: false, ...pushed, tagged: existing };
   const { manifest, config, layers } = await readLayoutImage(release.layout);
   const blobs = uniqueBlobs([...layers, config, ...release.sbomBlobs]);
   const total = blobs.reduce((sum, { size }) => sum + size, 0);
-  const pushed = { uploaded: { blobs: 0, bytes: 0 }, mounted: 0, present: 0 };
+  const { mountFrom = repository } = options;
+  const mount = mountFrom === repository ? {} : { mountFrom };
   let done = 0;
   await mapLimit(blobs, MAX_PARALLEL_PUSHES, async (blob) => {
     const { size } = blob;
-    const what = await pushBlob(delivery, release.layout, blob, options);
+    const content = () => createReadStream(blobFile(release.layout, blob.digest));
+    const what = (await registry.hasBlob(repository, blob.digest))
+      ? "present"
+      : await registry.pushBlob({ repository, blob, content, signal, ...mount });
     if (what === "uploaded") {
       pushed.uploaded.blobs += 1;
       pushed.uploaded.bytes += size;
@@ -67,7 +73,6 @@ export async function pushRelease(
     done += size;
     options.onProgress?.(done, total);
   });
-  const { repository } = image;
   const [sbomWarning] = await Promise.all([
     registry.pushManifest(repository, release.digest, manifest).then(() => pushSbom(delivery, release)),
     pushBase(delivery, release),
@@ -76,40 +81,27 @@ export async function pushRelease(
   const concurrent = await readTag();
   if (concurrent !== undefined) return { written: false, ...pushed, tagged: concurrent };
   await registry.pushManifest(repository, release.tag, manifest);
-  const tagged = await tryPoll(readTag, {
-    interval: TAG_POLL_INTERVAL_MS,
-    timeout: TAG_TIMEOUT_MS,
-    signal: delivery.signal,
-  });
+  const tagged = await tryPoll(readTag, { interval: TAG_POLL_INTERVAL_MS, timeout: TAG_TIMEOUT_MS, signal });
   if (tagged === undefined) {
     throw new CastleError("image/registry-refused", {
       message: `${registry.host} accepted the tag ${release.tag} but still does not list it ${TAG_TIMEOUT_MS / 1_000} s later`,
       hint: "check the registry's retention rules, then publish again",
     });
   }
-  return {
-    written: true,
-    ...pushed,
-    tagged,
-    ...(sbomWarning === undefined ? {} : { warnings: [sbomWarning] }),
-  };
+  return { written: true, ...pushed, tagged, ...(sbomWarning && { warnings: [sbomWarning] }) };
 }
 
-async function pushBlob(
-  { registry, image: { repository }, signal }: RegistryDelivery,
-  layout: string,
-  blob: Descriptor,
-  { mountFrom }: PushOptions,
-): Promise<"uploaded" | "mounted" | "present"> {
-  if (await registry.hasBlob(repository, blob.digest)) return "present";
-  const file = blobFile(layout, blob.digest);
-  return registry.pushBlob({
-    repository,
-    blob,
-    content: () => createReadStream(file),
-    signal,
-    ...(mountFrom === undefined || mountFrom === repository ? {} : { mountFrom }),
-  });
+/** Gives a pushed image another tag. @throws CastleError publish/tag-taken, image/registry-* */
+export async function addTag(
+  { registry, image: { repository } }: RegistryDelivery,
+  { tag, digest }: ReleaseName,
+) {
+  const found = await registry.digest(repository, tag);
+  if (found === undefined)
+    await registry.pushManifest(repository, tag, await registry.manifest(repository, digest));
+  else if (found !== digest)
+    throw tagTakenError(`${repository}:${tag}`, { tag, found, built: digest }, "which is another image");
+  return { detail: tag };
 }
 
 /**

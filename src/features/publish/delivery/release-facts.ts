@@ -1,10 +1,14 @@
 import { text } from "node:stream/consumers";
 import { z } from "zod";
-import { parseManifest } from "../../../clients/registry/layout-image.ts";
+import { listExposedPorts } from "../../../clients/registry/base-image.ts";
+import { parseManifest, selectPlatform } from "../../../clients/registry/layout-image.ts";
+import { ignoreCode } from "../../../support/errors/failure.ts";
+import { parseJson } from "../../../support/json.ts";
 import { tryCall } from "../../../support/try-call.ts";
 import { parseSbomFiles } from "../pack/sbom.ts";
 import { type PackedRelease, releaseAnnotations, type ReleaseFile } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
+import type { LiveRelease } from "./live-release.ts";
 
 /** The data that proves a release, from the packed image or from the registry. */
 export interface ReleaseFacts extends ReleaseName {
@@ -32,24 +36,34 @@ export async function readReleaseFacts(
   const { bytes } = await registry.manifest(repository, name.digest);
   const annotations = annotationsOf(bytes);
   const sbom = annotations[releaseAnnotations.sbom];
+  const files = sbom === undefined ? [] : parseSbomFiles(await registry.blob(repository, sbom, text));
   return {
     ...name,
+    // The tag in its responses; the manifests may name it by another.
+    tag: (sbom && annotations["org.opencontainers.image.version"]) ?? name.tag,
     imageIds: [name.digest, ...configOf(bytes)],
-    files: sbom === undefined ? [] : await readFileList(registry, repository, sbom),
+    files: [...files].map(([path, sha256]) => ({ path, sha256, bytes: 0 })),
     isNamed: annotations[releaseAnnotations.layout] !== undefined,
     pages: parsePageCount(annotations),
   };
 }
 
-/**
- * Number of pages in a release; undefined if castle did not build it.
- * @throws CastleError image/not-found, image/registry-*
- */
-export async function readPageCount(
-  { registry, image }: Pick<Delivery, "registry" | "image">,
-  digest: string,
-): Promise<number | undefined> {
-  return parsePageCount(annotationsOf((await registry.manifest(image.repository, digest)).bytes));
+/** Number of pages in the live release; undefined if castle did not build it. @throws CastleError image/registry-* */
+export async function readPageCount({ registry, image }: Delivery, { tag, digest = tag }: LiveRelease) {
+  if (digest === undefined) return undefined;
+  const found = await registry.manifest(image.repository, digest).catch(ignoreCode("image/not-found"));
+  return found && parsePageCount(annotationsOf(found.bytes));
+}
+
+/** The TCP ports that an image in the registry declares. @throws CastleError image/not-found, image/registry-* */
+export async function readExposedPorts(delivery: Delivery, reference: string): Promise<readonly number[]> {
+  const { registry, image } = delivery;
+  const { bytes } = await registry.manifest(image.repository, reference);
+  const [config] = configOf(bytes);
+  if (config !== undefined)
+    return listExposedPorts(parseJson(await registry.blob(image.repository, config, text)));
+  const platform = tryCall(() => selectPlatform(bytes, "amd64") ?? selectPlatform(bytes, "arm64"));
+  return platform === undefined ? [] : readExposedPorts(delivery, platform);
 }
 
 export function annotationsOf(manifest: Uint8Array): Readonly<Record<string, string>> {
@@ -64,13 +78,4 @@ function parsePageCount(annotations: Readonly<Record<string, string>>): number |
 /** A multi-platform index has no config. */
 function configOf(bytes: Uint8Array): readonly string[] {
   return tryCall(() => [parseManifest(bytes).config.digest]) ?? [];
-}
-
-async function readFileList(
-  registry: Delivery["registry"],
-  repository: string,
-  digest: string,
-): Promise<readonly ReleaseFile[]> {
-  const files = parseSbomFiles(await registry.blob(repository, digest, text));
-  return [...files].map(([path, sha256]) => ({ path, sha256, bytes: 0 }));
 }

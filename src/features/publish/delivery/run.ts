@@ -2,6 +2,7 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { ExitCode } from "../../../support/errors/exit-code.ts";
 import { type Report, runStep, type StepResult } from "../../../support/journal/step.ts";
 import type { PhaseTime } from "../documents.ts";
+import type { Delivery } from "./delivery.ts";
 
 /** The phases of a publication, with the exit code for an error in each. */
 const PHASE_EXIT = {
@@ -13,14 +14,11 @@ const PHASE_EXIT = {
   proof: 60,
 } as const satisfies Record<string, ExitCode>;
 
-export type Phase = keyof typeof PHASE_EXIT;
-
-/** Reason for a skipped proof. */
-export const NO_CLUSTER_REASON = "there is no kubeconfig: the release is committed, not verified";
+type Phase = keyof typeof PHASE_EXIT;
 
 /** The state of a release so far; every error message ends with it. */
-export class ReleaseProgress {
-  /** Tag of the previous live release; undefined: none. */
+class ReleaseProgress {
+  /** Tag of the previous live release, if it is known. */
   live: string | undefined;
   /** The pushed image, once the registry has its tag. */
   pushed: string | undefined;
@@ -36,8 +34,7 @@ export class ReleaseProgress {
 
   /** One or two sentences for people. */
   text(): string {
-    const before =
-      this.live === undefined ? "no release of this site was live before" : `${this.live} stays live`;
+    const before = `${this.live ?? "whatever was live"} stays live`;
     if (this.isServed) return `${this.#release} is live: every pod serves it`;
     if (this.committed !== undefined) {
       return `${this.#release} is committed (${this.committed.slice(0, 12)}), not verified: the cluster may still be serving ${this.live ?? "the previous content"}`;
@@ -64,16 +61,16 @@ export class DeliveryRun {
   readonly #signal: AbortSignal;
   readonly #started = performance.now();
 
-  /** @param times of the run that this one continues with another release */
+  /** @param release its name for people @param times of the run that this one continues with another release */
   constructor(
-    { report, signal }: { readonly report: Report; readonly signal: AbortSignal },
-    progress: ReleaseProgress,
+    { report, signal }: Pick<Delivery, "report" | "signal">,
+    release: string,
     times: PhaseTime[] = [],
   ) {
     this.times = times;
     this.report = report;
     this.#signal = signal;
-    this.progress = progress;
+    this.progress = new ReleaseProgress(release);
   }
 
   /** Since the run began. */
@@ -90,14 +87,8 @@ export class DeliveryRun {
     const took = () => Math.round(performance.now() - start);
     try {
       const result = await runStep(this.report, { id: `publish-${step}`, title }, work);
-      const detail = result?.detail;
-      this.times.push({
-        phase,
-        step,
-        milliseconds: took(),
-        outcome: result?.incomplete === true ? "skipped" : "done",
-        ...(detail === undefined ? {} : { detail }),
-      });
+      const outcome = result?.incomplete === true ? "skipped" : "done";
+      this.times.push({ phase, step, milliseconds: took(), outcome, detail: result?.detail });
       return result;
     } catch (error) {
       this.times.push({ phase, step, milliseconds: took(), outcome: "failed" });
@@ -108,6 +99,11 @@ export class DeliveryRun {
   skip({ phase, step, title }: PhaseStep, reason: string): void {
     this.report({ type: "skipped", id: `publish-${step}`, title, reason });
     this.times.push({ phase, step, milliseconds: 0, outcome: "skipped", detail: reason });
+  }
+
+  /** For work whose errors belong to another phase than the current one. */
+  within<T>(phase: Phase, work: Promise<T>): Promise<T> {
+    return work.catch((error: unknown) => Promise.reject(this.failed(error, phase)));
   }
 
   /** Adds to an error the exit code of its phase and what is live. */

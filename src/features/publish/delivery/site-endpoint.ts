@@ -43,14 +43,7 @@ const IDLE_TIMEOUT_MS = 5_000;
 const RESPONSE_TIMEOUT_MS = 60_000;
 
 /** A site's public URL, without any cache. */
-export function createWebEndpoint(address: WebAddress): SiteEndpoint {
-  return {
-    url: `${address.secure ? "https" : "http"}://${address.host}/`,
-    request: createWebRequester(address),
-  };
-}
-
-function createWebRequester({
+export function createWebEndpoint({
   host,
   secure,
   at,
@@ -59,11 +52,12 @@ function createWebRequester({
   idleTimeout = IDLE_TIMEOUT_MS,
   keepAlive = true,
   maxBytes = Infinity,
-}: WebAddress): HttpRequester {
+}: WebAddress): SiteEndpoint {
+  const origin = `${secure ? "https" : "http"}://${host}`;
   const request = secure ? secureRequest : plainRequest;
   // TLS handshakes take longer than pages. Open connections end with the process.
   const agent = new (secure ? SecureAgent : PlainAgent)({ keepAlive, maxSockets: 2 });
-  return (path, signal) =>
+  const get: HttpRequester = (path, signal) =>
     new Promise((resolve, reject) => {
       const sent = request({
         host: at?.host ?? host,
@@ -86,7 +80,7 @@ function createWebRequester({
           signal.aborted
             ? new CastleError("command/interrupted", { message: "the request was interrupted", cause })
             : new CastleError("publish/no-answer", {
-                message: `${secure ? "https" : "http"}://${host}${path} does not respond: ${cause.message}`,
+                message: `${origin}${path} does not respond: ${cause.message}`,
                 hint: "fix DNS, ingress or certificate (NODE_EXTRA_CA_CERTS adds a custom CA), then run: castle publish --resume",
                 cause,
               }),
@@ -106,13 +100,11 @@ function createWebRequester({
           resolve({
             status: response.statusCode ?? 0,
             bytes: Buffer.concat(chunks),
-            header: (name) => {
-              const value = response.headers[name];
-              return Array.isArray(value) ? value[0] : value;
-            },
+            header: (name) => [response.headers[name]].flat()[0],
           }),
         );
       });
       sent.end();
     });
+  return { url: `${origin}/`, request: get };
 }

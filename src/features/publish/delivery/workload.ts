@@ -50,3 +50,10 @@ function selectOwn({ metadata: { namespace }, spec }: Deployment) {
 export function findContainer({ containers }: PodSpec, image: string): Container | undefined {
   return containers.find((one) => isSameImage(splitReference(one.image).name, image));
 }
+
+/** The port of a container at which castle verifies the pages. */
+export function selectWebPort(
+  ports: readonly { readonly name?: string | null | undefined; readonly containerPort: number }[],
+): number | undefined {
+  return (ports.find(({ name }) => name === "http") ?? ports[0])?.containerPort;
+}

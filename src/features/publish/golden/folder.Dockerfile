@@ -12,8 +12,8 @@ WORKDIR /src
 COPY . .
 ARG COMMITTED
 RUN mkdir -p /site/srv/site && cp -R './.' /site/srv/site
-# Remove hidden files and desktop metadata.
-RUN cd /site/srv/site && find . -mindepth 1 \( -name '.*' ! -name .well-known -o -iname __macosx -o -iname desktop.ini -o -iname ehthumbs.db -o -iname thumbs.db \) \
+# Remove settings for other hosts, hidden files and desktop metadata.
+RUN cd /site/srv/site && rm -f _headers _redirects && find . -mindepth 1 \( -name '.*' ! -name .well-known -o -iname __macosx -o -iname desktop.ini -o -iname ehthumbs.db -o -iname thumbs.db \) \
       -prune -exec rm -rf {} +
 RUN chmod -R u=rwX,go=rX /site
 # Derive modification times from the content: nginx computes its ETag from time and size, and an edit may keep the size.
@@ -31,6 +31,7 @@ RUN mkdir -p /site/etc/nginx/castle && printf '%s\n' \
       'add_header Castle-Release "@RELEASE@" always;' \
       '# A file'\''s time is made from its content: it says nothing about when. The ETag that comes from it stays.' \
       'add_header Last-Modified "";' \
+      'add_header Access-Control-Allow-Origin $castle_origins always;' \
       'add_header X-Content-Type-Options "nosniff" always;' \
       'add_header X-Frame-Options "SAMEORIGIN" always;' \
       'add_header Referrer-Policy "strict-origin-when-cross-origin" always;' \
@@ -46,6 +47,12 @@ RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
       'map $request_uri $castle_path {' \
       '  "~^[/\x5c]*(?<path>[^?]*)" $path;' \
       '}' \
+      '# Scripts of other sites may read .well-known, as Matrix, WebFinger and Nostr require.' \
+      'map $uri $castle_origins { "~^/[.]well-known/" "*"; }' \
+      '# The first folders of the path: up to one, two and three.' \
+      'map $uri $castle_folder1 { "~^((?:/[^/]+){1,1})/" $1; }' \
+      'map $uri $castle_folder2 { "~^((?:/[^/]+){1,2})/" $1; }' \
+      'map $uri $castle_folder3 { "~^((?:/[^/]+){1,3})/" $1; }' \
       '' \
       'server {' \
       '  listen 8080;' \
@@ -59,7 +66,7 @@ RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
       '  gzip_vary on;' \
       '  # The port inside is not the port outside: redirects name the path only.' \
       '  absolute_redirect off;' \
-      '  error_page 404 /404.html;' \
+      '  error_page 404 @missing;' \
       '' \
       '  # A cluster that knows the site'\''s other pods says so here: peers.conf sets $castle_peers (HOST:PORT) and a resolver.' \
       '  set $castle_peers "";' \
@@ -69,21 +76,23 @@ RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
       '  location / {' \
       '    include /etc/nginx/castle/headers.conf;' \
       '    add_header Cache-Control "no-cache" always;' \
-      '    try_files $uri $uri/ =404;' \
+      '    if (-f $request_filename/index.html) { break; }' \
+      '    try_files $uri $uri.html =404;' \
       '  }' \
       '' \
       '  # Names that carry a hash of their content never change what they mean.' \
-      '  location ~* "[._-][0-9a-f]{16,128}\.[a-z0-9]+$" {' \
+      '  location ~* "[._-](?![0-9]+[.])[0-9a-f]{16,128}[.](?:avif|css|eot|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|otf|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?)$" {' \
       '    include /etc/nginx/castle/headers.conf;' \
       '    add_header Cache-Control "public, max-age=31536000, immutable";' \
       '    try_files $uri @another-release;' \
       '  }' \
       '' \
       '  # What pages are made of.' \
-      '  location ~* "\.(?:avif|css|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?)$" {' \
+      '  location ~* "[.](?:avif|css|eot|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|otf|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?)$" {' \
       '    include /etc/nginx/castle/headers.conf;' \
       '    add_header Cache-Control "no-cache" always;' \
-      '    try_files $uri $uri/ @another-release;' \
+      '    if (-f $request_filename/index.html) { break; }' \
+      '    try_files $uri $uri.html @another-release;' \
       '  }' \
       '' \
       '  # While an old and a new release run side by side, a page of one may ask the other for its assets.' \
@@ -114,6 +123,13 @@ RUN mkdir -p /site/etc/nginx/conf.d && printf '%s\n' \
       '    proxy_next_upstream error timeout http_404 http_502 http_503 http_504;' \
       '    proxy_next_upstream_timeout 5s;' \
       '    proxy_intercept_errors on;' \
+      '  }' \
+      '' \
+      '  # The nearest 404 page, such as that of a language.' \
+      '  location @missing {' \
+      '    include /etc/nginx/castle/headers.conf;' \
+      '    add_header Cache-Control "no-cache" always;' \
+      '    try_files $castle_folder3/404.html $castle_folder2/404.html $castle_folder1/404.html /404.html =404;' \
       '  }' \
       '' \
       '  location = /404.html {' \
@@ -254,4 +270,4 @@ RUN mkdir -p /site/etc/nginx/peers && printf '%s\n' \
 # Stage 2: the server and the pages, without compiler and source.
 FROM --platform=linux/amd64 ${BASE}
 COPY --from=builder /site/ /
-EXPOSE 8080
+EXPOSE 8080 80

@@ -1,17 +1,20 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
+import { exists } from "../../../support/exists.ts";
 import { readLayoutImage } from "../../../clients/registry/layout-image.ts";
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { list } from "../../../clients/kubernetes/model/read.ts";
 import { versions } from "../../../support/versions.ts";
 import { findHugoOnPath, readHugoVersion } from "../build/find-hugo.ts";
-import { isHugoSite } from "../build/hugo-settings.ts";
+import { assertFinishedPages, findGenerator } from "../build/generators.ts";
 import { type Architecture, CASTLE_BASE_IMAGE } from "../../../clients/registry/base-image.ts";
 import type { PublishHost } from "../publish-site.ts";
-import { LAYOUT, type SiteBuild, type SiteLock } from "../release.ts";
-import { LOCK_FILE, parseSiteLock, renderSiteLock } from "./site-lock.ts";
+import { LAYOUT, publishesRoot, type SiteBuild, type SiteLock } from "../release.ts";
+import { openSource } from "../source/source-repository.ts";
+import { INSIDE_REPOSITORY, LOCK_FILE, parseSiteLock, renderSiteLock } from "./site-lock.ts";
 
 interface LockOptions {
   /** The site's folder. */
@@ -24,6 +27,8 @@ interface LockOptions {
   readonly hugoOnPath?: string | undefined;
   /** By default from the existing lock, else detected from the folder. */
   readonly build?: SiteBuild | undefined;
+  /** The site's source names a folder inside its repository. */
+  readonly isSubfolder?: boolean;
 }
 
 interface LockPlan {
@@ -39,9 +44,22 @@ interface LockPlan {
 /**
  * Pins the base image and the version of Hugo in the castle.lock of a site's folder.
  * @param api the cluster that runs the site, if castle does not manage it
- * @throws CastleError image/…, parts/missing
+ * @param pages the folder to publish without a build
+ * @throws CastleError source/unknown-build, image/…, parts/missing
  */
-export async function pinSite(host: PublishHost, folder: string, api?: KubernetesApi): Promise<LockPlan> {
+export async function pinSite(
+  host: PublishHost,
+  folder: string,
+  api?: KubernetesApi,
+  pages?: string,
+): Promise<LockPlan> {
+  if (pages !== undefined && (!INSIDE_REPOSITORY.test(pages) || !(await exists(join(folder, pages))))) {
+    const message = `--pages ${pages} is not a folder inside ${folder}`;
+    throw new CastleError("command/usage", { message, hint: "specify its path from there, such as public" });
+  }
+  const build = pages === undefined ? undefined : ({ kind: "none", output: pages } as const);
+  if (build !== undefined && publishesRoot(build)) await assertFinishedPages(folder);
+  const repository = await openSource({ ...host, folder }).catch(ignoreFailure);
   const { PATH } = host.environment;
   const hasOwn = (await host.resolvePart("hugo").catch(ignoreFailure)) !== undefined;
   const hugoOnPath = await readHugoVersion(await findHugoOnPath(PATH), PATH);
@@ -51,6 +69,8 @@ export async function pinSite(host: PublishHost, folder: string, api?: Kubernete
     // The first build downloads castle's own Hugo if it is missing.
     hugo: hasOwn || hugoOnPath === undefined ? versions.hugo.slice(1) : hugoOnPath,
     hugoOnPath,
+    build,
+    isSubfolder: (repository?.prefix ?? "") !== "",
   });
   if (!plan.same) await writeFile(plan.path, plan.text);
   return plan;
@@ -82,8 +102,14 @@ async function readArchitecture(api: KubernetesApi | undefined, signal: AbortSig
   return found.has("arm64") && !found.has("amd64") ? "arm64" : "amd64";
 }
 
-/** Completes a lock whose base was removed to get a new one, so that its other settings can be read. */
+/** Completes a lock that was started by hand, or whose base was removed, so that its other settings can be read. */
 const NO_BASE = `${CASTLE_BASE_IMAGE}@sha256:${"0".repeat(64)}`;
+
+function parsePartialLock(text: string): SiteLock | undefined {
+  return ["", `base: ${NO_BASE}`, `base: ${NO_BASE}\nlayout: ${LAYOUT}`]
+    .map((rest) => parseSiteLock(`${text}\n${rest}\n`))
+    .find((parsed) => parsed.ok)?.lock;
+}
 
 /** What `castle publish --lock` writes: today's versions, and whatever a person added to the lock by hand. */
 export async function planSiteLock({
@@ -92,30 +118,42 @@ export async function planSiteLock({
   hugo,
   hugoOnPath,
   build,
+  isSubfolder = false,
 }: LockOptions): Promise<LockPlan> {
   const path = join(folder, LOCK_FILE);
   const present = await readFile(path, "utf8").catch(() => "");
-  const before = [present, `${present}\nbase: ${NO_BASE}\n`]
-    .map(parseSiteLock)
-    .find((parsed) => parsed.ok)?.lock;
-  const chosen = build ?? before?.build ?? (await detectBuild(folder));
-  const base = before?.base === NO_BASE ? undefined : before?.base;
+  const before = parsePartialLock(present);
+  const chosen = build ?? (await detectBuild(folder, before?.build, isSubfolder));
+  const { base: pinned, hugo: pinnedHugo, ports, notSecret, remote }: Partial<SiteLock> = before ?? {};
+  const base = pinned === NO_BASE ? undefined : pinned;
   const isKept = base !== undefined && !base.startsWith(`${CASTLE_BASE_IMAGE}@`);
   const lock: SiteLock = {
     layout: LAYOUT,
     base: isKept ? base : await chooseBase(base),
     build: chosen,
-    ...(chosen.kind === "hugo"
-      ? { hugo: hugoOnPath !== undefined && before?.hugo === hugoOnPath ? hugoOnPath : hugo }
+    ...(chosen.kind === "hugo" || (chosen.kind === "command" && pinnedHugo !== undefined)
+      ? { hugo: hugoOnPath !== undefined && pinnedHugo === hugoOnPath ? hugoOnPath : hugo }
       : {}),
-    ...(before?.notSecret === undefined ? {} : { notSecret: before.notSecret }),
-    ...(before?.remote === undefined || chosen.kind !== "hugo" ? {} : { remote: before.remote }),
+    ports,
+    notSecret,
+    remote: chosen.kind === "hugo" ? remote : undefined,
   };
   const text = renderSiteLock(lock);
   return { path, lock, text, same: text === present };
 }
 
-/** A folder with a configuration of Hugo is built by Hugo; any other is served unchanged. */
-async function detectBuild(folder: string): Promise<SiteBuild> {
-  return (await isHugoSite(folder)) ? { kind: "hugo" } : { kind: "none", output: "." };
+/** Keeps the lock's build, unless that would publish a generator's source. @throws CastleError source/unknown-build */
+async function detectBuild(
+  folder: string,
+  present: SiteBuild | undefined,
+  isSubfolder: boolean,
+): Promise<SiteBuild> {
+  if (present !== undefined && !publishesRoot(present)) return present;
+  const found = (await findGenerator(folder))?.build ?? present;
+  if (found !== undefined) return found;
+  if (isSubfolder && (await exists(join(folder, "index.html")))) return { kind: "none", output: "." };
+  throw new CastleError("source/unknown-build", {
+    message: `${folder} has no generator that castle knows, so it is unclear which files are the pages; nothing was written`,
+    hint: `to publish every file of a folder (. for the whole repository): castle publish --lock --pages FOLDER; or write build: [COMMAND, …] and output: FOLDER into ${LOCK_FILE}, then: castle publish --lock`,
+  });
 }

@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { LAYOUT, type SiteLock } from "../release.ts";
@@ -60,6 +60,7 @@ it.each([
     "without https://",
   ],
   [`layout: 1\nbase: ${BASE}\nbuild: none\nremote: [a.lan]\n`, 4, "only allowed with `build: hugo`"],
+  [`layout: 1\nbase: ${BASE}\nbuild: none\nports: 80\n`, 4, "a list, such as [80]"],
   [`layout: 1\nlayout: 1\n`, 2, "unique"],
 ])("an invalid lock is reported with the line of the error: %s", (text, line, message) => {
   const parsed = parseSiteLock(text);
@@ -73,7 +74,6 @@ it("a lock detects the kind of site in a folder, and keeps the user's settings",
   const digest = `sha256:${"cd".repeat(32)}`;
   const base = `castle.local/nginx-base@${digest}`;
   const wishes = { folder, chooseBase: async () => base, hugo: "0.165.0" };
-  expect((await planSiteLock(wishes)).lock.build).toEqual({ kind: "none", output: "." });
   await mkdir(join(folder, "config/_default"), { recursive: true });
   await writeFile(join(folder, "config/_default/hugo.toml"), "title = 'x'\n");
   const plan = await planSiteLock(wishes);
@@ -81,13 +81,74 @@ it("a lock detects the kind of site in a folder, and keeps the user's settings",
   expect(plan.same).toBe(false);
   await writeFile(plan.path, plan.text);
   expect((await planSiteLock(wishes)).same).toBe(true);
-  await writeFile(plan.path, `${plan.text}notSecret:\n  - "a.html: private-key"\nremote: [fonts.lan]\n`);
+  await writeFile(
+    plan.path,
+    `${plan.text}notSecret:\n  - "a.html: private-key"\nremote: [fonts.lan]\nports: [80]\n`,
+  );
   const newer = await planSiteLock({ ...wishes, hugo: "0.166.0" });
   expect(newer.lock).toMatchObject({
     hugo: "0.166.0",
     notSecret: ["a.html: private-key"],
     remote: ["fonts.lan"],
+    ports: [80],
   });
+});
+
+async function planFor(files: Readonly<Record<string, string>>, isSubfolder = false) {
+  for (const [path, text] of Object.entries(files)) {
+    await mkdir(dirname(join(folder, path)), { recursive: true });
+    await writeFile(join(folder, path), text);
+  }
+  return planSiteLock({ folder, chooseBase: async () => BASE, hugo: "0.165.0", isSubfolder });
+}
+
+const npm = (name: string, scripts = {}) => JSON.stringify({ devDependencies: { [name]: "1" }, scripts });
+
+it.each([
+  [{ "mkdocs.yml": "" }, "mkdocs build", "site"],
+  [
+    { "package.json": npm("astro", { build: "astro build" }), "package-lock.json": "" },
+    "sh -c npm ci && npm run build",
+    "dist",
+  ],
+  [
+    { "package.json": npm("@11ty/eleventy"), "pnpm-lock.yaml": "" },
+    "sh -c pnpm install --frozen-lockfile && npx @11ty/eleventy",
+    "_site",
+  ],
+  [
+    { "docs/.vitepress/config.ts": "" },
+    "sh -c npm install && npx vitepress build docs",
+    "docs/.vitepress/dist",
+  ],
+  [{ "_config.yml": "", "package.json": npm("hexo") }, "sh -c npm install && npx hexo generate", "public"],
+  [{ "_config.yml": "", "index.html": "" }, "jekyll build", "_site"],
+  [{ "config.toml": "", "content/a.md": "", "templates/index.html": "" }, "zola build", "public"],
+  [
+    { "book.toml": "", "castle.lock": `layout: 2\nbase: ${BASE}\nbuild: none\noutput: .\n` },
+    "mdbook build",
+    "book",
+  ],
+  [{ "mkdocs.yml": "", "castle.lock": "build: [make]\noutput: www" }, "make", "www"],
+])("a lock for %j builds with %s", async (files, command, output) => {
+  const { build } = (await planFor(files)).lock;
+  expect(build.kind === "command" && [build.command.join(" "), build.output]).toEqual([command, output]);
+});
+
+it("a lock does not publish a repository's root unasked", async () => {
+  const files = { "index.html": "", "config.json": "{}" };
+  await expect(planFor(files)).rejects.toMatchObject({
+    code: "source/unknown-build",
+    hint: expect.stringContaining("castle publish --lock --pages FOLDER"),
+  });
+  const whole = { kind: "none", output: "." };
+  expect((await planFor(files, true)).lock.build).toEqual(whole);
+  expect((await planFor({ "castle.lock": "build: none\n" })).lock.build).toEqual(whole);
+});
+
+it("a lock with a build command keeps its Hugo", async () => {
+  const { text } = await planFor({ "castle.lock": 'build: [make]\noutput: public\nhugo: "0.165.0"\n' });
+  expect(text).toMatch(/^hugo: 0.165.0$/m);
 });
 
 const digestOf = (hex: string) => `sha256:${hex.repeat(32)}`;
@@ -95,6 +156,7 @@ const digestOf = (hex: string) => `sha256:${hex.repeat(32)}`;
 it("a lock pins the current default base, and keeps a base that the user chose", async () => {
   const pin = (hex: string) =>
     planSiteLock({ folder, chooseBase: async () => `castle.local/nginx-base@${digestOf(hex)}`, hugo: "" });
+  await writeFile(join(folder, "mkdocs.yml"), "");
   const { path, text } = await pin("01");
   await writeFile(path, text);
   expect((await pin("02")).lock.base).toBe(`castle.local/nginx-base@${digestOf("02")}`);

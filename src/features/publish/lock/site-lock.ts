@@ -1,4 +1,4 @@
-import { LineCounter, parseDocument, stringify } from "yaml";
+import { isNode, LineCounter, parseDocument, stringify } from "yaml";
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { LAYOUT, type SiteBuild, type SiteLock, type SourceFacts } from "../release.ts";
@@ -7,9 +7,7 @@ import { openSource, type SourceAccess } from "../source/source-repository.ts";
 /** The file in the site's folder. */
 export const LOCK_FILE = "castle.lock";
 
-const output = z
-  .string()
-  .regex(/^(?!\/)(?!.*(?:^|\/)\.\.(?:\/|$)).+$/, "a folder inside the repository, such as dist");
+export const INSIDE_REPOSITORY = /^(?!\/)(?!.*(?:^|\/)\.\.(?:\/|$)).+$/;
 
 /** Without quotes, YAML reads `PATH: RULE` as a mapping. */
 const finding = z.union(
@@ -39,7 +37,8 @@ const shape = z
       .string("a version in quotes")
       .regex(/^\d+\.\d+\.\d+$/, "an exact version, such as 0.165.0")
       .optional(),
-    output: output.optional(),
+    output: z.string().regex(INSIDE_REPOSITORY, "a folder inside the repository, such as dist").optional(),
+    ports: z.array(z.int("a port").min(1, "a port").max(65_535, "a port"), "a list, such as [80]").optional(),
     notSecret: z
       .array(finding, "a list of PATH: RULE")
       .transform((entries) => entries.flat())
@@ -57,9 +56,9 @@ const shape = z
       .min(1, "a list of hosts")
       .optional(),
   })
-  .refine(({ build, hugo }) => (build === "hugo") === (hugo !== undefined), {
+  .refine(({ build, hugo }) => Array.isArray(build) || (build === "hugo") === (hugo !== undefined), {
     path: ["hugo"],
-    error: "required with `build: hugo`, and not allowed otherwise",
+    error: "required with `build: hugo`, and not allowed with `build: none`",
   })
   .refine(({ build, remote }) => build === "hugo" || remote === undefined, {
     path: ["remote"],
@@ -96,25 +95,15 @@ export function parseSiteLock(text: string): ParsedLock {
         path.map((key) => (typeof key === "number" ? key : String(key))),
         true,
       );
-      const range = hasRange(node) ? node.range : undefined;
       return {
-        line: range === undefined ? 1 : lines.linePos(range[0]).line,
+        line: isNode(node) && node.range ? lines.linePos(node.range[0]).line : 1,
         message: `${path.join(".") || "the file"}: ${message}`,
       };
     });
     return { ok: false, problems };
   }
-  const { build, output: folder, hugo, notSecret, remote, ...rest } = parsed.data;
-  return {
-    ok: true,
-    lock: {
-      ...rest,
-      build: siteBuild(build, folder ?? "."),
-      ...(hugo === undefined ? {} : { hugo }),
-      ...(notSecret === undefined ? {} : { notSecret }),
-      ...(remote === undefined ? {} : { remote }),
-    },
-  };
+  const { build, output: folder, ...rest } = parsed.data;
+  return { ok: true, lock: { ...rest, build: siteBuild(build, folder ?? ".") } };
 }
 
 function siteBuild(build: "hugo" | "none" | string[], folder: string): SiteBuild {
@@ -123,20 +112,17 @@ function siteBuild(build: "hugo" | "none" | string[], folder: string): SiteBuild
   return { kind: "command", command: build, output: folder };
 }
 
-function hasRange(node: unknown): node is { range: readonly [number, number, number] } {
-  return typeof node === "object" && node !== null && "range" in node && Array.isArray(node.range);
-}
-
 /** Renders the file for people; `parseSiteLock` reads it. */
 export function renderSiteLock({ build, ...lock }: SiteLock): string {
   const fields = {
     layout: lock.layout,
     base: lock.base,
     build: build.kind === "command" ? build.command : build.kind,
-    ...(lock.hugo === undefined ? {} : { hugo: lock.hugo }),
-    ...(build.kind === "hugo" ? {} : { output: build.output }),
-    ...(lock.notSecret === undefined ? {} : { notSecret: lock.notSecret }),
-    ...(lock.remote === undefined ? {} : { remote: lock.remote }),
+    hugo: lock.hugo,
+    output: build.kind === "hugo" ? undefined : build.output,
+    ports: lock.ports,
+    notSecret: lock.notSecret,
+    remote: lock.remote,
   };
   return `# What a release of this site hangs on besides its commit. Written by castle publish --lock; commit it.\n${stringify(fields, { lineWidth: 0 })}`;
 }

@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { posix } from "node:path";
+import { parseJson } from "../../../support/json.ts";
 
 /**
  * Media type → extensions. Replaces the base image's mime.types, which lacks types that browsers insist on and differs
@@ -101,6 +102,7 @@ export function sniffMediaType(path: string, content: Buffer): string | undefine
   if (EXTENSIONS.has(posix.extname(path).slice(1).toLowerCase()) || !isText(content)) return undefined;
   const start = content.toString("utf8", 0, 512).trimStart();
   if (/^<(?:!doctype html|html|head|body)[\s>]/i.test(start)) return "text/html";
+  if (/^[[{]/.test(start) && parseJson(content.toString()) !== undefined) return "application/json";
   return start.startsWith("<?xml") ? "text/xml" : "text/plain";
 }
 

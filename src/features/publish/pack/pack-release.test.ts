@@ -211,7 +211,7 @@ describe("the digest", () => {
     expect(lock.base).toMatch(/@sha256:9694fa1c5303fed9f4a17e054eb4c6d1dac3774f13786f2891232e66c8cbcf3e$/);
     expect({ layout: LAYOUT, digest: (await pack(PAGES)).digest }).toEqual({
       layout: 2,
-      digest: "sha256:044f039c43c7c467cc1833dd6a0c5fb1ae7e00c684cb1f7655b2597e4fc3d3a2",
+      digest: "sha256:609425abdde56a7474774e5a4a1b98befd399850c99ab5fa0ab8d144393a975a",
     });
   });
 

@@ -7,17 +7,16 @@ import type { OutputTree } from "../build/output-tree.ts";
 import {
   type PackedRelease,
   releaseAnnotations,
-  type ReleaseLayer,
+  type LayerKind,
   releaseTag,
-  SHORT_COMMIT,
   type SiteLock,
   type SourceFacts,
 } from "../release.ts";
-import { type BaseImage, readBaseImage, SITE_PORT } from "../../../clients/registry/base-image.ts";
+import { type BaseImage, readBaseImage } from "../../../clients/registry/base-image.ts";
 import { type CachedLayer, LayerCache } from "./layer-cache.ts";
 import { type LayerEntry, writeReleaseLayer } from "./release-layer.ts";
 import { renderSbom } from "./sbom.ts";
-import { renderServerConfiguration, SITE_ROOT } from "./server-configuration.ts";
+import { listPorts, renderServerConfiguration, SITE_ROOT } from "./server-configuration.ts";
 import { parentFolders, selectContent, siteEntries } from "./site-entries.ts";
 
 interface PackOptions {
@@ -36,20 +35,25 @@ interface PackOptions {
  * Adds the pages to the base image. The same pages and commit give the same digest on every machine.
  * @throws CastleError build/base, image/layout-broken
  */
-export async function packRelease(options: PackOptions): Promise<Omit<PackedRelease, "times" | "warnings">> {
+export async function packRelease(options: PackOptions): Promise<Omit<PackedRelease, "warnings">> {
   const { source, lock, output, layout } = options;
   const tag = releaseTag(options.site, source.commit);
   const base = await readBaseImage(options.base);
-  const layers = await packSiteLayers(options, tag, base.port);
+  const ports = listPorts(base.port, lock);
+  const layers = [
+    ...base.layers.map((layer): SiteLayer => ({ kind: "base", layer, reused: true })),
+    ...(await packSiteLayers(options, tag, ports)),
+  ];
   const pages = output.files.filter(({ path }) => isPage(path)).length;
   await mkdir(join(layout, "blobs", "sha256"), { recursive: true });
   const document = renderSbom({ tag, source, lock, files: output.files });
   const spdx = await writeBlob(join(layout, "blobs", "sha256"), SPDX, document);
   const annotations = buildAnnotations(options, { tag, pages, spdx });
-  const all = [...base.layers, ...layers.map(({ layer }) => layer)];
+  const all = layers.map(({ layer }) => layer);
   const manifest = await writeConfiguredLayout(layout, all, {
     config: buildConfig(base, {
       annotations,
+      ports,
       committedAt: source.committedAt,
       diffIds: all.map(({ diffId }) => diffId),
     }),
@@ -57,27 +61,14 @@ export async function packRelease(options: PackOptions): Promise<Omit<PackedRele
   });
   const referrer = await writeReferrer(layout, manifest, spdx);
   return {
-    site: options.site,
     commit: source.commit,
-    shortCommit: source.commit.slice(0, SHORT_COMMIT),
-    committedAt: source.committedAt,
+    ports,
+    lowPorts: ports.filter((port) => port < 1024 && port !== base.port),
     tag,
     digest: manifest.digest,
     layout,
     base: options.base,
-    layers: [
-      ...base.layers.map(
-        ({ descriptor, diffId }): ReleaseLayer => ({ ...descriptor, kind: "base", diffId, reused: true }),
-      ),
-      ...layers.map(
-        ({ kind, layer, reused }): ReleaseLayer => ({
-          ...layer.descriptor,
-          kind,
-          diffId: layer.diffId,
-          reused,
-        }),
-      ),
-    ],
+    layers: layers.map(({ layer: { descriptor, diffId }, ...rest }) => ({ ...descriptor, diffId, ...rest })),
     files: output.files,
     pages,
     annotations,
@@ -91,16 +82,16 @@ export function isPage(path: string): boolean {
 }
 
 interface SiteLayer extends CachedLayer {
-  readonly kind: "config" | "assets" | "html";
+  readonly kind: LayerKind;
 }
 
 async function packSiteLayers(
   { lock, output, cache }: PackOptions,
   tag: string,
-  basePort: number,
+  ports: readonly number[],
 ): Promise<readonly SiteLayer[]> {
   const kept = new LayerCache(cache);
-  const texts = renderServerConfiguration({ release: tag, basePort, files: output.files });
+  const texts = renderServerConfiguration({ release: tag, ports, files: output.files });
   const config = await kept.layer({ layout: lock.layout, texts }, (blobs) =>
     writeReleaseLayer(blobs, textEntries(texts)),
   );
@@ -129,15 +120,9 @@ function* textEntries(texts: Readonly<Record<string, string>>): Generator<LayerE
   yield* parentFolders(`${SITE_ROOT}/`, known);
 }
 
-interface Facts {
-  readonly tag: string;
-  readonly pages: number;
-  readonly spdx: Descriptor;
-}
-
 function buildAnnotations(
   { site, source, lock }: PackOptions,
-  { tag, pages, spdx }: Facts,
+  { tag, pages, spdx }: { readonly tag: string; readonly pages: number; readonly spdx: Descriptor },
 ): Record<string, string> {
   const [repository = "", digest = ""] = lock.base.split("@");
   const { pages: pageCount, sbom: document, layout, selection } = releaseAnnotations;
@@ -159,6 +144,7 @@ function buildAnnotations(
 
 interface ConfigFacts {
   readonly annotations: Readonly<Record<string, string>>;
+  readonly ports: readonly number[];
   readonly committedAt: string;
   readonly diffIds: readonly string[];
 }
@@ -166,7 +152,7 @@ interface ConfigFacts {
 /** The base image's configuration with the site's layers; entry point, user and environment stay unchanged. */
 function buildConfig(
   { document, layers }: BaseImage,
-  { annotations, committedAt, diffIds }: ConfigFacts,
+  { annotations, ports, committedAt, diffIds }: ConfigFacts,
 ): object {
   const { history = [], config } = document;
   return {
@@ -174,7 +160,10 @@ function buildConfig(
     created: committedAt,
     config: {
       ...config,
-      ExposedPorts: { ...config.ExposedPorts, [`${SITE_PORT}/tcp`]: {} },
+      ExposedPorts: {
+        ...config.ExposedPorts,
+        ...Object.fromEntries(ports.map((port) => [`${port}/tcp`, {}])),
+      },
       Labels: { ...config.Labels, ...annotations },
     },
     rootfs: { type: "layers", diff_ids: diffIds },

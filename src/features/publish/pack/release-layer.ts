@@ -36,20 +36,21 @@ export async function writeReleaseLayer(blobs: string, entries: Iterable<LayerEn
   const temporary = join(blobs, `.${randomBytes(6).toString("hex")}.tmp`);
   const file = await open(temporary, "wx", 0o644);
   try {
-    const writer = new MemberWriter((bytes) => file.write(bytes));
-    for (const { entry, content, packed, incompressible } of entries) {
-      writer.small(tarHeader(entry));
-      if (content === undefined) continue;
-      if (packed !== undefined) writer.member(content, packed);
-      else if (incompressible === true) writer.member(content, gzip(content, 0));
-      else writer.small(content);
-      writer.small(tarPadding(content.byteLength));
-      await writer.advance();
+    const [plain, packed] = [createHash("sha256"), createHash("sha256")];
+    let [size, written] = [0, 0];
+    const unwritten: Uint8Array[] = [];
+    for (const [content, member] of toMembers(entries)) {
+      plain.update(content);
+      packed.update(member);
+      unwritten.push(member);
+      size += member.byteLength;
+      if (size - written < MIN_WRITE_BYTES) continue;
+      await file.writeFile(Buffer.concat(unwritten.splice(0)));
+      written = size;
     }
-    writer.small(tarEnd());
-    await writer.end();
+    await file.writeFile(Buffer.concat(unwritten));
     await file.close();
-    const { digest, diffId, size } = writer.result();
+    const [digest, diffId] = [`sha256:${packed.digest("hex")}`, `sha256:${plain.digest("hex")}`];
     const path = join(blobs, digest.slice("sha256:".length));
     await rename(temporary, path);
     return { descriptor: { mediaType: mediaTypes.gzipLayer, digest, size }, diffId, file: path };
@@ -60,71 +61,28 @@ export async function writeReleaseLayer(blobs: string, entries: Iterable<LayerEn
   }
 }
 
-class MemberWriter {
-  readonly #write: (bytes: Uint8Array) => Promise<unknown>;
-  readonly #plain = createHash("sha256");
-  readonly #packed = createHash("sha256");
-  #size = 0;
-  #waiting: Uint8Array[] = [];
-  #weight = 0;
-  #unwritten: Uint8Array[] = [];
-  #unwrittenSize = 0;
-
-  constructor(write: (bytes: Uint8Array) => Promise<unknown>) {
-    this.#write = write;
+/** The tar in pieces, each with its gzip member. Headers and small files share one. */
+function* toMembers(entries: Iterable<LayerEntry>): Generator<readonly [Uint8Array, Uint8Array]> {
+  const shared: Uint8Array[] = [];
+  let weight = 0;
+  const share = (bytes: Uint8Array) => {
+    shared.push(bytes);
+    weight += bytes.byteLength;
+  };
+  const flush = () => {
+    const bytes = Buffer.concat(shared.splice(0));
+    weight = 0;
+    return [bytes, gzip(bytes)] as const;
+  };
+  for (const { entry, content, packed, incompressible } of entries) {
+    share(tarHeader(entry));
+    if (content === undefined) continue;
+    const member = packed ?? (incompressible === true ? gzip(content, 0) : undefined);
+    if (member === undefined) share(content);
+    else yield* [flush(), [content, member] as const];
+    share(tarPadding(content.byteLength));
+    if (weight >= MIN_MEMBER_BYTES) yield flush();
   }
-
-  /** Small entries for the next shared gzip member. */
-  small(bytes: Uint8Array): void {
-    this.#waiting.push(bytes);
-    this.#weight += bytes.byteLength;
-  }
-
-  member(content: Uint8Array, packed: Uint8Array): void {
-    this.#flush();
-    this.#add(content, packed);
-  }
-
-  /** Called between two entries. */
-  async advance(): Promise<void> {
-    if (this.#weight >= MIN_MEMBER_BYTES) this.#flush();
-    if (this.#unwrittenSize >= MIN_WRITE_BYTES) await this.#drain();
-  }
-
-  /** Writes everything that is still in memory. */
-  async end(): Promise<void> {
-    this.#flush();
-    await this.#drain();
-  }
-
-  result(): { digest: string; diffId: string; size: number } {
-    return {
-      digest: `sha256:${this.#packed.digest("hex")}`,
-      diffId: `sha256:${this.#plain.digest("hex")}`,
-      size: this.#size,
-    };
-  }
-
-  #flush(): void {
-    if (this.#weight === 0) return;
-    const bytes = Buffer.concat(this.#waiting);
-    this.#waiting = [];
-    this.#weight = 0;
-    this.#add(bytes, gzip(bytes));
-  }
-
-  #add(content: Uint8Array, packed: Uint8Array): void {
-    this.#plain.update(content);
-    this.#packed.update(packed);
-    this.#size += packed.byteLength;
-    this.#unwritten.push(packed);
-    this.#unwrittenSize += packed.byteLength;
-  }
-
-  async #drain(): Promise<void> {
-    const bytes = Buffer.concat(this.#unwritten);
-    this.#unwritten = [];
-    this.#unwrittenSize = 0;
-    await this.#write(bytes);
-  }
+  share(tarEnd());
+  yield flush();
 }

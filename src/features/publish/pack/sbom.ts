@@ -16,6 +16,8 @@ interface SbomFacts {
  */
 export function renderSbom({ tag, source, lock, files }: SbomFacts): object {
   const [repository = "", digest = ""] = lock.base.split("@");
+  const purl = `pkg:oci/${repository.split("/").at(-1)}@${encodeURIComponent(digest)}?repository_url=${repository}`;
+  const { hugo } = lock;
   const site = "SPDXRef-Package-site";
   return {
     spdxVersion: "SPDX-2.3",
@@ -35,38 +37,10 @@ export function renderSbom({ tag, source, lock, files }: SbomFacts): object {
         filesAnalyzed: true,
         packageVerificationCode: { packageVerificationCodeValue: verificationCode(files) },
       },
-      {
-        SPDXID: "SPDXRef-Package-base",
-        name: repository,
-        versionInfo: digest,
-        downloadLocation: "NOASSERTION",
-        filesAnalyzed: false,
-        externalRefs: [
-          {
-            referenceCategory: "PACKAGE-MANAGER",
-            referenceType: "purl",
-            referenceLocator: `pkg:oci/${repository.split("/").at(-1)}@${encodeURIComponent(digest)}?repository_url=${repository}`,
-          },
-        ],
-      },
-      ...(lock.hugo === undefined
+      dependency("base", repository, digest, purl),
+      ...(hugo === undefined
         ? []
-        : [
-            {
-              SPDXID: "SPDXRef-Package-hugo",
-              name: "hugo",
-              versionInfo: lock.hugo,
-              downloadLocation: "NOASSERTION",
-              filesAnalyzed: false,
-              externalRefs: [
-                {
-                  referenceCategory: "PACKAGE-MANAGER",
-                  referenceType: "purl",
-                  referenceLocator: `pkg:golang/github.com/gohugoio/hugo@v${lock.hugo}`,
-                },
-              ],
-            },
-          ]),
+        : [dependency("hugo", "hugo", hugo, `pkg:golang/github.com/gohugoio/hugo@v${hugo}`)]),
     ],
     files: files.map(({ path, sha256, sha1 }, index) => ({
       SPDXID: `SPDXRef-File-${index}`,
@@ -87,12 +61,14 @@ export function renderSbom({ tag, source, lock, files }: SbomFacts): object {
 
 /** The package verification code, from the files' SHA-1 (SPDX, section 7.9). */
 function verificationCode(files: readonly OutputFile[]): string {
-  return sha1(
-    files
-      .map((file) => file.sha1)
-      .toSorted()
-      .join(""),
-  );
+  const hashes = files.map((file) => file.sha1);
+  return sha1(hashes.toSorted().join(""));
+}
+
+function dependency(id: string, name: string, versionInfo: string, referenceLocator: string): object {
+  const externalRefs = [{ referenceCategory: "PACKAGE-MANAGER", referenceType: "purl", referenceLocator }];
+  const SPDXID = `SPDXRef-Package-${id}`;
+  return { SPDXID, name, versionInfo, downloadLocation: "NOASSERTION", filesAnalyzed: false, externalRefs };
 }
 
 function relationship(spdxElementId: string, relationshipType: string, relatedSpdxElement: string): object {

@@ -1,7 +1,14 @@
 import type { LayerKind } from "../release.ts";
 
-/** Names with a hash of the content, as Hugo creates them: `app.<64>.css`, `cat_hu_<16>.webp`. */
-export const fingerprint = /[._-][0-9a-f]{16,128}\.[a-z0-9]+$/;
+/** Extensions of the files that pages load. */
+export const ASSET_ENDINGS =
+  "avif|css|eot|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|otf|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?";
+
+/**
+ * Assets with a hash of the content in their name, as Hugo creates them: `app.<64>.css`, `cat_hu_<16>.webp`. Digits
+ * alone are more likely a date.
+ */
+export const fingerprint = new RegExp(`[._-](?![0-9]+[.])[0-9a-f]{16,128}[.](?:${ASSET_ENDINGS})$`);
 
 /** Pictures, fonts, videos and archives: large files that rarely change. */
 const media = /\.(?:avif|gif|ico|jpe?g|mp3|mp4|ogg|otf|pdf|png|svg|tar|tgz|ttf|wasm|webm|webp|woff2?|zip)$/i;
@@ -21,18 +28,4 @@ export const SMALLEST_COMPRESSED = 1024;
 /** Whether the image gets a compressed copy for nginx. */
 export function isCompressible(path: string, bytes: number): boolean {
   return bytes >= SMALLEST_COMPRESSED && text.test(path);
-}
-
-/** Earliest time and range of times made from content, in seconds: 2001 to 2018. */
-export const FIRST_TIME = 1_000_000_000;
-export const TIME_SPAN = 2 ** 29;
-
-/**
- * A modification time made from the content. nginx makes the ETag from time and size, so with a fixed time, an edit of
- * the same size would get the answer "not modified".
- * @param sha256 hex
- * @returns seconds since 1970
- */
-export function contentTime(sha256: string): number {
-  return FIRST_TIME + (Number.parseInt(sha256.slice(0, 8), 16) % TIME_SPAN);
 }

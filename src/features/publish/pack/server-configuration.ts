@@ -1,7 +1,8 @@
 import { SITE_PORT } from "../../../clients/registry/base-image.ts";
 import type { OutputFile } from "../build/output-tree.ts";
+import type { SiteLock } from "../release.ts";
 import { MEDIA_TYPES } from "./media-types.ts";
-import { fingerprint } from "./served-file.ts";
+import { ASSET_ENDINGS, fingerprint } from "./served-file.ts";
 
 /** Folder of the pages, on every base image; the base image's own pages are not served. */
 export const SITE_ROOT = "srv/site";
@@ -9,9 +10,13 @@ export const SITE_ROOT = "srv/site";
 interface ServerOptions {
   /** The release's tag. */
   readonly release: string;
-  /** Port of the base image's own nginx. */
-  readonly basePort: number;
+  readonly ports: readonly number[];
   readonly files?: readonly OutputFile[];
+}
+
+/** The ports of a release: castle's own, that of the base image's nginx, and those in the lock. */
+export function listPorts(basePort: number, { ports = [] }: Pick<SiteLock, "ports">): readonly number[] {
+  return [...new Set([SITE_PORT, basePort, ...ports])];
 }
 
 /**
@@ -20,16 +25,16 @@ interface ServerOptions {
  */
 export function renderServerConfiguration({
   release,
-  basePort,
+  ports,
   files = [],
 }: ServerOptions): Readonly<Record<string, string>> {
+  const listen = ports.flatMap((port) => (port === SITE_PORT ? [] : `listen ${port};\n`)).join("");
   return {
     "etc/nginx/castle/headers.conf": headers(release),
     "etc/nginx/conf.d/default.conf": server(release, renderSniffedTypes(files)),
     "etc/nginx/nginx.conf": main,
-    // Deployments for the base image also reach the site on its original port. castle's own platform replaces this
-    // file, because that port may need privileges.
-    ...(basePort === SITE_PORT ? {} : { "etc/nginx/peers/peers.conf": `listen ${basePort};\n` }),
+    // castle's own platform replaces this file, because the other ports may need privileges.
+    ...(listen === "" ? {} : { "etc/nginx/peers/peers.conf": listen }),
   };
 }
 
@@ -73,6 +78,7 @@ function headers(release: string): string {
   return `add_header Castle-Release "${release}" always;
 # A file's time is made from its content: it says nothing about when. The ETag that comes from it stays.
 add_header Last-Modified "";
+add_header Access-Control-Allow-Origin $castle_origins always;
 add_header X-Content-Type-Options "nosniff" always;
 add_header X-Frame-Options "SAMEORIGIN" always;
 add_header Referrer-Policy "strict-origin-when-cross-origin" always;
@@ -84,14 +90,17 @@ const MAX_SNIFFED_FILES = 500;
 
 /** A location for each file whose type follows from its content, unless nginx would interpret its name. */
 function renderSniffedTypes(files: readonly OutputFile[]): string {
-  return files
+  const types = files.flatMap(({ path, sniffedType }) =>
+    // Clients look for .well-known at the root, where a site with a base path has a link to it.
+    [path.replace(/^.*\/(?=\.well-known\/)/, ""), path].map((one) => [one, sniffedType] as const),
+  );
+  return [...new Map(types)]
     .filter(
-      ({ path, sniffedType }) => sniffedType !== undefined && /^(?!healthz$)[\w ./@+~-]{1,200}$/.test(path),
+      ([path, sniffedType]) => sniffedType !== undefined && /^(?!healthz$)[\w ./@+~-]{1,200}$/.test(path),
     )
-    .filter(({ path }) => !fingerprint.test(path.toLowerCase()))
     .slice(0, MAX_SNIFFED_FILES)
     .map(
-      ({ path, sniffedType }) => `  location = "/${path}" {
+      ([path, sniffedType]) => `  location = "/${path}" {
     default_type ${sniffedType};
     include /etc/nginx/castle/headers.conf;
     add_header Cache-Control "no-cache" always;
@@ -101,6 +110,10 @@ function renderSniffedTypes(files: readonly OutputFile[]): string {
     )
     .join("");
 }
+
+/** nginx itself handles a folder with an index, and adds its slash. Otherwise /about may be about.html. */
+const FIND_PAGE = `if (-f $request_filename/index.html) { break; }
+    try_files $uri $uri.html`;
 
 function server(release: string, locations: string): string {
   return `# How often an asset was asked for again, and the next count; empty: that is enough.
@@ -113,6 +126,10 @@ map $arg_again $castle_again {
 map $request_uri $castle_path {
   "~^[/\\x5c]*(?<path>[^?]*)" $path;
 }
+# Scripts of other sites may read .well-known, as Matrix, WebFinger and Nostr require.
+map $uri $castle_origins { "~^/[.]well-known/" "*"; }
+# The first folders of the path: up to one, two and three.
+${[1, 2, 3].map((depth) => `map $uri $castle_folder${depth} { "~^((?:/[^/]+){1,${depth}})/" $1; }`).join("\n")}
 
 server {
   listen ${SITE_PORT};
@@ -126,7 +143,7 @@ server {
   gzip_vary on;
   # The port inside is not the port outside: redirects name the path only.
   absolute_redirect off;
-  error_page 404 /404.html;
+  error_page 404 @missing;
 
   # A cluster that knows the site's other pods says so here: peers.conf sets $castle_peers (HOST:PORT) and a resolver.
   set $castle_peers "";
@@ -136,7 +153,7 @@ server {
   location / {
     include /etc/nginx/castle/headers.conf;
     add_header Cache-Control "no-cache" always;
-    try_files $uri $uri/ =404;
+    ${FIND_PAGE} =404;
   }
 
   # Names that carry a hash of their content never change what they mean.
@@ -147,10 +164,10 @@ server {
   }
 
   # What pages are made of.
-  location ~* "\\.(?:avif|css|gif|ico|jpe?g|js|json|map|mjs|mp3|mp4|ogg|pdf|png|svg|ttf|wasm|webm|webmanifest|webp|woff2?)$" {
+  location ~* "[.](?:${ASSET_ENDINGS})$" {
     include /etc/nginx/castle/headers.conf;
     add_header Cache-Control "no-cache" always;
-    try_files $uri $uri/ @another-release;
+    ${FIND_PAGE} @another-release;
   }
 
   # While an old and a new release run side by side, a page of one may ask the other for its assets.
@@ -181,6 +198,13 @@ server {
     proxy_next_upstream error timeout http_404 http_502 http_503 http_504;
     proxy_next_upstream_timeout 5s;
     proxy_intercept_errors on;
+  }
+
+  # The nearest 404 page, such as that of a language.
+  location @missing {
+    include /etc/nginx/castle/headers.conf;
+    add_header Cache-Control "no-cache" always;
+    try_files $castle_folder3/404.html $castle_folder2/404.html $castle_folder1/404.html /404.html =404;
   }
 
 ${locations}  location = /404.html {

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { TarEntry } from "../../../clients/registry/tar-entry.ts";
+import { contentTime } from "../../../clients/registry/site-image.ts";
 import type { OutputTree } from "../build/output-tree.ts";
 import type { LayerKind, ReleaseFile } from "../release.ts";
 import { gzip, type LayerEntry } from "./release-layer.ts";
-import { contentTime, isCompressible, layerKind } from "./served-file.ts";
+import { isCompressible, layerKind } from "./served-file.ts";
 import { SITE_ROOT } from "./server-configuration.ts";
 
 type SiteLayer = Extract<LayerKind, "assets" | "html">;
@@ -24,42 +24,34 @@ export function selectContent(kind: SiteLayer, { files, links }: OutputTree): Si
 export function* siteEntries(folder: string, { files, links }: SiteContent): Generator<LayerEntry> {
   const known = new Set<string>();
   const names = new Set(files.map(({ path }) => path));
-  for (const file of files) {
-    yield* parentFolders(`${SITE_ROOT}/${file.path}`, known);
-    const content = readFileSync(join(folder, file.path));
-    if (isCompressible(file.path, file.bytes)) yield* packedEntries(file, content, names);
-    else yield plainEntry(file, content);
+  for (const { path, sha256, bytes } of files) {
+    yield* parentFolders(`${SITE_ROOT}/${path}`, known);
+    const content = readFileSync(join(folder, path));
+    const entry = {
+      type: "file",
+      path: `${SITE_ROOT}/${path}`,
+      mode: 0o644,
+      content,
+      modified: contentTime(sha256),
+    } as const;
+    if (!isCompressible(path, bytes)) {
+      yield { entry, content, incompressible: layerKind(path) === "assets" };
+      continue;
+    }
+    const packed = gzip(content);
+    yield { entry, content, packed };
+    // The site may contain its own compressed copy.
+    if (names.has(`${path}.gz`)) continue;
+    yield {
+      entry: { ...entry, path: `${entry.path}.gz`, content: packed },
+      content: packed,
+      incompressible: true,
+    };
   }
   for (const { path, target } of links) {
     yield* parentFolders(`${SITE_ROOT}/${path}`, known);
     yield { entry: { type: "symlink", path: `${SITE_ROOT}/${path}`, target } };
   }
-}
-
-function plainEntry({ path, sha256 }: ReleaseFile, content: Uint8Array): LayerEntry {
-  return {
-    entry: file(path, content, contentTime(sha256)),
-    content,
-    incompressible: layerKind(path) === "assets",
-  };
-}
-
-/** @param names all paths of the layer */
-function* packedEntries(
-  { path, sha256 }: ReleaseFile,
-  content: Uint8Array,
-  names: ReadonlySet<string>,
-): Generator<LayerEntry> {
-  const packed = gzip(content);
-  const modified = contentTime(sha256);
-  yield { entry: file(path, content, modified), content, packed };
-  // The site may contain its own compressed copy.
-  if (names.has(`${path}.gz`)) return;
-  yield { entry: file(`${path}.gz`, packed, modified), content: packed, incompressible: true };
-}
-
-function file(path: string, content: Uint8Array, modified: number): TarEntry {
-  return { type: "file", path: `${SITE_ROOT}/${path}`, mode: 0o644, content, modified };
 }
 
 /** The parent folders of a path, from the top and each once, because unpackers differ if they are missing. */

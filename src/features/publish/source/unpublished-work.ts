@@ -22,27 +22,14 @@ export async function checkWorkTree(
   const skipped = new Set(skipSubmodules.map((path) => `${prefix}${folderName(path)}`));
   const changed = all.filter((path) => !skipped.has(path));
   return [
-    ...(changed.length === 0
-      ? []
-      : [
-          {
-            code: "source/dirty" as const,
-            message: `uncommitted changes: ${formatPaths(changed)}`,
-            hint: CLEAN_UP_COMMAND,
-            paths: changed,
-          },
-        ]),
-    ...(untracked.length === 0
-      ? []
-      : [
-          {
-            code: "source/dirty" as const,
-            message: `untracked files: ${formatPaths(untracked)}`,
-            hint: `${CLEAN_UP_COMMAND}, or add them to .gitignore`,
-            paths: untracked,
-          },
-        ]),
+    ...toProblem("uncommitted changes", changed, CLEAN_UP_COMMAND),
+    ...toProblem("untracked files", untracked, `${CLEAN_UP_COMMAND}, or add them to .gitignore`),
   ];
+}
+
+function toProblem(what: string, paths: readonly string[], hint: string): SourceProblem[] {
+  if (paths.length === 0) return [];
+  return [{ code: "source/dirty", message: `${what}: ${formatPaths(paths)}`, hint, paths }];
 }
 
 /** Parses "XY PATH\0"; a rename has the old path as a separate record. */
@@ -59,34 +46,23 @@ function parseStatus(text: string): { changed: string[]; untracked: string[] } {
   return { changed, untracked };
 }
 
-interface Operation {
-  readonly mark: string;
-  readonly name: string;
-  readonly finish: string;
-}
-
-const OPERATIONS: readonly Operation[] = [
-  { mark: "MERGE_HEAD", name: "a merge", finish: "git merge --continue or git merge --abort" },
-  { mark: "rebase-merge", name: "a rebase", finish: "git rebase --continue or git rebase --abort" },
-  { mark: "rebase-apply", name: "a rebase", finish: "git rebase --continue or git rebase --abort" },
-  {
-    mark: "CHERRY_PICK_HEAD",
-    name: "a cherry-pick",
-    finish: "git cherry-pick --continue or git cherry-pick --abort",
-  },
-  { mark: "REVERT_HEAD", name: "a revert", finish: "git revert --continue or git revert --abort" },
-  { mark: "BISECT_LOG", name: "a bisection", finish: "git bisect reset" },
-];
+/** Git's commands by the file that marks them as unfinished. */
+const OPERATIONS = Object.entries({
+  MERGE_HEAD: "merge",
+  "rebase-merge": "rebase",
+  "rebase-apply": "rebase",
+  CHERRY_PICK_HEAD: "cherry-pick",
+  REVERT_HEAD: "revert",
+  BISECT_LOG: "bisection",
+});
 
 /** Unfinished operations of Git, such as a merge. */
 export async function checkOperations({ gitFolder }: SourceRepository): Promise<SourceProblem[]> {
-  const found = await Promise.all(
-    OPERATIONS.map(async (operation) => ((await exists(join(gitFolder, operation.mark))) ? [operation] : [])),
-  );
-  return found.flat().map(({ name, finish }) => ({
+  const found = await Promise.all(OPERATIONS.map(([mark]) => exists(join(gitFolder, mark))));
+  return OPERATIONS.filter((_, index) => found[index]).map(([, name]) => ({
     code: "source/operation-under-way",
-    message: `${name} is in progress`,
-    hint: finish,
+    message: `a ${name} is in progress`,
+    hint: name === "bisection" ? "git bisect reset" : `git ${name} --continue or git ${name} --abort`,
   }));
 }
 

@@ -24,7 +24,14 @@ import {
 import { identifySource, listDependencies, readChartFile } from "./local-chart.ts";
 import { listObjects, postRender, sortObjects, splitOutput } from "./post-render.ts";
 import type { RenderedChart } from "./release.ts";
-import { isRandom, maskRandom, prepareChart, TRAPPED_LOOKUP, type Variant } from "./templates.ts";
+import {
+  isRandom,
+  maskRandom,
+  mayDependOnLookup,
+  prepareChart,
+  TRAPPED_LOOKUP,
+  type Variant,
+} from "./templates.ts";
 import { ENCRYPTED, mergeValues, replaceEncrypted, resolveLayers } from "./values.ts";
 import { asMapping, asText } from "../../../spec/config-tree.ts";
 
@@ -88,6 +95,14 @@ export class ChartRenderer {
       doubts: usesLookup ? ["the chart uses lookup to read objects from the cluster"] : [],
       lacksValues,
     };
+  }
+
+  /** Undefined if the chart treats an upgrade like an installation. */
+  async renderUpgrade(inputs: ReleaseInputs): Promise<RenderedChart | undefined> {
+    const { files, values } = await this.#load(inputs);
+    const texts = [JSON.stringify(values), ...files.values()];
+    if (!texts.some((text) => text.includes("IsUpgrade") || text.includes("IsInstall"))) return undefined;
+    return this.render({ ...inputs, isUpgrade: true });
   }
 
   /** Both releases must have been rendered. */
@@ -155,8 +170,9 @@ export class ChartRenderer {
       return this.#run(loaded, { ...variant, trapsLookup: false });
     const error = translateError(outcome.error, {
       ...loaded,
-      usesLookup: !variant.trapsLookup,
+      usesLookup: !variant.trapsLookup && mayDependOnLookup(files, outcome.error),
       hasSecrets: inputs.secrets.length > 0,
+      defaults: "files" in inputs.source ? readChartFile(files, "values.yaml") : {},
     });
     if (error.isRejected || variant.skipsSchema || !isSchemaError(outcome.error)) throw error;
     return this.#run(loaded, { ...variant, skipsSchema: true });

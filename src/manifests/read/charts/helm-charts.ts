@@ -35,12 +35,26 @@ export class HelmCharts implements Charts {
     return { name, namespace, storageNamespace, chart, version, secrets, hidden, key };
   }
 
-  render(release: Release): Promise<RenderedChart | ChartFailure> {
+  render(release: Release, isUpgrade = false): Promise<RenderedChart | ChartFailure> {
+    if (isUpgrade)
+      return memoize(this.#renders, `upgrade ${release.key}`, () => this.#renderUpgrade(release));
     return memoize(this.#renders, release.key, () =>
       this.#open()
         .then((renderer) => renderer.render(this.#find(release)))
         .catch(toFailure),
     );
+  }
+
+  async #renderUpgrade(release: Release): Promise<RenderedChart | ChartFailure> {
+    const upgraded = await (await this.#open()).renderUpgrade(this.#find(release)).catch(toFailure);
+    if (upgraded !== undefined && !("failure" in upgraded && !upgraded.isRejected)) return upgraded;
+    // A chart that looks up its old passwords cannot be upgraded without a cluster.
+    const chart = await this.render(release);
+    if (upgraded === undefined || "failure" in chart) return chart;
+    return {
+      ...chart,
+      doubts: [...chart.doubts, `an upgrade may fail, as it does without a cluster: ${upgraded.failure}`],
+    };
   }
 
   async findIgnoredValues(before: Release, after: Release, onLimit?: () => void): Promise<readonly string[]> {

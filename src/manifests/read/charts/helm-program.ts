@@ -1,20 +1,13 @@
-import { execFile } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
-import type { Environment } from "../../../support/http.ts";
 import { createLimiter } from "../../../support/map-limit.ts";
 import { versions } from "../../../support/versions.ts";
+import { LimitedProgram, type RunSettings } from "../limited-program.ts";
 import type { Fields } from "../repository/objects.ts";
 import { kubernetesSchema, platformSchema } from "../schema/schema.ts";
 import { ChartError, type ReleaseInputs } from "./inputs.ts";
 
-const TIMEOUT_MS = 60_000;
-/** After this many timeouts, no further charts are rendered. */
-const MAX_TIMEOUTS = 3;
-const MAX_OUTPUT_BYTES = 32_000_000;
-const MAX_MEMORY_KIB = 1024 ** 2;
 /** Charts often test for these, besides the built-in kinds and those of the platform. */
 const COMMON_KINDS = [
   ...["ServiceMonitor", "PodMonitor", "PrometheusRule", "Probe"].map(
@@ -25,19 +18,15 @@ const COMMON_KINDS = [
   "snapshot.storage.k8s.io/v1 VolumeSnapshotClass",
 ];
 
-export interface HelmSettings {
+export interface HelmSettings extends RunSettings {
   /** The path of a Helm for a machine that has none on PATH. @throws CastleError */
   readonly provideHelm: () => Promise<string>;
   readonly kubernetesVersion?: string | undefined;
-  readonly env: Environment;
-  readonly signal?: AbortSignal | undefined;
-  /** Milliseconds for one run. */
-  readonly timeout?: number;
 }
 
 type TemplateInputs = Pick<
   ReleaseInputs,
-  "name" | "namespace" | "apiVersions" | "kubernetesVersion" | "skipsCrds" | "skipsHooks"
+  "name" | "namespace" | "apiVersions" | "kubernetesVersion" | "skipsCrds" | "skipsHooks" | "isUpgrade"
 >;
 
 /** `error` is Helm's own text and may contain secrets. */
@@ -49,7 +38,12 @@ export class HelmProgram {
   readonly #folder: string;
   readonly #limit = createLimiter(Math.min(availableParallelism(), 4));
   #command: Promise<string> | undefined;
-  #timeouts = 0;
+  readonly #program = new LimitedProgram({
+    name: "Helm",
+    maxTimeouts: 3,
+    maxOutputMb: 32,
+    extractError: (stderr) => /^Error: (.*)/ms.exec(stderr)?.[1],
+  });
 
   constructor(settings: HelmSettings, folder: string) {
     this.#settings = settings;
@@ -71,6 +65,7 @@ export class HelmProgram {
       `--api-versions=${[...listApiVersions(), ...apiVersions].join()}`,
       `--include-crds=${!inputs.skipsCrds}`,
       `--no-hooks=${inputs.skipsHooks === true}`,
+      `--is-upgrade=${inputs.isUpgrade === true}`,
       "--values=-",
     ];
     return this.#limit(() =>
@@ -87,10 +82,7 @@ export class HelmProgram {
     return part;
   }
 
-  #run(command: readonly string[], input = ""): Promise<HelmOutcome> {
-    const { signal, timeout = TIMEOUT_MS } = this.#settings;
-    if (this.#timeouts >= MAX_TIMEOUTS)
-      return Promise.reject(new ChartError("Helm timed out on earlier charts"));
+  async #run(command: readonly string[], input = ""): Promise<HelmOutcome> {
     const home = join(this.#folder, "home");
     const env = {
       ...Object.fromEntries(
@@ -98,43 +90,11 @@ export class HelmProgram {
       ),
       ...Object.fromEntries(["CACHE", "CONFIG", "DATA"].map((name) => [`HELM_${name}_HOME`, home])),
       KUBECONFIG: join(home, "none"),
-      GOMAXPROCS: "1",
       GOGC: "400",
-      GOMEMLIMIT: `${MAX_MEMORY_KIB / 2}KiB`,
     };
-    const options = {
-      cwd: this.#folder,
-      env,
-      signal,
-      timeout,
-      maxBuffer: MAX_OUTPUT_BYTES,
-      killSignal: "SIGKILL",
-    } as const;
-    const script = `ulimit -d ${MAX_MEMORY_KIB} 2>/dev/null; exec "$@"`;
-    return new Promise((resolve, reject) => {
-      const fail = (reason: string) => reject(new ChartError(`Helm ${reason}`));
-      const { stdin } = execFile(
-        "/bin/sh",
-        ["-c", script, "sh", ...command],
-        options,
-        (failed, output, stderr) => {
-          const error = /^Error: (.*)/ms.exec(stderr)?.[1];
-          if (signal?.aborted === true)
-            reject(new CastleError("command/interrupted", { message: "Helm was interrupted" }));
-          else if (failed === null) resolve({ output });
-          else if (failed.name === "RangeError") fail(`printed more than ${MAX_OUTPUT_BYTES / 1e6} MB`);
-          else if (failed.code === 1 && error !== undefined) resolve({ error });
-          else if (/out of memory|cannot allocate memory/.test(stderr))
-            fail("needs more than 1 GiB of memory");
-          else if (failed.killed === true) {
-            this.#timeouts += 1;
-            fail(`did not finish in ${timeout / 1000} s`);
-          } else fail(`failed with status ${failed.code ?? failed.signal}`);
-        },
-      );
-      // Helm may exit without reading its input.
-      stdin?.on("error", () => undefined).end(input);
-    });
+    const outcome = await this.#program.run(command, { ...this.#settings, env, cwd: this.#folder }, input);
+    if ("failure" in outcome) throw new ChartError(`Helm ${outcome.failure}`);
+    return outcome;
   }
 }
 

@@ -52,6 +52,7 @@ export interface ReleaseInputs extends Omit<Release, "key"> {
   readonly commonMetadata?: Fields;
   readonly skipsCrds: boolean;
   readonly skipsHooks?: boolean;
+  readonly isUpgrade?: boolean;
   readonly skipsSchema?: boolean;
   /** kustomize leaves it to later steps to give objects a namespace. */
   readonly skipsNamespace?: boolean;

@@ -55,7 +55,7 @@ export interface Charts {
   /** Runs no program and downloads nothing. What it cannot resolve becomes a failure of `render`. */
   describe(use: ChartUse, files: SourceFiles): Release;
   /** Releases with the same key are rendered once. */
-  render(release: Release): Promise<RenderedChart | ChartFailure>;
+  render(release: Release, isUpgrade?: boolean): Promise<RenderedChart | ChartFailure>;
   /** Paths of the values that are set in both releases or moved, and affect only the first. */
   findIgnoredValues(before: Release, after: Release, onLimit?: () => void): Promise<readonly string[]>;
 }

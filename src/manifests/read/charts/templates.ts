@@ -58,6 +58,13 @@ function replaceFunctions(text: string, replacements: ReadonlyMap<string, string
   return result + text.slice(copied);
 }
 
+/** False if Helm's error is in a template of the top chart that calls neither `lookup` nor another template. */
+export function mayDependOnLookup(files: ChartFiles, error: string): boolean {
+  const path = /^execution error at \([^/]+\/(templates\/[^:]+):/.exec(error)?.[1];
+  const text = files.get(path ?? "")?.toString("latin1");
+  return text === undefined || /\b(?:lookup|include|tpl)\b|\btemplate +["`]/.test(text);
+}
+
 /** Whether a text, which can also reach a template through `tpl`, may give another result each time. */
 export function isRandom(text: string): boolean {
   return text.includes("{{") && RANDOM.test(text);

@@ -1,11 +1,7 @@
-import { z } from "zod";
 import { type AddressRange, parseCidr, parseRange } from "../../../spec/address.ts";
 import { selectMap, selectString, selectStrings, selectValues } from "./fields.ts";
-import type { Manifest } from "./manifest.ts";
-import { objectName } from "./manifest.ts";
+import { type Manifest, objectName } from "./manifest.ts";
 import { isVariable } from "./variables.ts";
-
-const Pool = z.object({ spec: z.object({ addresses: z.array(z.string()).default([]) }) });
 
 /** A MetalLB address pool. */
 export interface AddressPool {
@@ -20,7 +16,7 @@ export interface AddressPool {
 export function addressPools(manifests: readonly Manifest[]): readonly AddressPool[] {
   return manifests.flatMap((manifest): AddressPool | [] => {
     if (manifest.kind !== "IPAddressPool") return [];
-    const addresses = Pool.safeParse(manifest.body).data?.spec.addresses ?? [];
+    const addresses = selectStrings(manifest.body, "spec.addresses");
     return {
       manifest,
       object: objectName(manifest),

@@ -1,5 +1,5 @@
-import { z } from "zod";
-import { lenientList } from "./lenient.ts";
+import { asMapping } from "../../../spec/config-tree.ts";
+import { selectString, selectValues } from "./fields.ts";
 import type { Manifest } from "./manifest.ts";
 
 /** The target of an Ingress, a Traefik IngressRoute or a Gateway API route. */
@@ -10,95 +10,34 @@ export interface Backend {
   readonly port: string | number | undefined;
 }
 
-const GATEWAY_ROUTES: ReadonlySet<string> = new Set([
-  "HTTPRoute",
-  "GRPCRoute",
-  "TLSRoute",
-  "TCPRoute",
-  "UDPRoute",
-]);
-const TRAEFIK_ROUTES: ReadonlySet<string> = new Set(["IngressRoute", "IngressRouteTCP", "IngressRouteUDP"]);
-
-const IngressBackend = z.object({
-  service: z.object({
-    name: z.string(),
-    port: z.object({ name: z.string().optional(), number: z.number().optional() }),
-  }),
-});
-const Ingress = z.object({
-  spec: z.object({
-    defaultBackend: IngressBackend.optional().catch(undefined),
-    rules: lenientList(
-      z.object({ http: z.object({ paths: lenientList(z.object({ backend: IngressBackend })) }) }),
-    ),
-  }),
-});
-const IngressRoute = z.object({
-  spec: z.object({
-    routes: lenientList(
-      z.object({
-        services: lenientList(
-          z.object({
-            name: z.string(),
-            namespace: z.string().optional(),
-            kind: z.string().default("Service"),
-            port: z.union([z.string(), z.number()]).optional(),
-          }),
-        ),
-      }),
-    ),
-  }),
-});
-const BackendRef = z.object({
-  group: z.string().default(""),
-  kind: z.string().default("Service"),
-  name: z.string(),
-  namespace: z.string().nullish(),
-  port: z.number().optional(),
-});
-const Filters = lenientList(z.object({ requestMirror: z.object({ backendRef: BackendRef }) }));
-const GatewayRoute = z.object({
-  spec: z.object({
-    rules: lenientList(z.object({ backendRefs: lenientList(BackendRef), filters: Filters })),
-  }),
-});
-
 /** Whether an object is a route of the Gateway API. */
 export function isGatewayRoute({ kind, apiVersion }: Pick<Manifest, "kind" | "apiVersion">): boolean {
-  return GATEWAY_ROUTES.has(kind) && apiVersion.startsWith("gateway.networking.k8s.io/");
+  return /^(?:HTTP|GRPC|TLS|TCP|UDP)Route$/.test(kind) && apiVersion.startsWith("gateway.networking.k8s.io/");
 }
 
+/** Invalid references are left to the schema check. */
 export function backendsOf(manifest: Manifest): readonly Backend[] {
-  const { kind, namespace, body } = manifest;
-  if (kind === "Ingress") {
-    const spec = Ingress.safeParse(body).data?.spec;
-    const backends = (spec?.rules ?? []).flatMap(({ http }) => http.paths.map(({ backend }) => backend));
-    return [...(spec?.defaultBackend === undefined ? [] : [spec.defaultBackend]), ...backends].flatMap(
-      ({ service: { name, port } }) =>
-        port.number === undefined && port.name === undefined
-          ? []
-          : [{ service: name, namespace, port: port.number ?? port.name }],
-    );
-  }
-  if (TRAEFIK_ROUTES.has(kind)) {
-    const routes = IngressRoute.safeParse(body).data?.spec.routes ?? [];
-    return routes.flatMap(({ services }) =>
-      services.flatMap((service) =>
-        service.kind !== "Service" || service.name.includes("@")
-          ? []
-          : [{ service: service.name, namespace: service.namespace ?? namespace, port: service.port }],
-      ),
-    );
-  }
-  if (!isGatewayRoute(manifest)) return [];
-  const rules = GatewayRoute.safeParse(body).data?.spec.rules ?? [];
-  const references = rules.flatMap(({ backendRefs, filters }) => [
-    ...backendRefs,
-    ...filters.map(({ requestMirror }) => requestMirror.backendRef),
-  ]);
-  return references.flatMap((one) =>
-    one.group === "" && one.kind === "Service"
-      ? [{ service: one.name, namespace: one.namespace ?? namespace, port: one.port }]
-      : [],
-  );
+  return listTargets(manifest).flatMap((target) => {
+    const { name, kind = "Service", group = "", port } = asMapping(target);
+    if (typeof name !== "string" || name.includes("@") || kind !== "Service" || group !== "") return [];
+    if (
+      port !== undefined &&
+      typeof port !== "number" &&
+      (typeof port !== "string" || isGatewayRoute(manifest))
+    )
+      return [];
+    return { service: name, namespace: selectString(target, "namespace") ?? manifest.namespace, port };
+  });
+}
+
+function listTargets(manifest: Manifest): readonly unknown[] {
+  const select = (...paths: string[]) => paths.flatMap((path) => selectValues(manifest.body, `spec.${path}`));
+  if (isGatewayRoute(manifest)) return select("rules.backendRefs", "rules.filters.requestMirror.backendRef");
+  if (/^IngressRoute(?:TCP|UDP)?$/.test(manifest.kind)) return select("routes.services");
+  if (manifest.kind !== "Ingress") return [];
+  return select("defaultBackend.service", "rules.http.paths.backend.service").flatMap((service) => {
+    const port =
+      selectValues(service, "port.number").find(Number.isInteger) ?? selectString(service, "port.name");
+    return port === undefined ? [] : { name: asMapping(service)["name"], port };
+  });
 }

@@ -1,8 +1,7 @@
 import { EndpointSlices } from "../../../clients/kubernetes/model/network.ts";
 import { parseObject } from "./live-objects.ts";
-import type { Manifest } from "./manifest.ts";
 import type { ServiceObject } from "./services.ts";
-import { objectName } from "./manifest.ts";
+import { type Manifest, objectName } from "./manifest.ts";
 
 const SERVICE_LABEL = "kubernetes.io/service-name";
 

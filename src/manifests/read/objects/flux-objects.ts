@@ -3,10 +3,9 @@ import { assessFluxObject, findReleaseError } from "../../../clients/flux/readin
 import type { Verdict } from "../../../clients/kubernetes/conditions.ts";
 import { findCondition } from "../../../clients/kubernetes/model/meta.ts";
 import { KEPT_SYNC_NAME } from "../../platform/flux-sync.ts";
-import { isTrue } from "./fields.ts";
+import { isTrue, selectMap } from "./fields.ts";
 import { parseObject } from "./live-objects.ts";
-import type { Manifest } from "./manifest.ts";
-import { objectName } from "./manifest.ts";
+import { type Manifest, objectName } from "./manifest.ts";
 
 /** A Flux source, Kustomization or HelmRelease. */
 export interface FluxObject {
@@ -92,4 +91,9 @@ export function keepsFlux(manifests: readonly Manifest[]): boolean {
 
 export function isSuspended({ body, appliedBy }: Manifest): boolean {
   return isTrue([body, appliedBy?.body], "spec.suspend");
+}
+
+/** Whether a controller copies a Secret or ConfigMap from or to other namespaces. */
+export function isReplicated(body: unknown): boolean {
+  return /reflect|replicat|kubed.*sync/.test(Object.keys(selectMap(body, "metadata.annotations")).join());
 }

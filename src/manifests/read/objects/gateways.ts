@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { isGatewayRoute } from "./backends.ts";
+import { selectString, selectValues } from "./fields.ts";
 import { lenientList } from "./lenient.ts";
 import type { Manifest } from "./manifest.ts";
 
@@ -28,12 +29,6 @@ const Route = z.object({
         port: z.number().nullish(),
       }),
     ),
-  }),
-});
-const Grant = z.object({
-  spec: z.object({
-    from: lenientList(z.object({ group: z.string(), kind: z.string(), namespace: z.string() })),
-    to: lenientList(z.object({ group: z.string(), kind: z.string(), name: z.string().nullish() })),
   }),
 });
 
@@ -90,17 +85,13 @@ export function isGranted(
 ): boolean {
   return manifests.some(({ kind, namespace, body }) => {
     if (kind !== "ReferenceGrant" || namespace !== service.namespace) return false;
-    const spec = Grant.safeParse(body).data?.spec;
+    const has = (field: string, wanted: object) =>
+      selectValues(body, field).some((one) =>
+        Object.entries(wanted).every(([key, value]) => (selectString(one, key) ?? "") === value),
+      );
     return (
-      spec !== undefined &&
-      spec.from.some(
-        (from) =>
-          from.group === GATEWAY_API && from.kind === route.kind && from.namespace === route.namespace,
-      ) &&
-      spec.to.some(
-        (to) =>
-          to.group === "" && to.kind === "Service" && [undefined, null, "", service.name].includes(to.name),
-      )
+      has("spec.from", { group: GATEWAY_API, kind: route.kind, namespace: route.namespace }) &&
+      ["", service.name].some((name) => has("spec.to", { group: "", kind: "Service", name }))
     );
   });
 }

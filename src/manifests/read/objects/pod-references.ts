@@ -1,42 +1,5 @@
-import { z } from "zod";
-import { lenientList } from "./lenient.ts";
+import { isTrue, selectMap, selectString, selectStrings, selectValues } from "./fields.ts";
 import type { Manifest } from "./manifest.ts";
-
-const Selector = z
-  .object({
-    name: z.string().optional(),
-    secretName: z.string().optional(),
-    key: z.string().optional(),
-    items: lenientList(z.object({ key: z.string() })),
-    optional: z.boolean().default(false),
-  })
-  .optional();
-const Container = z.object({
-  env: lenientList(
-    z.object({
-      name: z.string(),
-      value: z.string().default(""),
-      valueFrom: z.object({ secretKeyRef: Selector, configMapKeyRef: Selector }).optional(),
-    }),
-  ),
-  envFrom: lenientList(z.object({ secretRef: Selector, configMapRef: Selector })),
-  volumeMounts: lenientList(z.object({ name: z.string() })),
-});
-const Source = z.object({ secret: Selector, configMap: Selector });
-const Pod = z.object({
-  spec: z
-    .object({
-      initContainers: lenientList(Container),
-      containers: lenientList(Container),
-      volumes: lenientList(
-        Source.extend({
-          name: z.string(),
-          projected: z.object({ sources: lenientList(Source) }).optional(),
-        }),
-      ),
-    })
-    .prefault({}),
-});
 
 /** A pod's use of a Secret or ConfigMap. */
 export interface Reference {
@@ -50,37 +13,42 @@ export interface Reference {
   readonly use: string;
 }
 
-export function listReferences(pod: Manifest): readonly Reference[] {
-  const { initContainers, containers, volumes } = Pod.parse(pod.body).spec;
-  const all = [...initContainers, ...containers];
-  const refer = (use: string, { secret, configMap }: z.infer<typeof Source>): Reference[] => {
-    const selector = secret ?? configMap;
-    if (selector === undefined) return [];
-    const { secretName = "", name = secretName, key, items, optional } = selector;
-    const keys = key === undefined ? items.map((item) => item.key) : [key];
-    return [{ kind: secret ? "Secret" : "ConfigMap", namespace: pod.namespace, name, keys, optional, use }];
-  };
+/** @param spec for a workload, that of its pods */
+export function listReferences(
+  { body, namespace }: Manifest,
+  spec: unknown = selectMap(body, "spec"),
+): readonly Reference[] {
+  const refer = (use: string, source: unknown, suffix = "") =>
+    (["Secret", "ConfigMap"] as const).flatMap((kind) =>
+      selectValues(source, `${kind === "Secret" ? "secret" : "configMap"}${suffix}`).map((one): Reference => {
+        const name = selectString(one, "name") ?? selectString(one, "secretName") ?? "";
+        const keys = ["key", "items.key"].flatMap((path) => selectStrings(one, path));
+        return { kind, namespace, name, keys, optional: isTrue(one, "optional"), use };
+      }),
+    );
   // The kubelet ignores a volume that no container mounts.
-  const mounted = new Set(all.flatMap(({ volumeMounts }) => volumeMounts.map(({ name }) => name)));
+  const mounted = selectInContainers(spec, "volumeMounts.name");
   return [
-    ...listVariables(pod).flatMap(({ name, valueFrom }) =>
-      refer(`env ${name}`, { secret: valueFrom?.secretKeyRef, configMap: valueFrom?.configMapKeyRef }),
+    ...selectInContainers(spec, "env").flatMap((one) =>
+      refer(`env ${selectString(one, "name")}`, selectMap(one, "valueFrom"), "KeyRef"),
     ),
-    ...all
-      .flatMap(({ envFrom }) => envFrom)
-      .flatMap(({ secretRef, configMapRef }) =>
-        refer("envFrom", { secret: secretRef, configMap: configMapRef }),
-      ),
-    ...volumes
-      .filter(({ name }) => mounted.has(name))
-      .flatMap((volume) =>
-        (volume.projected?.sources ?? [volume]).flatMap((source) => refer(`volume ${volume.name}`, source)),
-      ),
+    ...selectInContainers(spec, "envFrom").flatMap((one) => refer("envFrom", one, "Ref")),
+    ...selectValues(spec, "volumes").flatMap((volume) => {
+      const name = selectString(volume, "name");
+      const sources = mounted.includes(name) ? [volume, ...selectValues(volume, "projected.sources")] : [];
+      return sources.flatMap((source) => refer(`volume ${name}`, source));
+    }),
   ];
 }
 
 /** The environment variables of all its containers. */
-export function listVariables(pod: Manifest) {
-  const { initContainers, containers } = Pod.parse(pod.body).spec;
-  return [...initContainers, ...containers].flatMap(({ env }) => env);
+export function listVariables({ body }: Manifest) {
+  return selectInContainers(selectMap(body, "spec"), "env").map((one) => ({
+    name: selectString(one, "name") ?? "",
+    value: selectString(one, "value") ?? "",
+  }));
+}
+
+function selectInContainers(spec: unknown, path: string): readonly unknown[] {
+  return ["initContainers", "containers"].flatMap((field) => selectValues(spec, `${field}.${path}`));
 }

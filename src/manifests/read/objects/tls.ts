@@ -3,8 +3,7 @@ import { Secrets } from "../../../clients/kubernetes/model/core.ts";
 import { Ingresses, IngressRoutes } from "../../../clients/kubernetes/model/network.ts";
 import { tryCall } from "../../../support/try-call.ts";
 import { parseObject, selectObjects } from "./live-objects.ts";
-import type { Manifest } from "./manifest.ts";
-import { objectName } from "./manifest.ts";
+import { type Manifest, objectName } from "./manifest.ts";
 
 export interface TlsSecret {
   readonly manifest: Manifest;

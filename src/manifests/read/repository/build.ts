@@ -13,9 +13,14 @@ export interface BuildProblem {
   readonly program?: string;
   /** castle could not read or build it. It may still be valid. */
   readonly unread?: true;
+  /** The path whose objects the build lacks, relative to the repository. */
+  readonly missing?: string | undefined;
   /** kustomize rejects it, but Flux does not. */
   readonly isTolerated?: boolean;
 }
+
+/** For a patch whose target is not in the build. */
+export const PATCH_FIX = "specify an existing object, or remove the patch";
 
 /** What a cluster would receive from one folder. */
 export interface Build {

@@ -1,4 +1,4 @@
-import { type Build, type BuildProblem, listUnreadable } from "./build.ts";
+import { type Build, type BuildProblem, listUnreadable, PATCH_FIX } from "./build.ts";
 import {
   type Entry,
   FIELDS,
@@ -123,7 +123,7 @@ class Fallback {
         !objects.some(({ isUncertain }) => isUncertain);
       if (!target && isComplete && !objects.some((object) => selects({ kind, name }, object))) {
         const message = `no resource matches the patch for ${asText(kind)} ${asText(name)}`;
-        this.#fail(entry, { message, fix: "specify an existing object, or remove the patch" });
+        this.#fail(entry, { message, fix: PATCH_FIX });
       }
       for (const object of selected) {
         if ($patch === "delete") objects.splice(objects.indexOf(object), 1);

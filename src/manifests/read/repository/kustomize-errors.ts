@@ -1,5 +1,5 @@
 import { findDuplicateKey } from "../objects/yaml-documents.ts";
-import { type BuildProblem, listUnreadable } from "./build.ts";
+import { type BuildProblem, listUnreadable, PATCH_FIX } from "./build.ts";
 import { type Entry, isResource, readObjects, readPatches } from "./kustomization.ts";
 import { nameOf } from "./objects.ts";
 import type { SourceFiles } from "./source-files.ts";
@@ -31,7 +31,7 @@ const CLEANUPS: readonly (readonly [RegExp, string])[] = [
   [new RegExp(`(parsing|value:?|anchor) (?:${QUOTED}|'.*')`, "g"), "$1 …"],
   [/(!!\w+) `.*`/gs, "$1"],
   [/(?:\{\\*"|\[patch: ).*/s, "…"],
-  [/errors:\s*\n\s*/g, "errors: "],
+  [/(errors|Failed to read kustomization file under .*):\s*\n\s*/g, "$1: "],
   [/^…: |\n.*/gs, ""],
 ];
 
@@ -62,9 +62,10 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/cannot unmarshal (?:number|bool) .* type string/, "put the value in quotes"],
   [/already defined/, "remove one of the two keys"],
   [/already registered id/, "include the object only once"],
+  [/kind should be/, "set kind: Kustomization, or kind: Component"],
   [/expected kind/, "list a Component under components, and a Kustomization under resources"],
   [/must specify a target/, "add a target to the patch"],
-  [/no matches for|no resource matches/, "specify an existing object, or remove the patch"],
+  [/no matches for|no resource matches/, PATCH_FIX],
   [/cannot merge or replace/, "use the name and namespace of an existing object, or remove behavior"],
   [/unable to find field/, "correct the field path, or set options.create"],
 ];

@@ -1,18 +1,13 @@
-import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { type ScratchFolder, openScratch } from "../../../support/scratch-folder.ts";
 import { sha256 } from "../../../support/sha256.ts";
+import { LimitedProgram, NOT_INSTALLED, type Outcome, type RunSettings } from "../limited-program.ts";
 import { type YamlFile, formatDocument, readDocuments } from "../objects/yaml-documents.ts";
 import type { Entry, Kustomization } from "./kustomization.ts";
 import { extractError } from "./kustomize-errors.ts";
 import { asMapping, asList } from "../../../spec/config-tree.ts";
 
-const TIMEOUT_MS = 60_000;
-/** After this many timeouts, no further builds are started. */
-const MAX_TIMEOUTS = 2;
-const MAX_OUTPUT_BYTES = 64_000_000;
 /** `sortOptions` needs kustomize 5, which Flux and Argo CD use. */
 const PROBE: Kustomization = {
   folder: "",
@@ -23,19 +18,10 @@ const PROBE: Kustomization = {
 /** As a kustomization's `openapi` field, it stops kustomize from loading the Kubernetes schema. */
 export const EMPTY_SCHEMA = { path: "../schema.json" };
 
-export interface ProgramOptions {
+export interface ProgramOptions extends RunSettings {
   /** Names or paths of kustomize and kubectl, in order of preference. */
   readonly commands: () => AsyncIterable<string> | Iterable<string>;
-  readonly env: Readonly<Record<string, string | undefined>>;
-  readonly signal?: AbortSignal;
-  /** Milliseconds for one build. */
-  readonly timeout?: number;
 }
-
-/** `error` is kustomize's own text and may contain secrets. `failure` means that it gave no result. */
-type Outcome<T> = { readonly output: T } | { readonly error: string } | { readonly failure: string };
-
-const NOT_INSTALLED = "is not installed";
 
 /** Runs kustomize on private copies of kustomization files. The copies refer to the repository's other files. */
 export class KustomizeProgram {
@@ -48,7 +34,12 @@ export class KustomizeProgram {
   #scratch: ScratchFolder | undefined;
   #name: Promise<string | undefined> | undefined;
   #command = "";
-  #timeouts = 0;
+  readonly #program = new LimitedProgram({
+    name: "kustomize",
+    maxTimeouts: 2,
+    maxOutputMb: 64,
+    extractError,
+  });
 
   constructor(options: ProgramOptions) {
     this.#options = options;
@@ -95,7 +86,7 @@ export class KustomizeProgram {
         this.#buildCopy(this.#writeCopy(PROBE, new Set())),
         this.#run(this.#isKubectl() ? ["version", "--client"] : ["version"]),
       ]);
-      this.#timeouts = 0;
+      this.#program.timeouts = 0;
       const number = "output" in version ? /v\d+\.\d+\.\d+/.exec(version.output)?.[0] : undefined;
       const name = `${basename(command)} ${number ?? ""}`.trim();
       if ("output" in probe && asMapping(probe.output.documents[0]?.body)["kind"] === "ConfigMap")
@@ -146,27 +137,8 @@ export class KustomizeProgram {
   }
 
   #run(args: readonly string[]): Promise<Outcome<string>> {
-    const { signal, timeout = TIMEOUT_MS } = this.#options;
-    if (this.#timeouts >= MAX_TIMEOUTS) return Promise.resolve({ failure: "timed out on earlier builds" });
     // A folder is not a valid kubeconfig. That stops kubectl wrappers from querying a cluster for its version.
-    // Builds run in parallel, so each uses one thread.
-    const env = { ...this.#options.env, KUBECONFIG: this.#scratch?.path, KUBERC: "off", GOMAXPROCS: "1" };
-    const options = { env, signal, timeout, maxBuffer: MAX_OUTPUT_BYTES, killSignal: "SIGKILL" } as const;
-    return new Promise((resolve, reject) => {
-      execFile(this.#command, args, options, (failed, output, stderr) => {
-        const error = extractError(stderr);
-        if (signal?.aborted === true)
-          reject(new CastleError("command/interrupted", { message: "kustomize was interrupted" }));
-        else if (failed === null) resolve({ output });
-        else if (failed.code === 1 && error !== undefined) resolve({ error });
-        else if (failed.code === "ENOENT") resolve({ failure: NOT_INSTALLED });
-        else if (failed.name === "RangeError")
-          resolve({ failure: `printed more than ${MAX_OUTPUT_BYTES / 1e6} MB` });
-        else if (failed.killed === true) {
-          this.#timeouts += 1;
-          resolve({ failure: `did not finish in ${timeout / 1000} s` });
-        } else resolve({ failure: `failed with status ${failed.code ?? failed.signal}` });
-      }).stdin?.end();
-    });
+    const env = { ...this.#options.env, KUBECONFIG: this.#scratch?.path, KUBERC: "off" };
+    return this.#program.run([this.#command, ...args], { ...this.#options, env });
   }
 }

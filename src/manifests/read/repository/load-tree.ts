@@ -1,4 +1,5 @@
-import { basename, dirname, join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
+import { formatBytes } from "../../../support/format.ts";
 import type { UnseenObjects } from "../objects/input.ts";
 import { itemsOf } from "../objects/manifest.ts";
 import { readDocuments } from "../objects/yaml-documents.ts";
@@ -13,12 +14,14 @@ import {
   type TreeChart,
 } from "./kustomization.ts";
 import { readKustomization } from "./read-kustomization.ts";
-import { isBelow, type SourceFiles } from "./source-files.ts";
+import { isBelow, MAX_COPY_BYTES, type SourceFiles } from "./source-files.ts";
 import { asMapping, asText } from "../../../spec/config-tree.ts";
 import { selectStrings } from "../objects/fields.ts";
 
 /** A base counts each time that it is included, so a few files can multiply without bound. */
 const MAX_ENTRIES = 20_000;
+const REMOVAL =
+  "if you remove the entry instead, a cluster may delete the objects and the data that came from it";
 const BUILTIN_PLUGIN = /^builtin (?:\w+Transformer|ConfigMapGenerator|SecretGenerator)$/;
 const CHANGES_OBJECTS = /^(?:patches|components|replacements|transformers|configurations|crds|openapi)/;
 
@@ -95,7 +98,7 @@ class TreeLoader implements KustomizationTree {
       const message = `cannot be built: the kustomization and its bases exceed ${MAX_ENTRIES} entries`;
       this.problems.push({ place: this.#source.placeOf(entry.at), message, unread: true });
       this.isUncertain = true;
-      this.#omit(entry, "a kustomization that is too large");
+      this.#omit(entry, "kustomization, which is too large");
     }
     if (this.#count >= MAX_ENTRIES) return [];
     if (isItem && /^helmChart(?:s|InflationGenerator)$/.test(field)) return this.#resolveChart(entry, scope);
@@ -136,7 +139,7 @@ class TreeLoader implements KustomizationTree {
     if (file === undefined) {
       if (this.#source.isInSubmodule(folder)) return this.#omit(entry, `remote submodule ${shown}`);
       const fix = "list the folder's files, or add a kustomization.yaml to it";
-      return this.#fail(entry, `the folder ${shown} has no kustomization.yaml`, fix);
+      return this.#fail(entry, `the folder ${shown} has no kustomization.yaml`, fix, shown);
     }
     if (this.#findFile(entry, folder, file).length === 0) return [];
     const omittedBefore = isResource(entry) ? this.unseen.length : scope.omittedBefore;
@@ -153,7 +156,7 @@ class TreeLoader implements KustomizationTree {
       : this.#findPluginFiles(entry, scope).flatMap((file) => {
           const problems = listUnreadable(this.#source, file);
           this.problems.push(...problems);
-          if (problems.length > 0) this.#omit(entry, text);
+          if (problems.length > 0) this.#omit(entry, `plugin ${text}`);
           return this.#source
             .yaml(file)
             .documents.map(({ body, line }) => ({ body, at: { file, line, path: [] } }));
@@ -196,9 +199,11 @@ class TreeLoader implements KustomizationTree {
     if (!this.#source.isFile(file)) return this.#explainMissing(entry, file, path);
     this.files.add(file);
     if (this.#overlay?.isIgnored?.(file) === true) {
-      const fix = "remove the entry, or change .sourceignore or the source's spec.ignore";
-      return this.#fail(entry, `${shown} is excluded from the Flux source`, fix);
+      const fix = `change .sourceignore or the source's spec.ignore; ${REMOVAL}`;
+      return this.#fail(entry, `${shown} is excluded from the Flux source`, fix, shown);
     }
+    if (this.#source.isOversized(file))
+      return this.#omit(entry, `file ${shown}, which is larger than ${formatBytes(MAX_COPY_BYTES)}`);
     if (this.#source.isEncrypted(file)) return this.#omit(entry, `encrypted file ${shown}`);
     // kustomize would read this absolute path as KEY=PATH.
     if (/generator/i.test(entry.field) && folder.includes("="))
@@ -208,7 +213,7 @@ class TreeLoader implements KustomizationTree {
     if (!problems.some(({ message }) => /Excessive alias count|inside its own anchor/.test(message)))
       return [file];
     this.problems.push(...problems);
-    return this.#omit(entry, shown);
+    return this.#omit(entry, `file ${shown}`);
   }
 
   #explainMissing(entry: Entry, file: string, path: string): readonly never[] {
@@ -219,7 +224,7 @@ class TreeLoader implements KustomizationTree {
     }
     if (this.#source.isInSubmodule(file)) return this.#omit(entry, `remote submodule ${shown}`);
     if (entry.at.file === this.#overlay?.at.file) {
-      if (/\$\{|\{\{/.test(path)) return this.#omit(entry, path);
+      if (/\$\{|\{\{/.test(path)) return this.#omit(entry, `path ${path}`);
       if (entry.field === "components" && this.#overlay.ignoreMissingComponents === true) return [];
     }
     const near = this.#source.findSimilar(file);
@@ -235,15 +240,12 @@ class TreeLoader implements KustomizationTree {
       );
     }
     if (this.#source.isFolder(file)) return this.#fail(entry, `${shown} is a folder`, "specify a file");
-    const fix =
-      near === undefined
-        ? `add ${basename(file)}, or remove the entry`
-        : `did you mean ${this.#source.show(near)}?`;
-    return this.#fail(entry, `${entry.field} lists ${path}, but ${shown} does not exist`, fix);
+    const fix = near === undefined ? `add ${shown}; ${REMOVAL}` : `did you mean ${this.#source.show(near)}?`;
+    return this.#fail(entry, `${entry.field} lists ${path}, but ${shown} does not exist`, fix, shown);
   }
 
-  #fail(entry: Entry, message: string, fix: string): readonly never[] {
-    this.problems.push({ place: this.#source.placeOf(entry.at), message, fix });
+  #fail(entry: Entry, message: string, fix: string, missing?: string): readonly never[] {
+    this.problems.push({ place: this.#source.placeOf(entry.at), message, fix, missing });
     return this.#omit(entry, `a broken entry in ${entry.field}`);
   }
 

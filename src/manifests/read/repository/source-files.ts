@@ -28,6 +28,8 @@ import type { Path } from "../../../spec/problem.ts";
 const SKIPPED: ReadonlySet<string> = new Set([".git", ".terraform", ".castle", "node_modules"]);
 /** Handwritten manifests are smaller. */
 const MAX_FILE_BYTES = 2_000_000;
+/** The copy of a version of a repository has only the size of a larger file. */
+export const MAX_COPY_BYTES = 16 * 1024 ** 2;
 const KUSTOMIZATIONS = ["kustomization.yaml", "kustomization.yml", "Kustomization"] as const;
 
 /** A field of the YAML document that starts at a line. */
@@ -92,6 +94,10 @@ export class SourceFiles {
 
   isFile(path: string): boolean {
     return this.#stat(path)?.isFile() === true;
+  }
+
+  isOversized(file: string): boolean {
+    return this.#boundary !== undefined && (this.#stat(file)?.size ?? 0) > MAX_COPY_BYTES;
   }
 
   #stat(path: string): Stats | undefined {

@@ -1,0 +1,79 @@
+import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreCode, ignoreFailure } from "../../../support/errors/failure.ts";
+import type { PackedRelease } from "../release.ts";
+import type { Delivery, ReleaseName } from "./delivery.ts";
+import { type LiveRelease, readLiveRelease } from "./live-release.ts";
+import { findPortUses, type PortUse, readPortUses } from "./port-uses.ts";
+import { readExposedPorts } from "./release-facts.ts";
+
+/**
+ * Checks that a new release listens where the Deployment and its Services expect it.
+ * @returns a warning if that is unknown
+ * @throws CastleError publish/port
+ */
+export async function checkPorts(
+  delivery: Delivery,
+  live: LiveRelease,
+  { tag, ports, lowPorts }: PackedRelease,
+): Promise<readonly string[]> {
+  const uses = [...findPortUses(live), ...(await readPortUses(delivery, live))];
+  const reference = live.digest ?? live.tag;
+  if (uses.length === 0 && reference !== undefined) {
+    const exposed = (await readExposedPorts(delivery, reference).catch(ignoreCode("image/not-found"))) ?? [];
+    uses.push(...exposed.map((port) => ({ port, user: "the live image", lacksProbe: false })));
+  }
+  const missing = uses.filter(({ port }) => !ports.includes(port));
+  const low = [...lowPorts, ...missing.map(({ port }) => port)].find((port) => port < 1024);
+  // Only some container runtimes let nginx open a low port without root. A probe keeps the old pods if it cannot.
+  const addProbe =
+    low !== undefined && uses.length > 0 && uses.every(({ lacksProbe }) => lacksProbe)
+      ? [
+          `add readinessProbe: { tcpSocket: { port: ${low} } } to the site's container in the GitOps repository`,
+        ]
+      : [];
+  if (missing.length > 0) {
+    const wanted = new Set([...ports.slice(1), ...missing.map(({ port }) => port)]);
+    const steps = [
+      `to serve plain HTTP there too, set ports: [${[...wanted].join(", ")}] in castle.lock`,
+      ...addProbe,
+    ];
+    throw portError(describeMissing(tag, ports, missing), `${steps.join(", and ")}; then commit and push`);
+  }
+  if (addProbe.length > 0) {
+    const message = `The site's container has no readiness probe, so the site would go down if its node does not let nginx open port ${low} without root`;
+    throw portError(message, `${addProbe.join("")}, then commit and push`);
+  }
+  return uses.length > 0
+    ? []
+    : [`Could not find out which port the Deployment uses; ${tag} listens on ${ports.join(" and ")}`];
+}
+
+/**
+ * The same for an earlier release. An image need not declare its ports, so those that it was deployed with count too.
+ * @param revision its first commit in the manifests
+ * @throws CastleError publish/port
+ */
+export async function checkPastPorts(
+  delivery: Delivery,
+  live: LiveRelease,
+  { tag, digest, revision }: ReleaseName & { readonly revision: string },
+): Promise<void> {
+  const then = await readLiveRelease(delivery, { commit: revision }).catch(ignoreFailure);
+  const used = then === undefined ? [] : findPortUses(then).map(({ port }) => port);
+  const changed = findPortUses(live).filter(({ port }) => !used.includes(port));
+  if (changed.length === 0) return;
+  const ports = [...new Set([...used, ...(await readExposedPorts(delivery, digest))])];
+  const missing = changed.filter(({ port }) => !ports.includes(port));
+  if (ports.length === 0 || missing.length === 0) return;
+  const hint = `restore the image and its ports together, in one commit of the GitOps repository: git show ${revision.slice(0, 12)}`;
+  throw portError(describeMissing(tag || digest, ports, missing), hint);
+}
+
+function describeMissing(release: string, ports: readonly number[], missing: readonly PortUse[]): string {
+  const uses = new Set(missing.map(({ user, port }) => `${user} uses port ${port}`));
+  return `${release} listens on port ${ports.join(" and ")}, but ${[...uses].join(", and ")}`;
+}
+
+function portError(message: string, hint: string): CastleError {
+  return new CastleError("publish/port", { message, hint });
+}
