@@ -24,9 +24,10 @@ const env = {
 const run = (line: string, more = {}) => castle({ cwd, env: { ...env, ...more } }, ...line.split(" "));
 
 test("before the first castle up, the doctor names that command instead of findings", async () => {
-  const { stdout, stderr } = await run("doctor");
-  expect(stdout).toBe("");
-  expect(stderr).toMatch(/has not been created yet.*\n {2}→ castle up /);
+  const { stdout, exit } = await run("doctor");
+  expect(exit).toBe(3);
+  expect(stdout).toMatch(/^✗ .*has not been created yet.*\n {2}Fix: castle up .*\n1 finding/);
+  expect(JSON.parse((await run("doctor -o json")).stdout)).toMatchObject({ kind: "Diagnoses", objects: 0 });
 });
 
 test("status says why Proxmox did not answer, and fits the terminal", async () => {

@@ -5,6 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { castle, fakeTerminal } from "../../../test/fixtures/cli-context.ts";
 import { parseCastle } from "../../../test/fixtures/proxmox-spec.ts";
 import { runUnprivileged } from "../../../test/fixtures/unprivileged.ts";
+import { readLabStatus } from "../../features/lab/status.ts";
 import { labFoldersFor } from "./context.ts";
 import { assertLabReadable, labNotRunningError } from "./lab.ts";
 
@@ -24,7 +25,9 @@ test("a lab whose state this user cannot read is another user's", async () => {
     folder: cwd,
   };
   await expect(runUnprivileged(() => labNotRunningError({ ...context, ...spec }))).rejects.toMatchObject({
-    code: "lab/not-root",
+    code: "lab/other-user",
+    // As for any lab without processes and machines.
+    exitCode: 1,
     message: "Lab t-closed belongs to another user, so its state is unknown",
     hint: expect.stringMatching(/: sudo env PATH="\$PATH" '\/opt\/my node' \/c.js doctor$/),
   });
@@ -36,8 +39,15 @@ const check = (lab: string) =>
   );
 
 test("an unreadable owner matters only if something of the lab exists", async () => {
-  await expect(check("t-open")).rejects.toThrow("another user");
+  await expect(check("t-open")).rejects.toMatchObject({ code: "lab/other-user", exitCode: 4 });
   await expect(check("t-absent")).resolves.toBeUndefined();
+});
+
+test("its status exits like that of a lab that is not up", async () => {
+  await expect(runUnprivileged(() => readLabStatus(context, "", "t-closed"))).rejects.toMatchObject({
+    code: "lab/other-user",
+    exitCode: 3,
+  });
 });
 
 test("the command for sudo has the same arguments", async () => {

@@ -1,5 +1,6 @@
 import { readdir, readFile } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import type { ExitCode } from "../../support/errors/exit-code.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { closeLab } from "../../lab/daemon/close.ts";
@@ -42,11 +43,19 @@ export function formatSudo({ node, executable, args = [] }: HostContext): string
   return `sudo env PATH="$PATH" ${[node, executable, ...args].map(quoteForShell).join(" ")}`;
 }
 
-/** @throws CastleError lab/not-root if the lab is on this host, and this user cannot read its files */
-export async function assertLabReadable(context: HostContext, { lab, owner, settings }: LabFolders) {
+/**
+ * @param exit the command's exit code for a lab that is not up
+ * @throws CastleError lab/other-user if the lab is on this host, and this user cannot read its files
+ */
+export async function assertLabReadable(
+  context: HostContext,
+  { lab, owner, settings }: LabFolders,
+  exit: ExitCode = 4,
+) {
   // All labs share the folder above `owner`, so that is also unreadable if only others exist.
   if (!(await isDenied(settings)) && !((await isDenied(owner)) && (await labExists(context, lab)))) return;
-  throw new CastleError("lab/not-root", {
+  throw new CastleError("lab/other-user", {
+    exit,
     message: `Lab ${lab} belongs to another user, so its state is unknown`,
     hint: `for a lab of your own, set another hypervisor.lab.name; for that one, run: ${formatSudo(context)}`,
   });
@@ -252,7 +261,6 @@ export async function labNotRunningError(context: CastleContext): Promise<Castle
   const { name } = context.castle;
   const lab = getLab(context.castle)?.lab ?? name;
   const folders = labFoldersFor(context, lab);
-  await assertLabReadable(context, folders);
   const owner = await readOwner(folders);
   if (owner !== undefined && owner !== folders.states) {
     return new CastleError("lab/not-running", {
@@ -266,7 +274,9 @@ export async function labNotRunningError(context: CastleContext): Promise<Castle
     findLockHolder(folders.daemonLock),
   ]);
   const isRunning = leftovers.some(({ kind }) => kind === "process");
-  if (!isRunning && machines.length === 0) {
+  const isAbsent = !isRunning && machines.length === 0;
+  await assertLabReadable(context, folders, isAbsent ? 1 : 4);
+  if (isAbsent) {
     return new CastleError("lifecycle/not-raised", {
       message: `Cluster ${name} is not running: its lab is not up`,
       hint: "castle up",

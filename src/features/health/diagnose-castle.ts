@@ -9,10 +9,23 @@ import { findUnexplained } from "../doctor/unexplained.ts";
 import { diagnoseGhosts } from "../ghosts/ghosts.ts";
 import { scanForGhosts } from "../ghosts/scan.ts";
 import { examineCastle, openStatusSources } from "../status/examination.ts";
+import { explainMissingCredentials } from "../status/status.ts";
 
 /** Runs the doctor's rules on the cluster of castle.yaml, and adds its ghosts and its failed health checks. */
 export async function diagnoseCastle(context: CastleContext): Promise<Findings> {
   const sources = openStatusSources(context);
+  const [missing] = explainMissingCredentials(await sources);
+  if (missing !== undefined) {
+    const { message, hint: fix } = missing;
+    const finding = {
+      disease: "credentials",
+      severity: "critical",
+      object: "Secret store",
+      message,
+      fix,
+    } as const;
+    return { read: 0, diagnoses: [{ ...finding, evidence: [] }], unknown: [], blindSpots: [] };
+  }
   const [examination, { ghosts }] = await Promise.all([
     examineCastle(context, { thorough: true, sources }),
     sources.then(scanForGhosts),

@@ -45,7 +45,7 @@ export async function readLabStatus(context: HostContext, file: string, name: st
 }
 
 async function readStoppedLab(context: HostContext, folders: LabFolders): Promise<StoppedLab> {
-  await assertLabReadable(context, folders);
+  await assertLabReadable(context, folders, 3);
   const { lab, state } = folders;
   const [machines, exists] = await Promise.all([listMachinesOnDisk(folders), labExists(context, lab)]);
   const left = (await hasOnlyKeptData(context, lab)) ? "data" : "files";

@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import { findImage } from "../../clients/git/edit/image-edit.ts";
 import { type FileCommit, findTrailer } from "../../clients/git/file-history.ts";
 import type { Tip } from "../../clients/git/repository.ts";
@@ -43,9 +44,32 @@ export async function readReleaseHistory(
   const { repository } = delivery.manifests;
   const tip = seen ?? (await repository.fetchTip());
   const live = await readLiveRelease(delivery, tip);
-  const past = await repository.fileHistory(tip, live.place.file);
-  const contents = await repository.contents(past.map(({ blob }) => blob));
-  return { tip, live, releases: collectReleases(delivery.site, past, contents) };
+  return { tip, live, releases: await readReleases(delivery, tip, live.place.file) };
+}
+
+/** Follows the image from file to file. @param later commits after the tip, of the files that it has moved to */
+async function readReleases(
+  delivery: Pick<Delivery, "site" | "manifests">,
+  tip: Tip,
+  file: string,
+  later: readonly FileCommit[] = [],
+): Promise<readonly PastRelease[]> {
+  const { repository } = delivery.manifests;
+  const past = [...later, ...(await repository.fileHistory(tip, file))];
+  const releases = collectReleases(
+    delivery.site,
+    past,
+    await repository.contents(past.map(({ blob }) => blob)),
+  );
+  const [first] = releases;
+  const index = past.findIndex(({ commit }) => commit === first?.revision);
+  const added = past[index];
+  // A digest that castle has not committed to this file may come from another one.
+  if (first?.digest === undefined || added === undefined || findTrailer(added, TRAILERS.site))
+    return releases;
+  const parent = { commit: `${added.commit}^` };
+  const earlier = (await readLiveRelease(delivery, parent).catch(ignoreFailure))?.place.file ?? file;
+  return earlier === file ? releases : readReleases(delivery, parent, earlier, past.slice(0, index + 1));
 }
 
 /** @param past newest first @param contents of the file, by blob */

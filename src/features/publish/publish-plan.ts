@@ -19,7 +19,7 @@ export async function planRelease(
   const { live } = preflight;
   const name = live.digest === undefined ? undefined : { commit: "", tag: "", digest: live.digest };
   const liveFacts = name && (await readReleaseFacts(delivery, name).catch(ignoreCode("image/not-found")));
-  const packed = await runBuildPhase(delivery, run, live, options.build);
+  const packed = await runBuildPhase(delivery, run, live, options);
   const current = preflight.current === undefined ? undefined : liveFacts;
   const push = await run.phase({ phase: "registry", step: "registry", title: "Registry" }, () =>
     planPush(delivery, packed, current),

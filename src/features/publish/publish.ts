@@ -2,10 +2,10 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../clients/kubernetes/unready-pods.ts";
 import { formatBytes } from "../../support/format.ts";
+import { checkContainer } from "./delivery/container-check.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery/delivery.ts";
 import { assertForward, type LiveRelease } from "./delivery/live-release.ts";
 import { type ManifestCommit, runCommitPhase } from "./delivery/manifest-commit.ts";
-import { checkPorts } from "./delivery/port-check.ts";
 import { type PreflightOptions, type PreflightResult, runPreflight } from "./delivery/preflight.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
 import { ensurePullAccess } from "./delivery/pull-access.ts";
@@ -98,7 +98,7 @@ export async function runBuildPhase(
   delivery: Delivery,
   run: DeliveryRun,
   live: LiveRelease,
-  build: PublishOptions["build"],
+  { build, pushOnly }: Pick<PublishOptions, "build" | "pushOnly">,
 ): Promise<PackedRelease> {
   const packed = await run.phase({ phase: "build", step: "build", title: "Build" }, async () => {
     const pages = run.within("registry", readPageCount(delivery, live));
@@ -106,7 +106,8 @@ export async function runBuildPhase(
     const release = await build(pages);
     return { ...release, detail: `${release.pages} pages, ${release.digest.slice(7, 19)}` };
   });
-  const warnings = [...packed.warnings, ...(await run.within("gitops", checkPorts(delivery, live, packed)))];
+  const unchecked = await run.within("gitops", checkContainer(delivery, live, packed, pushOnly));
+  const warnings = [...packed.warnings, ...unchecked];
   // Reported before the push, so that the user can still stop it.
   for (const message of warnings) delivery.report({ type: "warning", message });
   return { ...packed, warnings };
@@ -147,7 +148,7 @@ async function ensureInRegistry(
   delivery: Delivery,
   run: DeliveryRun,
   preflight: PreflightResult,
-  { build, mountFrom }: PublishOptions,
+  options: PublishOptions,
 ): Promise<PushedRelease> {
   const { current } = preflight;
   if (current !== undefined) {
@@ -157,12 +158,12 @@ async function ensureInRegistry(
     facts.catch(() => {});
     return { release: current, facts, pushed: undefined, warnings: [] };
   }
-  const packed = await runBuildPhase(delivery, run, preflight.live, build);
+  const packed = await runBuildPhase(delivery, run, preflight.live, options);
   const { adopted, ...pushed } = await run.phase(
     { phase: "registry", step: "registry", title: "Registry" },
     async () => {
       const { tagged, ...done } = await pushRelease(delivery, packed, {
-        mountFrom,
+        mountFrom: options.mountFrom,
         onProgress: (done, total) =>
           delivery.report({ type: "progress", id: "publish-registry", message: "bytes", done, total }),
       });

@@ -11,10 +11,9 @@ import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
 import { askProviders, type MachineSources } from "../../cluster/infrastructure/providers.ts";
 import { locateNodes } from "../../cluster/infrastructure/zones.ts";
-import { explainMissingCredentials, type StatusSources } from "./status.ts";
+import type { StatusSources } from "./status.ts";
 import { examineCastle as examine } from "../doctor/examine-castle.ts";
 import type { Maintenance } from "../../spec/maintenance.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
@@ -62,8 +61,6 @@ export async function examineCastle(
   { thorough, sources = openStatusSources(context) }: ExaminationOptions,
 ): Promise<Examination> {
   const { castle, infrastructure, credentials, kubeconfig, signal } = await sources;
-  const [missing] = thorough ? explainMissingCredentials(await sources) : [];
-  if (missing !== undefined) throw new CastleError("lifecycle/not-raised", missing);
   const clients = credentials === undefined ? undefined : new NodeClients({ infrastructure }, credentials);
   const store = openSecretStore(context);
   const home = homeOf(context.folder, castle.name);

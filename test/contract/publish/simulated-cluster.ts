@@ -78,8 +78,10 @@ export class SimulatedCluster {
       }
       case "replicasets": {
         const metadata = { uid: `r-${tag}`, ownerReferences: [{ uid: WEB.uid }] };
-        await this.onRefused?.();
-        this.onRefused = undefined;
+        // A request that arrives meanwhile waits for the same call.
+        const called = this.onRefused?.();
+        if (called !== undefined) this.onRefused = () => called;
+        await called;
         return { metadata, spec: { template }, status: { conditions } };
       }
       case "pods": {

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { pushImage } from "../../../src/clients/registry/image-push.ts";
-import { checkPorts } from "../../../src/features/publish/delivery/port-check.ts";
+import { checkContainer } from "../../../src/features/publish/delivery/container-check.ts";
 import { readLiveRelease } from "../../../src/features/publish/delivery/live-release.ts";
 import { listReleases } from "../../../src/features/publish/history.ts";
 import { planRelease } from "../../../src/features/publish/publish-plan.ts";
@@ -77,15 +77,98 @@ describe.skipIf(!canRunLab)("a site that another pipeline deployed", () => {
     onTestFinished(() => stub.close());
     const [delivery, packed] = [await world.delivery(), await world.packed(COMMITS.first)];
     const live = await readLiveRelease(delivery, await delivery.manifests.repository.fetchTip());
-    await expect(checkPorts({ ...delivery, cluster: { api: stub.api } }, live, packed)).rejects.toThrow(
+    await expect(checkContainer({ ...delivery, cluster: { api: stub.api } }, live, packed)).rejects.toThrow(
       "Service door (in the cluster) uses port 81",
     );
-    expect(await checkPorts(delivery, live, packed)).toEqual([expect.stringContaining("Could not find out")]);
+    expect(await checkContainer(delivery, live, packed)).toEqual([
+      expect.stringContaining("Could not find out"),
+    ]);
     await pushOther("v1.4", 3000);
-    await expect(checkPorts(delivery, live, packed)).rejects.toThrow("the live image uses port 3000");
+    await expect(checkContainer(delivery, live, packed)).rejects.toThrow("the live image uses port 3000");
   });
 
-  it.each([":v1.4", ":blog-20260131", ":sha-9f8e7d6", ":latest@DIGEST", "@DIGEST"])(
+  const PATCHED = `resources: [blog.yaml]
+patches:
+  - target: { kind: Deployment }
+    patch: |
+      - { op: replace, path: /spec/template/spec/containers/0/ports/0/containerPort, value: 81 }
+`;
+  const VARIABLE = `${onPort(8080, ":v1.4")}          livenessProbe: { tcpSocket: { port: "\${PORT}" } }\n`;
+
+  it.each([
+    ["a chart's values", { [MANIFEST]: `${VALUES}service: { port: 80, targetPort: 81 }\n` }],
+    ["a chart's only port", { [MANIFEST]: `${VALUES}service:\n  port: 81\n` }],
+    [
+      "an inline patch",
+      { [MANIFEST]: onPort(8080, ":v1.4"), "clusters/fortress/kustomization.yaml": PATCHED },
+    ],
+  ])("is refused for a port in %s, without a cluster", async (_what, files) => {
+    await world.remote.commit(files);
+    await expect(world.publish(COMMITS.first)).rejects.toThrow(/fortress\/\w+.yaml uses port 81/);
+  });
+
+  it("has a port that is a variable checked against the live image, else with a warning", async () => {
+    await world.remote.commit({ [MANIFEST]: VARIABLE });
+    const plan = async () => planRelease(await world.delivery(), world.options(COMMITS.first));
+    expect((await plan()).warnings).toEqual([expect.stringContaining("Could not find out")]);
+    await pushOther("v1.4", 3000);
+    await expect(plan()).rejects.toThrow("the live image uses port 3000");
+  });
+
+  const withSetting = (setting: string, version = ":v1.4") => ({
+    [MANIFEST]: `${onPort(8080, version)}          ${setting.replaceAll("\n", "\n          ")}\n`,
+  });
+  const READ_ONLY = "securityContext: { readOnlyRootFilesystem: true }";
+  const MOUNT = "volumeMounts: [{ name: own, mountPath: /etc/nginx/conf.d/ }]";
+
+  it.each([
+    ["livenessProbe: { httpGet: { path: /ping, port: http } }", "tcpSocket: { port: http }"],
+    ["readinessProbe: { httpGet: { scheme: HTTPS, port: 8080 } }", "tcpSocket: { port: 8080 }"],
+    ["startupProbe: { exec: { command: [caddy, version] } }", "tcpSocket: { port: 8080 }"],
+    [READ_ONLY, "emptyDir at /tmp"],
+    [MOUNT, "--push-only"],
+    ["args: [--root, /public]", "--push-only"],
+  ])("is refused with %s, which was written for the other image", async (setting, hint) => {
+    await world.remote.commit(withSetting(setting));
+    await expect(world.publish(COMMITS.first)).rejects.toMatchObject({
+      code: "publish/container",
+      exitCode: 40,
+      hint: expect.stringContaining(hint),
+    });
+    expect([await world.tags(), await world.remote.commits()]).toEqual([[], 2]);
+  });
+
+  it.each([
+    "livenessProbe: { httpGet: { path: /healthz, port: http } }",
+    "livenessProbe: { httpGet: { path: '/posts/quorum?probe', port: http } }",
+    `${READ_ONLY}\nvolumeMounts: [{ name: tmp, mountPath: /tmp }]`,
+    "command: [nginx, -g, daemon off;]",
+  ])("is taken over with %s", async (setting) => {
+    await world.remote.commit(withSetting(setting));
+    expect((await world.publish(COMMITS.first)).warnings).toEqual([]);
+  });
+
+  it("keeps a mounted configuration once its owner has committed castle's image by hand", async () => {
+    await world.remote.commit(withSetting(MOUNT));
+    const options = world.options(COMMITS.first, { pushOnly: true });
+    const { tag, warnings } = await publish(await world.delivery(), options);
+    expect(warnings).toContainEqual(expect.stringContaining("/etc/nginx/conf.d"));
+    await world.remote.commit(withSetting(MOUNT, `:${tag}`));
+    expect((await world.publish(COMMITS.second)).manifests.previous).toBe(tag);
+  });
+
+  it("is rolled back after the image has moved to a Kustomization", async () => {
+    await pushOther("v1.4", 8080);
+    await world.remote.commit({ [MANIFEST]: onPort(8080, ":v1.4") });
+    const { tag, digest } = await world.publish(COMMITS.first);
+    await world.remote.commit({
+      [MANIFEST]: onPort(8080, ""),
+      "clusters/fortress/kustomization.yaml": `resources: [blog.yaml]\nimages: [{ name: ${SITE.image}, newTag: "${tag}@${digest}" }]\n`,
+    });
+    expect(await rollback(await world.delivery(), undefined)).toMatchObject({ tag: "v1.4" });
+  });
+
+  it.each([":v1.4", ":blog-20260131", ":blog-9876543210", ":sha-9f8e7d6", ":latest@DIGEST", "@DIGEST"])(
     "is rolled back to %s, and no further",
     async (version) => {
       const [, tag = ""] = /^:([^@]+)/.exec(version) ?? [];

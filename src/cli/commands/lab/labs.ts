@@ -27,7 +27,7 @@ export const labDownCommand = defineCommand({
 
 export const labStatusCommand = defineCommand({
   brief: "Show a lab's endpoint, machines, memory and forwarded ports",
-  fullDescription: "Exit code 3 if the lab is not up.",
+  fullDescription: "Exit code 3 if the lab is not up, or belongs to another user.",
   positional: labParameter,
   flags: clusterFlags,
   loader: async () => (await import("./labs.run.ts")).showLab,

@@ -128,8 +128,8 @@ export async function assertForward(
     });
   }
   const way = await ancestry(live, commit);
-  // Another pipeline's tag may look like a commit, and be a date or a Unix time: blog-20260131.
-  if (way === "ancestor" || (way === "unknown" && /^(?:20\d{6,12}|1\d{9})$/.test(live))) return;
+  // Another pipeline's tag may look like a commit, and be a date or a build number: blog-20260131. castle's has 12 digits.
+  if (way === "ancestor" || (way === "unknown" && /^(?:20\d{10}|\d{7,11}|\d{13,})$/.test(live))) return;
   throw new CastleError("publish/diverged", {
     message:
       way === "unknown"
@@ -137,7 +137,7 @@ export async function assertForward(
         : `${live} is live and is not contained in ${commit.slice(0, 12)}: publishing would undo it`,
     hint:
       way === "unknown"
-        ? "git fetch --all in the site's repository; if that commit no longer exists, castle rollback to a known release, then publish"
+        ? "git fetch --all in the site's repository; if that commit no longer exists, castle rollback to a known release, or replace the live tag in the manifest with its digest (IMAGE@sha256:…); then publish"
         : `git merge ${live}, push, and publish again`,
     details: { commit, live },
   });

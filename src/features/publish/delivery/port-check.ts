@@ -3,8 +3,13 @@ import { ignoreCode, ignoreFailure } from "../../../support/errors/failure.ts";
 import type { PackedRelease } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
 import { type LiveRelease, readLiveRelease } from "./live-release.ts";
-import { findPortUses, type PortUse, readPortUses } from "./port-uses.ts";
 import { readExposedPorts } from "./release-facts.ts";
+import {
+  findSiteContainers,
+  findUnrenderedFiles,
+  type PortUse,
+  type SiteContainer,
+} from "./site-containers.ts";
 
 /**
  * Checks that a new release listens where the Deployment and its Services expect it.
@@ -15,18 +20,25 @@ export async function checkPorts(
   delivery: Delivery,
   live: LiveRelease,
   { tag, ports, lowPorts }: PackedRelease,
+  { written, running }: Readonly<Record<"written" | "running", readonly SiteContainer[]>>,
 ): Promise<readonly string[]> {
-  const uses = [...findPortUses(live), ...(await readPortUses(delivery, live))];
-  const reference = live.digest ?? live.tag;
-  if (uses.length === 0 && reference !== undefined) {
-    const exposed = (await readExposedPorts(delivery, reference).catch(ignoreCode("image/not-found"))) ?? [];
-    uses.push(...exposed.map((port) => ({ port, user: "the live image", lacksProbe: false })));
+  const containers = [...written, ...running];
+  const uses = containers.flatMap((one) => one.uses);
+  const unrendered = running.length > 0 ? [] : findUnrenderedFiles(live);
+  let isKnown = uses.length > 0 && unrendered.length === 0;
+  if (!isKnown) {
+    const reference = live.digest ?? live.tag;
+    const exposed =
+      reference && (await readExposedPorts(delivery, reference).catch(ignoreCode("image/not-found")));
+    const declared = (exposed || []).map((port) => ({ port, user: "the live image" }));
+    isKnown = declared.length > 0;
+    uses.push(...(isKnown ? declared : unrendered.flatMap(guessPort)));
   }
   const missing = uses.filter(({ port }) => !ports.includes(port));
   const low = [...lowPorts, ...missing.map(({ port }) => port)].find((port) => port < 1024);
   // Only some container runtimes let nginx open a low port without root. A probe keeps the old pods if it cannot.
   const addProbe =
-    low !== undefined && uses.length > 0 && uses.every(({ lacksProbe }) => lacksProbe)
+    low !== undefined && containers.length > 0 && containers.every(lacksProbe)
       ? [
           `add readinessProbe: { tcpSocket: { port: ${low} } } to the site's container in the GitOps repository`,
         ]
@@ -43,9 +55,22 @@ export async function checkPorts(
     const message = `The site's container has no readiness probe, so the site would go down if its node does not let nginx open port ${low} without root`;
     throw portError(message, `${addProbe.join("")}, then commit and push`);
   }
-  return uses.length > 0
+  return isKnown
     ? []
     : [`Could not find out which port the Deployment uses; ${tag} listens on ${ports.join(" and ")}`];
+}
+
+/** Without a readiness probe, a pod that does not listen replaces one that does. */
+function lacksProbe({ settings }: SiteContainer): boolean {
+  return !settings.some((one) => one.readinessProbe ?? one.startupProbe);
+}
+
+/** The port in a chart's values or in patches, if there is only one: a second one may be a sidecar's. */
+function guessPort({ path, text }: { readonly path: string; readonly text: string }): readonly PortUse[] {
+  const key = /(?:container|target)Port/.test(text) ? "(?:container|target)Port" : "\\bport";
+  const found = text.matchAll(new RegExp(`${key}\\W+(?:value\\W+)?(\\d+)`, "g"));
+  const ports = [...new Set(Array.from(found, ([, port]) => Number(port)))];
+  return ports.length === 1 ? ports.map((port) => ({ port, user: path })) : [];
 }
 
 /**
@@ -59,14 +84,18 @@ export async function checkPastPorts(
   { tag, digest, revision }: ReleaseName & { readonly revision: string },
 ): Promise<void> {
   const then = await readLiveRelease(delivery, { commit: revision }).catch(ignoreFailure);
-  const used = then === undefined ? [] : findPortUses(then).map(({ port }) => port);
-  const changed = findPortUses(live).filter(({ port }) => !used.includes(port));
+  const used = then === undefined ? [] : findUses(then).map(({ port }) => port);
+  const changed = findUses(live).filter(({ port }) => !used.includes(port));
   if (changed.length === 0) return;
   const ports = [...new Set([...used, ...(await readExposedPorts(delivery, digest))])];
   const missing = changed.filter(({ port }) => !ports.includes(port));
   if (ports.length === 0 || missing.length === 0) return;
   const hint = `restore the image and its ports together, in one commit of the GitOps repository: git show ${revision.slice(0, 12)}`;
   throw portError(describeMissing(tag || digest, ports, missing), hint);
+}
+
+function findUses(release: LiveRelease): readonly PortUse[] {
+  return findSiteContainers(release).flatMap(({ uses }) => uses);
 }
 
 function describeMissing(release: string, ports: readonly number[], missing: readonly PortUse[]): string {

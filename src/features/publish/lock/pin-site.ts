@@ -14,7 +14,13 @@ import { type Architecture, CASTLE_BASE_IMAGE } from "../../../clients/registry/
 import type { PublishHost } from "../publish-site.ts";
 import { LAYOUT, publishesRoot, type SiteBuild, type SiteLock } from "../release.ts";
 import { openSource } from "../source/source-repository.ts";
-import { INSIDE_REPOSITORY, LOCK_FILE, parseSiteLock, renderSiteLock } from "./site-lock.ts";
+import {
+  describeProblems,
+  INSIDE_REPOSITORY,
+  LOCK_FILE,
+  parseSiteLock,
+  renderSiteLock,
+} from "./site-lock.ts";
 
 interface LockOptions {
   /** The site's folder. */
@@ -53,12 +59,12 @@ export async function pinSite(
   api?: KubernetesApi,
   pages?: string,
 ): Promise<LockPlan> {
-  if (pages !== undefined && (!INSIDE_REPOSITORY.test(pages) || !(await exists(join(folder, pages))))) {
+  if (pages !== undefined && (!INSIDE_REPOSITORY.test(pages) || !(await exists(`${join(folder, pages)}/`)))) {
     const message = `--pages ${pages} is not a folder inside ${folder}`;
     throw new CastleError("command/usage", { message, hint: "specify its path from there, such as public" });
   }
   const build = pages === undefined ? undefined : ({ kind: "none", output: pages } as const);
-  if (build !== undefined && publishesRoot(build)) await assertFinishedPages(folder);
+  if (pages !== undefined) await assertFinishedPages(folder, pages);
   const repository = await openSource({ ...host, folder }).catch(ignoreFailure);
   const { PATH } = host.environment;
   const hasOwn = (await host.resolvePart("hugo").catch(ignoreFailure)) !== undefined;
@@ -105,10 +111,20 @@ async function readArchitecture(api: KubernetesApi | undefined, signal: AbortSig
 /** Completes a lock that was started by hand, or whose base was removed, so that its other settings can be read. */
 const NO_BASE = `${CASTLE_BASE_IMAGE}@sha256:${"0".repeat(64)}`;
 
-function parsePartialLock(text: string): SiteLock | undefined {
-  return ["", `base: ${NO_BASE}`, `base: ${NO_BASE}\nlayout: ${LAYOUT}`]
-    .map((rest) => parseSiteLock(`${text}\n${rest}\n`))
-    .find((parsed) => parsed.ok)?.lock;
+interface PartialLock {
+  readonly before: { readonly [Key in keyof SiteLock]?: SiteLock[Key] | undefined };
+  /** Why the file could not be read. */
+  readonly problems?: string;
+}
+
+function parsePartialLock(text: string): PartialLock {
+  const missing = Object.entries({ layout: LAYOUT, base: NO_BASE, build: "none" }).filter(
+    ([key]) => !new RegExp(`(?:^|[{,]\\s*)["']?${key}["']?\\s*:`, "m").test(text),
+  );
+  const parsed = parseSiteLock([text, ...missing.map((entry) => entry.join(": "))].join("\n"));
+  if (!parsed.ok) return { before: {}, problems: describeProblems(parsed.problems) };
+  const hasBuild = missing.every(([key]) => key !== "build");
+  return { before: { ...parsed.lock, ...(hasBuild ? {} : { build: undefined }) } };
 }
 
 /** What `castle publish --lock` writes: today's versions, and whatever a person added to the lock by hand. */
@@ -122,9 +138,9 @@ export async function planSiteLock({
 }: LockOptions): Promise<LockPlan> {
   const path = join(folder, LOCK_FILE);
   const present = await readFile(path, "utf8").catch(() => "");
-  const before = parsePartialLock(present);
-  const chosen = build ?? (await detectBuild(folder, before?.build, isSubfolder));
-  const { base: pinned, hugo: pinnedHugo, ports, notSecret, remote }: Partial<SiteLock> = before ?? {};
+  const partial = parsePartialLock(present);
+  const chosen = build ?? (await detectBuild(folder, partial, isSubfolder));
+  const { base: pinned, hugo: pinnedHugo, ports, notSecret, remote } = partial.before;
   const base = pinned === NO_BASE ? undefined : pinned;
   const isKept = base !== undefined && !base.startsWith(`${CASTLE_BASE_IMAGE}@`);
   const lock: SiteLock = {
@@ -145,15 +161,16 @@ export async function planSiteLock({
 /** Keeps the lock's build, unless that would publish a generator's source. @throws CastleError source/unknown-build */
 async function detectBuild(
   folder: string,
-  present: SiteBuild | undefined,
+  { before: { build: present }, problems }: PartialLock,
   isSubfolder: boolean,
 ): Promise<SiteBuild> {
   if (present !== undefined && !publishesRoot(present)) return present;
-  const found = (await findGenerator(folder))?.build ?? present;
-  if (found !== undefined) return found;
-  if (isSubfolder && (await exists(join(folder, "index.html")))) return { kind: "none", output: "." };
+  const found = await findGenerator(folder);
+  if (found !== undefined) return found.build;
+  const isAsked = problems === undefined && (present !== undefined || isSubfolder);
+  if (isAsked && (await exists(join(folder, "index.html")))) return { kind: "none", output: "." };
   throw new CastleError("source/unknown-build", {
-    message: `${folder} has no generator that castle knows, so it is unclear which files are the pages; nothing was written`,
+    message: `${folder} has no generator that castle knows, so it is unclear which files are the pages; nothing was written${problems === undefined ? "" : `\n${problems}`}`,
     hint: `to publish every file of a folder (. for the whole repository): castle publish --lock --pages FOLDER; or write build: [COMMAND, …] and output: FOLDER into ${LOCK_FILE}, then: castle publish --lock`,
   });
 }

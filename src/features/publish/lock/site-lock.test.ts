@@ -3,8 +3,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { fakeTerminal } from "../../../../test/fixtures/cli-context.ts";
+import { createPublishHost } from "../publish-target.ts";
 import { LAYOUT, type SiteLock } from "../release.ts";
-import { planSiteLock } from "./pin-site.ts";
+import { pinSite, planSiteLock } from "./pin-site.ts";
 import { parseSiteLock, renderSiteLock } from "./site-lock.ts";
 
 const BASE = `registry.lan:5000/castle/nginx@sha256:${"ab".repeat(32)}`;
@@ -105,7 +107,40 @@ async function planFor(files: Readonly<Record<string, string>>, isSubfolder = fa
 const npm = (name: string, scripts = {}) => JSON.stringify({ devDependencies: { [name]: "1" }, scripts });
 
 it.each([
-  [{ "mkdocs.yml": "" }, "mkdocs build", "site"],
+  [{ "mkdocs.yml": "site_dir: www" }, "mkdocs build -d site", "site"],
+  [
+    { "astro.config.mjs": "export default { output: 'static', outDir: './www' }" },
+    "sh -c npm install && npx astro build",
+    "www",
+  ],
+  [
+    { ".eleventy.js": 'dir: { input: "src", output: "out" }' },
+    "sh -c npm install && npx @11ty/eleventy",
+    "out",
+  ],
+  [{ "astro.config.mjs": "[katex, { output: 'html' }]" }, "sh -c npm install && npx astro build", "dist"],
+  [{ "vite.config.js": "build: { outDir: '..' }" }, "sh -c npm install && npx vite build", "dist"],
+  [
+    { "docs/.vitepress/config.ts": "", "package.json": npm("vitepress", { build: "tsc" }) },
+    "sh -c npm install && npx vitepress build docs",
+    "docs/.vitepress/dist",
+  ],
+  [
+    { "pelicanconf.py": "" },
+    'pelican -o output -e DRAFT_SAVE_AS="" DRAFT_LANG_SAVE_AS="" DRAFT_PAGE_SAVE_AS="" DRAFT_PAGE_LANG_SAVE_AS=""',
+    "output",
+  ],
+  [
+    { "pelicanconf.py": "", "publishconf.py": "" },
+    expect.stringMatching(/^pelican -s publishconf.py .*DRAFT/),
+    "output",
+  ],
+  [{ "docs/source/conf.py": "" }, "sphinx-build -M html docs/source _build", "_build/html"],
+  [
+    { "docs/_config.yml": "", Gemfile: "" },
+    expect.stringMatching(/ bundle exec jekyll build -s docs -d _site$/),
+    "_site",
+  ],
   [
     { "package.json": npm("astro", { build: "astro build" }), "package-lock.json": "" },
     "sh -c npm ci && npm run build",
@@ -122,14 +157,19 @@ it.each([
     "docs/.vitepress/dist",
   ],
   [{ "_config.yml": "", "package.json": npm("hexo") }, "sh -c npm install && npx hexo generate", "public"],
-  [{ "_config.yml": "", "index.html": "" }, "jekyll build", "_site"],
-  [{ "config.toml": "", "content/a.md": "", "templates/index.html": "" }, "zola build", "public"],
+  [
+    { "_config.yml": "", "index.html": "" },
+    "env LC_ALL=C.UTF-8 JEKYLL_ENV=production jekyll build -s . -d _site",
+    "_site",
+  ],
+  [{ "config.toml": 'base_url = "/"', "content/a.md": "" }, "zola build --force -o public", "public"],
   [
     { "book.toml": "", "castle.lock": `layout: 2\nbase: ${BASE}\nbuild: none\noutput: .\n` },
-    "mdbook build",
+    "mdbook build -d book",
     "book",
   ],
   [{ "mkdocs.yml": "", "castle.lock": "build: [make]\noutput: www" }, "make", "www"],
+  [{ "mkdocs.yml": "", "castle.lock": `base: ${BASE}\nbuild: [make]\noutput: www` }, "make", "www"],
 ])("a lock for %j builds with %s", async (files, command, output) => {
   const { build } = (await planFor(files)).lock;
   expect(build.kind === "command" && [build.command.join(" "), build.output]).toEqual([command, output]);
@@ -144,6 +184,37 @@ it("a lock does not publish a repository's root unasked", async () => {
   const whole = { kind: "none", output: "." };
   expect((await planFor(files, true)).lock.build).toEqual(whole);
   expect((await planFor({ "castle.lock": "build: none\n" })).lock.build).toEqual(whole);
+});
+
+it.each([{ "go.mod": "" }, { "content/a.md": "", "templates/a.md": "" }])(
+  "a config.toml beside %j is Hugo's",
+  async (files) => {
+    const { lock } = await planFor({ ...files, "config.toml": 'baseURL = "/"\n[params]\nbase_url = "/"' });
+    expect(lock.build).toEqual({ kind: "hugo" });
+  },
+);
+
+it("a lock does not keep a root without a home page", async () => {
+  await expect(planFor({ "castle.lock": "build: none\n", "src/a.html": "" })).rejects.toMatchObject({
+    code: "source/unknown-build",
+  });
+});
+
+it("a lock that was started by hand keeps its ports, or has its mistake named", async () => {
+  await expect(planFor({ "castle.lock": "build: make html\noutput: www\n" })).rejects.toThrow(
+    "castle.lock:1: build: hugo, none, or a command as a list",
+  );
+  expect((await planFor({ "castle.lock": "ports: [80]\n", "mkdocs.yml": "" })).lock.ports).toEqual([80]);
+});
+
+it.each([
+  ["docs", "is source for Jekyll"],
+  ["notes", "has no home page"],
+  ["docs/index.html", "is not a folder"],
+])("--pages %s is refused", async (pages, reason) => {
+  await planFor({ "docs/_drafts/a.md": "", "docs/index.html": "", "notes/a.html": "", "mkdocs.yml": "" });
+  const host = createPublishHost(fakeTerminal({ cwd: folder }).context, undefined);
+  await expect(pinSite(host, folder, undefined, pages)).rejects.toThrow(reason);
 });
 
 it("a lock with a build command keeps its Hugo", async () => {

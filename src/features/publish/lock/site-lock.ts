@@ -106,6 +106,10 @@ export function parseSiteLock(text: string): ParsedLock {
   return { ok: true, lock: { ...rest, build: siteBuild(build, folder ?? ".") } };
 }
 
+export function describeProblems(problems: readonly LockProblem[]): string {
+  return problems.map(({ line, message }) => `${LOCK_FILE}:${line}: ${message}`).join("; ");
+}
+
 function siteBuild(build: "hugo" | "none" | string[], folder: string): SiteBuild {
   if (build === "hugo") return { kind: "hugo" };
   if (build === "none") return { kind: "none", output: folder };
@@ -147,9 +151,8 @@ export async function readSiteLock(
   }
   const parsed = parseSiteLock(stdout.toString("utf8"));
   if (parsed.ok) return parsed.lock;
-  const problems = parsed.problems.map(({ line, message }) => `${LOCK_FILE}:${line}: ${message}`);
   throw new CastleError("source/lock-invalid", {
-    message: `${LOCK_FILE} of commit ${short} is invalid: ${problems.join("; ")}. Nothing was built or pushed`,
+    message: `${LOCK_FILE} of commit ${short} is invalid: ${describeProblems(parsed.problems)}. Nothing was built or pushed`,
     hint: `fix it, or run castle publish --lock; then commit and push`,
     details: { faults: parsed.problems },
   });

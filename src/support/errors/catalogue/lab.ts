@@ -3,6 +3,7 @@ import type { ExitCode } from "../exit-code.ts";
 /** The lab. */
 export const labErrors = {
   "lab/not-running": 4,
+  "lab/other-user": 4,
   "lab/not-root": 1,
   "lab/none": 2,
   "lab/refused": 1,

@@ -11,6 +11,7 @@ export const publishErrors = {
   "publish/digest-changed": 30,
   "publish/static-tag": 40,
   "publish/port": 40,
+  "publish/container": 40,
   "publish/superseded": 50,
   "publish/rollout": 50,
   "publish/unverified": 50,

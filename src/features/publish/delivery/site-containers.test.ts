@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { findImage } from "../../../clients/git/edit/image-edit.ts";
-import { findPortUses } from "./port-uses.ts";
+import { findSiteContainers } from "./site-containers.ts";
 
 const IMAGE = "registry.lan/notes";
 
@@ -24,7 +24,9 @@ spec: { selector: { app: ${app} }, ports: [${ports}] }
 function findPorts(texts: Readonly<Record<string, string>>): readonly number[] {
   const files = Object.entries(texts).map(([path, text]) => ({ path, bytes: Buffer.from(text) }));
   const place = findImage(files, { name: IMAGE, isOurs: (name) => name === IMAGE });
-  return [...new Set(findPortUses({ place, files }).map(({ port }) => port))];
+  return [
+    ...new Set(findSiteContainers({ place, files }).flatMap(({ uses }) => uses.map(({ port }) => port))),
+  ];
 }
 
 const HTTP = "ports: [{ name: http, containerPort: 8080 }]";
@@ -54,6 +56,17 @@ it("finds a Service in another folder, but not one of another namespace", () => 
       "apps/notes.yaml": deployment("").replace("name: notes", "name: notes, namespace: web"),
       "network/web.yaml": service("{ port: 80 }", { metadata: "namespace: web" }),
       "network/staging.yaml": service("{ port: 81 }", { metadata: "namespace: staging" }),
+    }),
+  ).toEqual([80]);
+});
+
+it("finds a Service that does not repeat the Deployment's name, unless it is beside another workload", () => {
+  expect(
+    findPorts({
+      "apps/notes.yaml": deployment("").replace("name: notes", "name: journal"),
+      "network/web.yaml": service("{ port: 80 }"),
+      "wiki/web.yaml": service("{ port: 81 }"),
+      "wiki/pods.yaml": deployment("", { image: "wiki" }),
     }),
   ).toEqual([80]);
 });
