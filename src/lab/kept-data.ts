@@ -2,8 +2,8 @@ import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ignoreMissingFile } from "../support/errors/failure.ts";
 import { exists } from "../support/exists.ts";
+import { GIB } from "../support/units.ts";
 import type { LabFolders } from "./folders.ts";
-import { GIBIBYTE } from "./hypervisor/config/size.ts";
 import { StateFile } from "./hypervisor/inventory/state-file.ts";
 import { dataDisksFolder } from "./machine/names.ts";
 
@@ -39,7 +39,7 @@ export async function readKeptDisks({ state }: Pick<LabFolders, "state">, castle
     const [kind, owner, node = volid.replace(/^.*?vm-\d+-(data|luks)-|\.raw$/g, "")] =
       vms.get(vmid)?.options["name"]?.split(".").toReversed() ?? [];
     return kind === "storage" && owner === castle
-      ? { node, host, volume: volid, size: Math.ceil(size / GIBIBYTE) }
+      ? { node, host, volume: volid, size: Math.ceil(size / GIB) }
       : [];
   });
 }

@@ -9,6 +9,7 @@ import { registerSchematic, waitForImage } from "../clients/talos/image-factory.
 import { TALOS_FACTORY } from "../clients/talos/schematic.ts";
 import { downloadFile, downloadText } from "../support/download.ts";
 import { formatBytes } from "../support/format.ts";
+import { memoize } from "../support/memoize.ts";
 import { writeFileAtomic } from "../support/write-file.ts";
 import { findModuleZip, readModuleZip } from "./module-zip.ts";
 import { completeOfficialRootfs } from "./node-rootfs.ts";
@@ -108,9 +109,7 @@ export class Downloader {
   async #probeImage(image: OfficialImage, options: UpstreamOptions): Promise<void> {
     const { registry } = openImageRegistry(image, options, 2);
     const key = `${registry.host} ${options.connectTimeout}`;
-    const ping = this.#pings.get(key) ?? registry.ping();
-    this.#pings.set(key, ping);
-    await ping;
+    await memoize(this.#pings, key, () => registry.ping());
     await readPublishedHash(image, options);
   }
 

@@ -1,12 +1,8 @@
-import type { PartRecipe, PartSet, PartSource } from "./part.ts";
+import type { PartRecipe, PartSource } from "./part.ts";
 
 type GoSource = Extract<PartSource, { kind: "go" }>;
 
-interface GoProgram {
-  readonly name: string;
-  readonly version: string;
-  readonly purpose: string;
-  readonly set: PartSet;
+interface GoProgram extends Pick<PartRecipe, "name" | "version" | "purpose" | "set"> {
   readonly wanted?: boolean;
   readonly source: Omit<GoSource, "kind" | "programs"> & { readonly package: string };
 }

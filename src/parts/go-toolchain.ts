@@ -3,6 +3,7 @@ import { availableParallelism, totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { treeEntries } from "../clients/registry/tree-entries.ts";
 import type { HostPlatform } from "../support/architecture.ts";
+import { memoize } from "../support/memoize.ts";
 import { run } from "../support/run.ts";
 import type { GoCaches } from "./go-caches.ts";
 import { type PartSource, type PinnedModule, pinsFile } from "./part.ts";
@@ -109,15 +110,13 @@ export class GoToolchain {
   #modfile(pinned: PinnedModule): Promise<string | undefined> {
     const { modules, caches } = this.#options;
     const pins = pinsFile(pinned);
-    const prepared =
-      this.#modfiles.get(pins) ??
+    return memoize(this.#modfiles, pins, () =>
       prepareStandIns({
         pins: join(modules, pins),
         work: join(caches.temporary, "instead", pins),
         findSources: (module) => this.#sources(pinned, module),
-      });
-    this.#modfiles.set(pins, prepared);
-    return prepared;
+      }),
+    );
   }
 
   async #go(

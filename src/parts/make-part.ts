@@ -89,13 +89,7 @@ export async function makePart(part: Part, folder: string, context: BuildContext
       return;
     }
     case "provider-mirror":
-      return writeProviderMirror({
-        folder,
-        address: source.address,
-        version: part.version.slice(1),
-        program: await store.resolve(source.program),
-        platform: `${store.host.os}_${store.host.architecture}`,
-      });
+      return writeProviderMirror(source, part.version.slice(1), folder, store);
   }
 }
 
@@ -192,24 +186,22 @@ async function storedLayer(folder: string): Promise<Layer> {
   return { descriptor: { mediaType: mediaTypes.tarLayer, digest, size }, diffId: digest, file };
 }
 
-interface ProviderMirror {
-  readonly folder: string;
-  readonly address: string;
-  readonly version: string;
-  readonly program: string;
-  readonly platform: string;
-}
-
 /** Terraform's unpacked layout, under both registries' names: Terraform and OpenTofu use different ones. */
-async function writeProviderMirror({
-  folder,
-  address,
-  version,
-  program,
-  platform,
-}: ProviderMirror): Promise<void> {
+async function writeProviderMirror(
+  source: Extract<Part["source"], { kind: "provider-mirror" }>,
+  version: string,
+  folder: string,
+  store: PartsStore,
+): Promise<void> {
+  const program = await store.resolve(source.program);
   for (const registry of ["registry.terraform.io", "registry.opentofu.org"]) {
-    const home = join(folder, registry, address, version, platform);
+    const home = join(
+      folder,
+      registry,
+      source.address,
+      version,
+      `${store.host.os}_${store.host.architecture}`,
+    );
     await mkdir(home, { recursive: true });
     await link(program, join(home, `${basename(program)}_v${version}`));
   }

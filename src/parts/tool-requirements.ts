@@ -29,13 +29,6 @@ export interface MissingTool extends ToolRequirement {
   readonly found: string;
 }
 
-export interface MissingToolsDescription {
-  readonly message: string;
-  readonly hint: string;
-  /** `packages` has this system's names of the packages that `installTools` would install. */
-  readonly details: { readonly missing: readonly string[]; readonly packages: readonly string[] };
-}
-
 const tool = (name: string, fromPackage = name): ToolRequirement => ({ name, package: fromPackage });
 
 const gcc = tool("gcc");
@@ -150,10 +143,7 @@ export async function findMissingTools(tools: readonly ToolRequirement[]): Promi
 }
 
 /** Names the missing tools, with the install line of a system, by default this one. */
-export async function describeMissingTools(
-  missing: readonly MissingTool[],
-  system?: HostSystem,
-): Promise<MissingToolsDescription> {
+export async function describeMissingTools(missing: readonly MissingTool[], system?: HostSystem) {
   const host = system ?? (await detectHostSystem());
   const packages = listPackages(missing, host);
   const unpackaged = missing.filter((one) => listPackages([one], host).length === 0);
@@ -167,6 +157,7 @@ export async function describeMissingTools(
   return {
     message: `required but not installed: ${named.join(", ")}`,
     hint: hints.join("; "),
+    /** `packages` has this system's names of the packages that `installTools` would install. */
     details: { missing: missing.map(({ name }) => name), packages },
   };
 }

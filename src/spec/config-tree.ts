@@ -1,3 +1,4 @@
+import { mapValues } from "../support/map-values.ts";
 import type { MachinePatch } from "./castle.ts";
 import type { Path } from "./problem.ts";
 
@@ -93,4 +94,16 @@ export function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
     if (typeof inner !== "object" || inner === null || !Object.hasOwn(inner, step)) return undefined;
     return Reflect.get(inner, step);
   }, value);
+}
+
+/** Merges as Helm does: maps key by key, and everything else as a whole. The result shares maps with both. */
+export function mergeValues(
+  base: Record<string, unknown>,
+  over: Record<string, unknown>,
+): Record<string, unknown> {
+  const merged = mapValues(over, (value, key) => {
+    const old = Object.hasOwn(base, key) ? base[key] : undefined;
+    return isMapping(old) && isMapping(value) ? mergeValues(old, value) : value;
+  });
+  return { ...base, ...merged };
 }

@@ -1,3 +1,4 @@
+import { mapValues } from "../support/map-values.ts";
 import type { MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, getList, isDeletion, isMapping, setAt } from "./config-tree.ts";
 
@@ -88,9 +89,7 @@ export function mapStrings(
     if (Array.isArray(value)) return value.map(visit);
     return isMapping(value) ? mapStrings(value, change, skippedKeys) : value;
   };
-  return Object.fromEntries(
-    Object.entries(tree).map(([key, value]) => [key, skippedKeys?.test(key) ? value : visit(value)]),
-  );
+  return mapValues(tree, (value, key) => (skippedKeys?.test(key) ? value : visit(value)));
 }
 
 /** Leaves a JSON patch as it is. */

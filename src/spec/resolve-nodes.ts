@@ -1,3 +1,4 @@
+import { mapValues } from "../support/map-values.ts";
 import { formatAddress } from "./address.ts";
 import { resolveAdoption } from "./adoption.ts";
 import type { CastleNode, NetworkCard, Role } from "./castle.ts";
@@ -71,9 +72,7 @@ export function resolveNodes(
         ? { metal, vmid: NO_VM_ID, nics: [], ...resolveHardware({}, usual) }
         : resolveVm(spec, member, hypervisor, usual)),
       ...(isLabVm && { driver: "qemu" as const }),
-      labels: Object.fromEntries(
-        Object.entries(labels).map(([key, value]: [string, unknown]) => [key, String(value)]),
-      ),
+      labels: mapValues(labels, String),
       taints: resolveTaints(own.taints ?? pool.taints),
       extensions: resolveExtensions(spec, member),
       patches: [

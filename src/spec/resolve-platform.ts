@@ -1,3 +1,4 @@
+import { mapValues } from "../support/map-values.ts";
 import { Secret } from "../support/secret.ts";
 import { formatAddress } from "./address.ts";
 import type { Castle, IssuerSettings, Site } from "./castle.ts";
@@ -82,9 +83,7 @@ function certificates({ issuers, certManager, recursiveNameservers, recursiveNam
     ...(issuers === undefined
       ? {}
       : {
-          issuers: Object.fromEntries(
-            Object.entries(issuers).map(([name, settings]) => [name, issuer(settings)]),
-          ),
+          issuers: mapValues(issuers, (settings) => issuer(settings)),
         }),
     ...(certManager === undefined ? {} : { certManager }),
     ...(recursiveNameservers && {

@@ -1,3 +1,4 @@
+import { mapValues } from "../support/map-values.ts";
 import { Secret } from "../support/secret.ts";
 import { sha256 } from "../support/sha256.ts";
 import type { Castle } from "./castle.ts";
@@ -188,9 +189,7 @@ export function fillValues<Content>(
         hint: "write the key itself: castle shows keys in its output",
       });
     }
-    return Object.fromEntries(
-      Object.entries(value).map(([key, child]) => [key, fill(child, [...keys, key])]),
-    );
+    return mapValues(value, (child, key) => fill(child, [...keys, key]));
   };
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only the text of strings changes
   return { content: fill(content, []) as Content, hasValues, templates };

@@ -1,6 +1,7 @@
 import { env as ownEnvironment } from "node:process";
 import { CastleError } from "./errors/castle-error.ts";
 import { FREE_DISK } from "./disk-full.ts";
+import { mapValues } from "./map-values.ts";
 import { type ProgramResult, runProgram } from "./program.ts";
 import { Secret } from "./secret.ts";
 
@@ -42,11 +43,8 @@ export async function run(
   const secrets = Object.values(options.env ?? {}).filter((value) => value instanceof Secret);
   const redact = (text: string) =>
     secrets.reduce((redacted, secret) => redacted.replaceAll(secret.reveal(), String(secret)), text);
-  const env = Object.fromEntries(
-    Object.entries({ ...ownEnvironment, ...options.env }).map(([key, value]) => [
-      key,
-      value instanceof Secret ? value.reveal() : (value ?? ""),
-    ]),
+  const env = mapValues({ ...ownEnvironment, ...options.env }, (value) =>
+    value instanceof Secret ? value.reveal() : (value ?? ""),
   );
   const { cwd, input, signal, timeout = DEFAULT_TIMEOUT_MS } = options;
   const command = options.title ?? redact([file, ...args].join(" "));

@@ -22,6 +22,7 @@ import {
   OAK_MAC,
   OTHER_MAC,
 } from "./hypervisor/handmade-machines.ts";
+import { runReplication } from "../fixtures/replication-jobs.ts";
 import { POOL_GRANTS } from "./hypervisor/one-machine.ts";
 import { type TestProxmox, startProxmox } from "./infra-hypervisor.ts";
 
@@ -148,7 +149,7 @@ beforeAll(async () => {
   const { lab } = proxmox;
   vi.spyOn(lab.driver, "hasBeenReady").mockResolvedValue(false);
   await createHandmadeMachines(lab);
-  scheduler = setInterval(() => getDatacenter().replication.run(), 500);
+  scheduler = setInterval(() => runReplication(getDatacenter()), 500);
   original = { memberships: readMemberships(), oak: readHardware(OAK), elm: readHardware(ELM) };
   lab.editAsRoot(ELM, { args: "-fw_cfg name=opt/key,string=private" });
 });
@@ -187,7 +188,7 @@ it("needs castle.yaml only for the first card's network while the old machine is
 
 it("brings back lost machines with their hardware and memberships", async () => {
   await proxmox.lab.call("DELETE", `cluster/replication/${ELM}-0`);
-  getDatacenter().replication.run();
+  runReplication(getDatacenter());
   for (const vmid of [OAK, ELM]) {
     await proxmox.lab.task("POST", `nodes/pve1/qemu/${vmid}/status/stop`);
     await proxmox.lab.task("DELETE", `nodes/pve1/qemu/${vmid}?purge=1`);

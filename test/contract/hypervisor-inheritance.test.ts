@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ROLE_PRIVILEGES } from "../../src/clients/machines/proxmox/privileges.ts";
 import { known } from "../../src/spec/known.ts";
 import { Secret } from "../../src/support/secret.ts";
+import { runReplication } from "../fixtures/replication-jobs.ts";
 import { type Body, record, TestLab } from "./hypervisor/lab.ts";
 import { generalize, readRecording } from "./hypervisor/recording.ts";
 
@@ -31,10 +32,10 @@ const BEFORE: Readonly<Record<number, () => unknown>> = {
   1: async () => {
     await createOnZfs();
     await lab.call("POST", "cluster/replication", { id: "304-0", type: "local", target: "pve2" });
-    getDatacenter().replication.run();
+    runReplication(getDatacenter());
   },
   2: createOnZfs,
-  3: () => getDatacenter().replication.run(),
+  3: () => runReplication(getDatacenter()),
   4: async () => {
     await download("pve1", "v1.13.9", "home");
     const leftover = { vmid: 303, filename: "vm-303-cloudinit.qcow2", size: "4M" };
@@ -104,9 +105,9 @@ const BEFORE: Readonly<Record<number, () => unknown>> = {
     offline.clear();
     await lab.call("DELETE", "cluster/replication/304-0");
     await replicate();
-    getDatacenter().replication.run();
+    runReplication(getDatacenter());
   },
-  36: () => getDatacenter().replication.run(),
+  36: () => runReplication(getDatacenter()),
   37: () => lab.task("DELETE", "nodes/pve1/qemu/304?purge=1"),
   38: replicate,
   39: () => {

@@ -1,6 +1,7 @@
 /* The expected answers are those of Proxmox VE 9.2. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { known } from "../../src/spec/known.ts";
+import { runReplication } from "../fixtures/replication-jobs.ts";
 import { TestLab } from "./hypervisor/lab.ts";
 
 let lab: TestLab;
@@ -31,12 +32,12 @@ it("replicates only volumes on ZFS", async () => {
 
 it("keeps replicas after a purge, and a new job fails on them until it is removed", async () => {
   await addJob(304);
-  getReplication().run();
+  runReplication(known(lab.hypervisor.datacenter));
   await lab.task("DELETE", "nodes/pve1/qemu/304?purge=1&destroy-unreferenced-disks=1");
   expect(listReplicas()).toEqual(["pve2 tank:vm-304-disk-0"]);
   await create(304, "tank");
   await addJob(304);
-  getReplication().run();
+  runReplication(known(lab.hypervisor.datacenter));
   expect((await lab.call("GET", "nodes/pve1/replication")).data).toMatchObject([
     {
       fail_count: 1,
@@ -46,7 +47,7 @@ it("keeps replicas after a purge, and a new job fails on them until it is remove
   ]);
   await lab.call("DELETE", "cluster/replication/304-0");
   expect((await lab.call("GET", "cluster/replication")).data).toMatchObject([{ remove_job: "full" }]);
-  getReplication().run();
+  runReplication(known(lab.hypervisor.datacenter));
   expect([listReplicas(), (await lab.call("GET", "cluster/replication")).data]).toEqual([[], []]);
 });
 

@@ -2,6 +2,7 @@ import { request } from "node:https";
 import { setTimeout as delay } from "node:timers/promises";
 import type { WebSocket } from "ws";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { parseJson } from "../../support/json.ts";
 import type { Secret } from "../../support/secret.ts";
 import { type ControlPlaneRequest, ControlPlanesAgent } from "./control-planes-agent.ts";
 import { type ApiCredentials, readCredentials } from "./credentials.ts";
@@ -342,11 +343,8 @@ function retryAfter(status: number, headers: RawResponse["headers"]): number | u
 }
 
 function json(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
+  const value = parseJson(text);
+  return value === undefined ? text : value;
 }
 
 /** Parses a comma-separated list of `299 - "TEXT"`. */

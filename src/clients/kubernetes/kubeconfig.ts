@@ -2,6 +2,7 @@ import { parse, parseDocument, stringify } from "yaml";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { Secret } from "../../support/secret.ts";
+import type { Credentials } from "../talos/talosconfig.ts";
 
 /** The kubeconfig extension in which castle lists other addresses of the API. kubectl ignores it. */
 export const ALTERNATIVES = "castle.dev/alternatives";
@@ -48,11 +49,7 @@ export function buildKubeconfig({ cluster, user }: KubeconfigEntries): Secret {
 export function withClientCertificate(
   kubeconfig: Secret,
   user: string,
-  {
-    authority,
-    certificate,
-    key,
-  }: { readonly authority: string; readonly certificate: string; readonly key: Secret },
+  { authority, certificate, key }: Credentials,
 ): Secret {
   const [found] = kubeconfigShape.safeParse(parse(kubeconfig.reveal())).data?.clusters ?? [];
   if (found === undefined)

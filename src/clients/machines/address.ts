@@ -4,12 +4,8 @@ export const MACHINE_TYPE = "proxmox_virtual_environment_vm";
 export const IMAGE_TYPE = "proxmox_download_file";
 
 /** Unlike machine names, Terraform identifiers cannot start with a digit. */
-function identifier(name: string): string {
-  return /^[0-9]/.test(name) ? `_${name}` : name;
-}
-
 export function machineKey(node: string): string {
-  return identifier(node);
+  return /^[0-9]/.test(node) ? `_${node}` : node;
 }
 
 /** @param variant distinguishes images with node-specific extensions from the common one */

@@ -1,6 +1,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { decodeText } from "../../support/decode-text.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import type { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { deriveRecipient } from "./age.ts";
@@ -59,7 +60,6 @@ export interface FileStore extends SecretStore {
 export function encryptedFileStore({ path, identity, now, history }: EncryptedFile): FileStore {
   // Decrypted once, and again only when the file has changed.
   let opened: { readonly text: string | undefined; readonly content: Promise<FileContent> } | undefined;
-  let writing: Promise<unknown> = Promise.resolve();
 
   const open = async (text: string | undefined): Promise<FileContent> => {
     const stored = text === undefined ? [] : await decryptFile(text, await identity(path), path);
@@ -118,11 +118,7 @@ export function encryptedFileStore({ path, identity, now, history }: EncryptedFi
       : replace({ ...version, entries: Object.fromEntries(left) }));
   };
   /** One after the other: each writes the whole file. */
-  const enqueue = <T>(work: () => Promise<T>): Promise<T> => {
-    const turn = writing.then(work);
-    writing = turn.catch(() => {});
-    return turn;
-  };
+  const enqueue = createLimiter(1);
   return {
     description: path,
     inspect,

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import type { InfisicalSDK } from "@infisical/sdk";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";
@@ -101,14 +102,8 @@ async function withDeadline<T>(
   call: () => Promise<T>,
 ): Promise<T> {
   const late = AbortSignal.timeout(CALL_TIMEOUT_MS);
-  const deadline = new Promise<never>((_resolve, reject) => {
-    late.addEventListener(
-      "abort",
-      () => reject(unreachableError(place, `timed out after ${CALL_TIMEOUT_MS / 1000} s`)),
-      {
-        once: true,
-      },
-    );
+  const deadline = once(late, "abort").then(() => {
+    throw unreachableError(place, `timed out after ${CALL_TIMEOUT_MS / 1000} s`);
   });
   try {
     return await Promise.race([call(), deadline]);

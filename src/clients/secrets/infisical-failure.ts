@@ -32,7 +32,17 @@ export function toInfisicalError(place: InfisicalPlace, task: InfisicalTask, cau
   const [, status = "", words = output, bare = "0"] = STATUS.exec(output) ?? [];
   const code = Number(status === "" ? bare : status);
   if (code === 0) return unreachableError(place, output, cause);
-  if (code === 429 || code >= 500) return overloadedError(place, task, { code, words, cause });
+  if (code === 429 || code >= 500) {
+    // The server is reachable but cannot serve the request now.
+    const fails = task === "read" || task === "login" ? "fails" : "serves reads but fails on writes";
+    const [does, hint] =
+      code === 429
+        ? ["is rate limiting requests", "wait a minute, then: castle secrets sync"]
+        : [fails, "check the server's log; when it works again, run castle secrets sync"];
+    const message = `Infisical at ${place.url} ${does} (${code}): ${words}`;
+    const details = { url: place.url, status: code };
+    return new CastleError("secrets/unreachable", { message, hint, cause, details });
+  }
   return new CastleError("secrets/refused", {
     ...refusedError(place, task, code, words),
     cause,
@@ -132,43 +142,13 @@ function isLockout(words: string): boolean {
   return /temporarily locked/.test(words);
 }
 
-interface Answer {
-  readonly code: number;
-  readonly words: string;
-  readonly cause: unknown;
-}
-
-/** The server is reachable but cannot serve the request now. */
-function overloadedError(
-  place: InfisicalPlace,
-  task: InfisicalTask,
-  { code, words, cause }: Answer,
-): CastleError {
-  const does =
-    code === 429
-      ? "is rate limiting requests"
-      : task === "read" || task === "login"
-        ? "fails"
-        : "serves reads but fails on writes";
-  return new CastleError("secrets/unreachable", {
-    message: `Infisical at ${place.url} ${does} (${code}): ${words}`,
-    hint:
-      code === 429
-        ? "wait a minute, then: castle secrets sync"
-        : "check the server's log; when it works again, run castle secrets sync",
-    cause,
-    details: { url: place.url, status: code },
-  });
-}
-
 function refusedError(
   place: InfisicalPlace,
   task: InfisicalTask,
   code: number,
   words: string,
 ): { readonly message: string; readonly hint: string } {
-  const { url, project, environment, path } = place;
-  const message = `Infisical at ${url} rejected the request (${code}): ${words}`;
+  const { url, path } = place;
   const [, action = "", subject] = NOT_ALLOWED.exec(words) ?? [];
   if (isLockout(words)) {
     return {
@@ -190,43 +170,24 @@ function refusedError(
       hint: `${grant(place, `${RIGHTS[action] ?? action} on Secrets`)}; castle needs Describe Secret, Read Value, Create and Modify there`,
     };
   }
-  if (/not a member of this project/.test(words)) {
-    return {
-      message,
-      hint: `in Infisical, add the machine identity to project ${project}, or correct secrets.infisical.project in castle.yaml`,
-    };
-  }
-  if (code === 404 && task === "login") {
-    return {
-      message,
-      hint: `correct secrets.infisical.url in castle.yaml: there is no Infisical server at ${url}`,
-    };
-  }
-  if (code === 401) {
-    return {
-      message,
-      hint: "set INFISICAL_UNIVERSAL_AUTH_CLIENT_ID and INFISICAL_UNIVERSAL_AUTH_CLIENT_SECRET to those of a machine identity of this Infisical",
-    };
-  }
-  if (code === 403) {
-    return {
-      message,
-      hint: grant(place, "Describe Secret, Read Value, Create and Modify on Secrets"),
-    };
-  }
-  if (code === 400 && /capitaliz|uppercase/i.test(words)) {
-    return {
-      message,
-      hint: `in the settings of project ${project}, turn off the capitalization of secret names`,
-    };
-  }
-  if (code === 404 || /project not found/i.test(words)) {
-    return {
-      message,
-      hint: `correct secrets.infisical in castle.yaml: project ${project} must be an ID, and environment ${environment} a slug`,
-    };
-  }
-  return { message, hint: "run the same command with CASTLE_DEBUG=1 for details" };
+  const message = `Infisical at ${url} rejected the request (${code}): ${words}`;
+  return { message, hint: adviseOnRejection(place, task, code, words) };
+}
+
+function adviseOnRejection(place: InfisicalPlace, task: InfisicalTask, code: number, words: string): string {
+  const { url, project, environment } = place;
+  if (/not a member of this project/.test(words))
+    return `in Infisical, add the machine identity to project ${project}, or correct secrets.infisical.project in castle.yaml`;
+  if (code === 404 && task === "login")
+    return `correct secrets.infisical.url in castle.yaml: there is no Infisical server at ${url}`;
+  if (code === 401)
+    return "set INFISICAL_UNIVERSAL_AUTH_CLIENT_ID and INFISICAL_UNIVERSAL_AUTH_CLIENT_SECRET to those of a machine identity of this Infisical";
+  if (code === 403) return grant(place, "Describe Secret, Read Value, Create and Modify on Secrets");
+  if (code === 400 && /capitaliz|uppercase/i.test(words))
+    return `in the settings of project ${project}, turn off the capitalization of secret names`;
+  if (code === 404 || /project not found/i.test(words))
+    return `correct secrets.infisical in castle.yaml: project ${project} must be an ID, and environment ${environment} a slug`;
+  return "run the same command with CASTLE_DEBUG=1 for details";
 }
 
 function grant({ project, environment, path }: InfisicalPlace, rights: string): string {

@@ -1,5 +1,6 @@
 import type { InfisicalSDK } from "@infisical/sdk";
 import type { CastleError } from "../../support/errors/castle-error.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import { Secret } from "../../support/secret.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import type { Report } from "../../support/journal/step.ts";
@@ -58,7 +59,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
   const url = (settings.url ?? CLOUD).replace(/(\/api)?\/*$/, "");
   const place: InfisicalPlace = { url, project, environment, path: `/castle/${castle}` };
   let opened: Promise<Session> | undefined;
-  let writing: Promise<unknown> = Promise.resolve();
+  const enqueue = createLimiter(1);
 
   const session = async (): Promise<Session> => {
     opened ??= openSession(place, settings.login);
@@ -146,11 +147,7 @@ export function infisicalStore(settings: InfisicalSettings): SecretStore {
       const value = (await session()).entries.get(name)?.value;
       return value === undefined ? undefined : new Secret(value);
     },
-    put: async (values) => {
-      const turn = writing.then(() => writeAll(Object.entries(values)));
-      writing = turn.catch(() => {});
-      await turn;
-    },
+    put: (values) => enqueue(() => writeAll(Object.entries(values))),
     list: async () =>
       [...(await session()).entries]
         .map(([name, { kept }]) => ({ name, kept, pending: false }))

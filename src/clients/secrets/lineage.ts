@@ -1,3 +1,4 @@
+import { mapValues } from "../../support/map-values.ts";
 import { decryptVersion, identifyVersion, joinIds, listRoots, type Version } from "./version.ts";
 import type { Secret } from "../../support/secret.ts";
 
@@ -10,10 +11,11 @@ const WINDOW = 100;
 export function shortenLineage(version: Version): Version {
   const ancestors = joinIds([...listRoots(version), ...version.ancestors.slice(-WINDOW)]);
   if (ancestors.length === version.ancestors.length) return version;
-  const entries = Object.entries(version.entries).map(
-    ([name, entry]) => [name, { ...entry, lineage: entry.lineage.slice(-WINDOW) }] as const,
-  );
-  return { entries: Object.fromEntries(entries), ancestors };
+  const entries = mapValues(version.entries, (entry) => ({
+    ...entry,
+    lineage: entry.lineage.slice(-WINDOW),
+  }));
+  return { entries, ancestors };
 }
 
 /** @param id from the file's name, because a shortened version has another hash */
@@ -43,10 +45,10 @@ export function completeLineage(version: Version, byId: ReadonlyMap<string, Vers
     for (const older of byId.get(one)?.ancestors.toReversed() ?? []) reached.add(older);
   const ancestors = [...reached].toReversed();
   const included = [...ancestors.flatMap((one) => byId.get(one) ?? []), version];
-  const entries = Object.entries(version.entries).map(([name, entry]) => {
+  const entries = mapValues(version.entries, (entry, name) => {
     const lineage = joinIds(included.flatMap((one) => one.entries[name]?.lineage ?? []));
-    return [name, { ...entry, lineage }] as const;
+    return { ...entry, lineage };
   });
-  const whole = { entries: Object.fromEntries(entries), ancestors };
+  const whole = { entries, ancestors };
   return identifyVersion(whole) === id ? whole : { ...whole, ancestors: [...ancestors, id] };
 }

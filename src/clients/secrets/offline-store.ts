@@ -1,5 +1,6 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import {
   type KeptSecret,
   type SecretName,
@@ -36,11 +37,11 @@ export interface OfflineStoreOptions {
 
 /** The state of the remote store; checked once a run, because every timeout costs seconds. */
 type RemoteState = { readonly kind: "open"; readonly caughtUp: readonly string[] } | UnusableRemote;
-type UnusableRemote =
-  | { readonly kind: "away"; readonly why: CastleError }
-  | { readonly kind: "read-only"; readonly why: CastleError }
-  /** The remote store is empty, although the cluster's secrets exist locally. */
-  | { readonly kind: "emptied"; readonly why: CastleError };
+interface UnusableRemote {
+  /** `emptied`: the remote store is empty, although the cluster's secrets exist locally. */
+  readonly kind: "away" | "read-only" | "emptied";
+  readonly why: CastleError;
+}
 
 const IDENTITY = "talos-secrets";
 /** Generated only once: without them, disks, volume backups and the user's encrypted files in Git cannot be decrypted. */
@@ -55,7 +56,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
   let looking: Promise<RemoteState> | undefined;
   let found: RemoteState | undefined;
   let isReported = false;
-  let writing: Promise<unknown> = Promise.resolve();
+  const enqueue = createLimiter(1);
 
   /** Used only if this cluster has never used the remote store. */
   const former = async () => ((await copy.get(IDENTITY)) === undefined ? earlier : undefined);
@@ -209,11 +210,7 @@ export function offlineStore(parts: OfflineStoreOptions): SecretStore {
           return now satisfies never;
       }
     },
-    put: (values) => {
-      const turn = writing.then(() => put(values));
-      writing = turn.catch(() => {});
-      return turn;
-    },
+    put: (values) => enqueue(() => put(values)),
     list: async () => {
       const now = await remoteState();
       if (now.kind === "open") return remote.list();
@@ -253,21 +250,11 @@ function isRefusal(error: unknown): error is CastleError {
   return error instanceof CastleError && error.code === "secrets/refused";
 }
 
-function describeState({ kind, ...rest }: RemoteState): string {
-  switch (kind) {
-    case "open":
-      return "";
-    case "away":
-      return "why" in rest && rest.why.details["status"] !== undefined
-        ? " (currently unusable)"
-        : " (not responding)";
-    case "read-only":
-      return " (currently rejecting changes)";
-    case "emptied":
-      return " (has no secrets for this cluster; using the local copy)";
-    default:
-      return kind satisfies never;
-  }
+function describeState(state: RemoteState): string {
+  if (state.kind === "open") return "";
+  if (state.kind === "read-only") return " (currently rejecting changes)";
+  if (state.kind === "emptied") return " (has no secrets for this cluster; using the local copy)";
+  return state.why.details["status"] === undefined ? " (not responding)" : " (currently unusable)";
 }
 
 /** A pending secret overrides the stored one with the same name. */

@@ -4,10 +4,10 @@ import { buffer } from "node:stream/consumers";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { decodeText } from "../../support/decode-text.ts";
-import type { Environment } from "../../support/http.ts";
 import { Secret } from "../../support/secret.ts";
 import { deriveRecipient } from "./age.ts";
 import { includesKey, joinKeys } from "./former-keys.ts";
+import type { SopsContext } from "./sops-file.ts";
 import { SOPS_KEY } from "./sops.ts";
 import type { SecretStore } from "./store.ts";
 
@@ -31,13 +31,7 @@ const MISTAKES = [
  * looks like a path may be a damaged key.
  * @throws CastleError command/usage
  */
-export async function readGivenKeys({
-  env,
-  cwd,
-}: {
-  readonly env: Environment;
-  readonly cwd: string;
-}): Promise<readonly Secret[]> {
+export async function readGivenKeys({ env, cwd }: Omit<SopsContext, "signal">): Promise<readonly Secret[]> {
   const given = env[OWN_KEY_VARIABLE]?.trim() ?? "";
   if (given === "") return [];
   const isText = given.search(PRIVATE_KEY) >= 0 || MISTAKES.some(([pattern]) => pattern.test(given));

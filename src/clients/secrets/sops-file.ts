@@ -15,7 +15,7 @@ export function detectSopsFormat(text: string): "yaml" | "json" | "binary" | und
   return /^\s*\{/.test(text) && /"sops":\s*\{/.test(text) ? "json" : undefined;
 }
 
-interface SopsContext {
+export interface SopsContext {
   readonly cwd: string;
   readonly env: Environment;
   readonly signal: AbortSignal;

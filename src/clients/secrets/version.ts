@@ -3,6 +3,7 @@ import { z } from "zod";
 import { parseJson } from "../../support/json.ts";
 import { Secret } from "../../support/secret.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { tryCall } from "../../support/try-call.ts";
 import { decryptAge, encryptAge } from "./age.ts";
 import { joinKeys, splitKeys } from "./former-keys.ts";
 import { FORMER_PREFIX } from "./store.ts";
@@ -143,12 +144,9 @@ export async function encryptVersion(version: Version, recipient: string): Promi
 /** @returns undefined if no key fits, or the text is damaged */
 export async function decryptVersion(armored: string, identity: Secret): Promise<Version | undefined> {
   const { armor } = await import("age-encryption");
-  let text: string;
-  try {
-    text = (await decryptAge(armor.decode(armored), identity)).toString();
-  } catch {
-    return undefined;
-  }
+  const sealed = tryCall(() => armor.decode(armored));
+  const text = sealed && (await decryptAge(sealed, identity).catch(() => undefined))?.toString();
+  if (text === undefined) return undefined;
   const { data } = fileShape.safeParse(parseJson(text));
   if (data === undefined) return undefined;
   const { [LINEAGE]: saved, ...content } = data;

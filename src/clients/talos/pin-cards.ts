@@ -2,6 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { CastleNode, MachinePatch } from "../../spec/castle.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 import { UNKNOWN_MAC } from "../../spec/successor.ts";
+import { mapValues } from "../../support/map-values.ts";
 import {
   type Card,
   type CardReference,
@@ -23,12 +24,7 @@ function isOpen(reference: CardReference): reference is MachinePatch {
 }
 
 function fill(selector: MachinePatch, mac: string): MachinePatch {
-  return Object.fromEntries(
-    Object.entries(selector).map(([key, value]) => [
-      key,
-      typeof value === "string" ? value.replaceAll(UNKNOWN, mac) : value,
-    ]),
-  );
+  return mapValues(selector, (value) => (typeof value === "string" ? value.replaceAll(UNKNOWN, mac) : value));
 }
 
 function replaceSelectors(documents: Documents, macs: ReadonlyMap<unknown, string | undefined>): Documents {

@@ -60,26 +60,18 @@ export interface CastleContext extends HostContext, SpecFile {
 }
 
 /** Files that belong to a user or a machine rather than to one cluster (XDG base directories). */
-interface CastlePaths {
-  readonly parts: string;
-  /** One folder for each lab. */
-  readonly labs: string;
-  /** One folder for each cluster name, with all versions of its secret store. */
-  readonly secrets: string;
-  /** The age identity that decrypts secrets. */
-  readonly identity: string;
-  /** castle's own installation: `parts/` with the pinned modules is in it. */
-  readonly installation: string;
-}
-
-export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "executable">): CastlePaths {
+export function resolvePaths({ env, executable }: Pick<HostContext, "env" | "executable">) {
   const home = env["HOME"] ?? homedir();
   const state = join(env["XDG_STATE_HOME"] || join(home, ".local", "state"), "castle");
   return {
     parts: env["CASTLE_PARTS"] ?? join(env["XDG_CACHE_HOME"] ?? join(home, ".cache"), "castle", "parts"),
+    /** One folder for each lab. */
     labs: env["CASTLE_LABS"] ?? join(state, "labs"),
+    /** One folder for each cluster name, with all versions of its secret store. */
     secrets: join(state, "secrets"),
+    /** The age identity that decrypts secrets. */
     identity: join(env["XDG_CONFIG_HOME"] ?? join(home, ".config"), "castle", "identity"),
+    /** castle's own installation: `parts/` with the pinned modules is in it. */
     installation: dirname(dirname(executable)),
   };
 }

@@ -1,3 +1,4 @@
+import { ignoreCode } from "../../support/errors/failure.ts";
 import type { CastleContext, HostContext } from "./context.ts";
 import {
   goCacheOptions,
@@ -169,9 +170,7 @@ function warnOfUnavailable({ report }: HostContext, { unavailable, builds }: Par
 /** Reports a modified part instead of replacing it, because its owner may want to know the reason. */
 async function assertPartsIntact(store: PartsStore, { downloads, builds }: PartsPlan): Promise<void> {
   for (const { name } of [...downloads, ...builds]) {
-    await store.resolve(name).catch((error: unknown) => {
-      if (!(error instanceof CastleError) || error.code !== "parts/missing") throw error;
-    });
+    await store.resolve(name).catch(ignoreCode("parts/missing"));
   }
 }
 

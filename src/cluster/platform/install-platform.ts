@@ -2,6 +2,7 @@ import { applyObjects } from "../../clients/kubernetes/apply.ts";
 import { Pods } from "../../clients/kubernetes/model/pod.ts";
 import { tryList } from "../../clients/kubernetes/model/read.ts";
 import { hasLabServices } from "../../spec/lab.ts";
+import { isFailure } from "../../support/errors/failure.ts";
 import { selectInterimFlux, startUserRoot } from "./flux/start-kept-flux.ts";
 import { takeOverRoot } from "./flux/take-over.ts";
 import { prepareLabAuthority } from "./lab-authority.ts";
@@ -34,7 +35,6 @@ import type { PreparedPlatform } from "./prepare-platform.ts";
 import { assertNotRetired } from "./retired-credentials.ts";
 import { waitForPages } from "./wait-for-pages.ts";
 import { waitForExternalAddress } from "./wait-for-address.ts";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { waitForWorkloads } from "../../clients/kubernetes/unready-workloads.ts";
 import { isRoot, SYNC_NAME } from "../../manifests/platform/flux-sync.ts";
 import { siteNamespace } from "../../manifests/platform/site-names.ts";
@@ -148,9 +148,7 @@ async function startTree(
   const { start } = manifests;
   if (start === undefined || !(await withApiRetry(run, () => startUserRoot(run, api, start, access.secret))))
     return;
-  await runStep(run.report, { id: "own-root", title: "Your Flux tree started" }, () =>
-    Promise.resolve(undefined),
-  );
+  await runStep(run.report, { id: "own-root", title: "Your Flux tree started" }, async () => {});
 }
 
 /** The cluster may not have responded before the push, and another branch may have fewer applications. */
@@ -250,9 +248,7 @@ async function waitAfterRestore(
       await waitForKustomizations(run, watcher, [name]);
       return true;
     } catch (error) {
-      if (
-        !(error instanceof CastleError && ["kubernetes/not-ready", "platform/stalled"].includes(error.code))
-      )
+      if (!isFailure(error) || !["kubernetes/not-ready", "platform/stalled"].includes(error.code))
         throw error;
       report({ type: "warning", message: error.message, hint: "after fixing the cause: castle up" });
       return false;

@@ -1,4 +1,5 @@
 import type { KubernetesObject } from "../../clients/kubernetes/object.ts";
+import { renderBinding } from "../../manifests/platform/objects.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { type Agent, UNPRIVILEGED } from "./agent-bundle.ts";
@@ -245,18 +246,9 @@ export function buildAccount(
   { cluster, local }: Readonly<Record<"cluster" | "local", readonly object[]>>,
 ): readonly Manifest[] {
   const account = { name, namespace: STORAGE_NAMESPACE };
-  const apiGroup = "rbac.authorization.k8s.io";
-  const apiVersion = `${apiGroup}/v1`;
-  const subjects = [{ kind: "ServiceAccount", ...account }];
-  const grant = (kind: string, metadata: Manifest["metadata"], rules: readonly object[]) => [
-    { apiVersion, kind, metadata, rules },
-    {
-      apiVersion,
-      kind: `${kind}Binding`,
-      metadata,
-      subjects,
-      roleRef: { apiGroup, kind, name: metadata.name },
-    },
+  const grant = (kind: string, metadata: { readonly name: string }, rules: readonly object[]) => [
+    { apiVersion: "rbac.authorization.k8s.io/v1", kind, metadata, rules },
+    renderBinding(metadata, { kind, name: metadata.name }, account),
   ];
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata: account },

@@ -15,7 +15,7 @@ import { findLab } from "../../lab/daemon/launch.ts";
 import { readSettings } from "../../lab/daemon/settings.ts";
 import { findMachines, type ProxmoxConnection, readProxmoxToken } from "../../clients/machines/providers.ts";
 import { getAt } from "../../spec/config-tree.ts";
-import { openScratch } from "../../support/scratch-folder.ts";
+import { withScratch } from "../../support/scratch-folder.ts";
 import { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
@@ -50,19 +50,14 @@ export async function planAdoption(context: HostContext, options: AdoptOptions):
   const outline = parseDraft(formatSpec(draftSections(name, cluster, new Map())));
   warnOfUntested(context, getVersions(outline));
   const path = await findTalosctl(context, outline);
-  const scratch = await openScratch("adopt");
-  const tool = { path, folder: scratch.path, signal };
-  const work = async () => {
+  const work = async (folder: string) => {
+    const tool = { path, folder, signal };
     const draft = await draftAdoption(tool, cluster, outline);
     const plan = { ...draft, ...(await reviewAdoption(tool, cluster, draft)), claims: cluster.claims };
     return { plan, detail: `${draft.patches.files.size} files` };
   };
   const step = { id: "draft", title: "Machine configurations turned into patches" };
-  try {
-    return (await runStep(report, step, work)).plan;
-  } finally {
-    await scratch.remove();
-  }
+  return (await withScratch("adopt", (folder) => runStep(report, step, () => work(folder)))).plan;
 }
 
 async function readCluster(
@@ -74,15 +69,12 @@ async function readCluster(
   // Read first, so that a missing token is reported at once.
   const access = lab?.access ?? (proxmox && { ...proxmox, token: readProxmoxToken(context) });
   const reach = lab?.reach ?? ((host: string, port: number) => Promise.resolve({ host, port }));
-  const { nodes, upgraders, claims } = await runStep(
-    report,
-    { id: "nodes", title: "Nodes read" },
-    async () => {
-      const findSchematic = lab ? undefined : (id: string) => downloadSchematic(id, context);
-      const live = await readLiveNodes({ credentials, endpoints, reach, findSchematic, signal });
-      return { ...live, detail: live.nodes.map(({ name }) => name).join(", ") };
-    },
-  );
+  const step = { id: "nodes", title: "Nodes read" };
+  const { nodes, upgraders, claims } = await runStep(report, step, async () => {
+    const findSchematic = lab ? undefined : (id: string) => downloadSchematic(id, context);
+    const live = await readLiveNodes({ credentials, endpoints, reach, findSchematic, signal });
+    return { ...live, detail: live.nodes.map(({ name }) => name).join(", ") };
+  });
   const [first, ...others] = nodes;
   const dotted = nodes.find(({ name }) => name.includes("."));
   if (first?.role !== "controlplane" || dotted !== undefined) {

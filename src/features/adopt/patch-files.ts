@@ -1,5 +1,6 @@
 import type { MachinePatch } from "../../spec/castle.ts";
 import { listInlineManifests } from "../../spec/user-patches.ts";
+import { memoize } from "../../support/memoize.ts";
 import type { Secret } from "../../support/secret.ts";
 import { type ConfigEdit, toPatches } from "../../clients/talos/config-edits.ts";
 import { formatYaml } from "../../clients/talos/config-text.ts";
@@ -31,12 +32,11 @@ export function writePatchFile(target: PatchFolder, name: string, edits: readonl
 const scanned = new WeakMap<ConfigEdit, boolean>();
 
 export function hasCredential(edit: ConfigEdit): boolean {
-  if (!scanned.has(edit)) {
+  return memoize(scanned, edit, () => {
     const values = new Map<string, Secret>();
     for (const patch of toPatches([edit])) extractCredentials(patch, values);
-    scanned.set(edit, values.size > 0);
-  }
-  return scanned.get(edit) === true;
+    return values.size > 0;
+  });
 }
 
 /** Replaces the text of each inline manifest with "@FOLDER/manifests/NAME.yaml". */

@@ -1,5 +1,4 @@
 import { z } from "zod";
-import type { Finding } from "../../manifests/read/finding.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
@@ -27,7 +26,6 @@ import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
 import { ALL_CLAIMS, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
 import { findTupprUpgrades } from "../upgrade/tuppr.ts";
-import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
 const PARALLEL_NODES = 6;
 
@@ -68,11 +66,7 @@ const systemDisks: Kind<{ devPath: string }> = {
  * Reads every Node that Kubernetes lists, what else upgrades them, and the claims. Changes nothing. Control planes come first.
  * @throws CastleError lifecycle/not-adoptable
  */
-export async function readLiveNodes(entry: ClusterEntry): Promise<{
-  readonly nodes: readonly LiveNode[];
-  readonly upgraders: readonly Finding[];
-  readonly claims: readonly ClaimState[];
-}> {
+export async function readLiveNodes(entry: ClusterEntry) {
   const { client, api } = await connect(entry);
   try {
     const listed = await list(api, Nodes, { signal: entry.signal });

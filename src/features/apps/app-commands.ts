@@ -3,6 +3,7 @@ import type { HostContext } from "../../cluster/context/context.ts";
 import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { RESERVED_FOLDERS } from "../../manifests/platform/app-names.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { mapValues } from "../../support/map-values.ts";
 import { addApp } from "./add-app.ts";
 import { changeApp, readImagePort } from "./change-app.ts";
 import { parseChartReference } from "./chart-reference.ts";
@@ -49,9 +50,7 @@ export async function addApplication(host: HostContext, name: string, options: A
         ? source
         : { image: source.text, volumes, findPort: () => readImagePort(context, run, source) }),
     });
-    const files = Object.fromEntries(
-      Object.entries(added.files).map(([file, text]) => [file, maskSecrets(text)]),
-    );
+    const files = mapValues(added.files, (text) => maskSecrets(text));
     return { castle: run.castle, folder: run.folder, added: { ...added, files } };
   });
 }

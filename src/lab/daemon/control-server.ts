@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import { chmod, rm } from "node:fs/promises";
-import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
+import { type IncomingMessage, type Server, createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import {
   type Operation,
@@ -9,32 +10,25 @@ import {
 } from "./control-protocol.ts";
 import { serializeError } from "./serialized-error.ts";
 
+/** An operation whose answer has no fields returns nothing. */
+type Answer<O extends Operation> =
+  OperationResponse<O> extends Record<string, never> ? void : OperationResponse<O>;
+
 export type ControlHandlers = {
-  readonly [O in Operation]: (request: OperationRequest<O>) => Promise<OperationResponse<O>>;
+  readonly [O in Operation]: (request: OperationRequest<O>) => Promise<Answer<O>>;
 };
 
 /** Serves the lab's operations on a unix socket that only root may open. */
 export async function serveControl(socket: string, handlers: ControlHandlers): Promise<Server> {
   await rm(socket, { force: true });
   const server = createServer((request, response) => {
-    void respond(request, response, handlers);
+    void handle(request, handlers).then(({ status, answer }) =>
+      response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(answer)),
+    );
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(socket, resolve);
-  });
+  await once(server.listen(socket), "listening");
   await chmod(socket, 0o600);
   return server;
-}
-
-async function respond(
-  request: IncomingMessage,
-  response: ServerResponse,
-  handlers: ControlHandlers,
-): Promise<void> {
-  const { status, answer } = await handle(request, handlers);
-  response.writeHead(status, { "content-type": "application/json" });
-  response.end(JSON.stringify(answer));
 }
 
 async function handle(
@@ -45,7 +39,7 @@ async function handle(
     const name = request.url?.slice(1) ?? "";
     if (!isOperation(name))
       return { status: 404, answer: { code: "lab/refused", message: `no operation ${name}` } };
-    return { status: 200, answer: await dispatch(name, JSON.parse(await text(request)), handlers) };
+    return { status: 200, answer: (await dispatch(name, JSON.parse(await text(request)), handlers)) ?? {} };
   } catch (error) {
     return { status: 400, answer: serializeError(error, "lab/refused") };
   }

@@ -3,6 +3,7 @@ import { mkdir } from "node:fs/promises";
 import type { Server } from "node:http";
 import { pid } from "node:process";
 import type { Report } from "../../support/journal/step.ts";
+import { mapValues } from "../../support/map-values.ts";
 import { Secret } from "../../support/secret.ts";
 import { type LockHolder, withProcessLock } from "../../support/process-lock.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -18,7 +19,6 @@ import type { MachineDriver } from "../machine/machine.ts";
 import { QemuMachines } from "../machine/qemu/qemu-machines.ts";
 import { readMemoryUsage } from "../machine/usage.ts";
 import type { SeedImage } from "../lan/registry-seed.ts";
-import type { OperationRequest } from "./control-protocol.ts";
 import { type ControlHandlers, serveControl } from "./control-server.ts";
 import { writeDescriptor } from "./descriptor-file.ts";
 import { clearFailure, writeFailure } from "./failure-file.ts";
@@ -201,6 +201,8 @@ interface HandlerOptions {
   readonly stop: () => void;
 }
 
+const POWER_CONTROLS = { on: "powerOn", off: "shutDown", cut: "powerOff" } as const;
+
 function createHandlers(options: HandlerOptions): ControlHandlers {
   const { folders, file, lan, controls, updateDescriptor, stop } = options;
   const seed = (images: readonly SeedImage[]) => lan.seed(images.map(stripRegistryHost));
@@ -225,55 +227,23 @@ function createHandlers(options: HandlerOptions): ControlHandlers {
     relay: async ({ endpoint }) => ({
       endpoint: await mapPodEndpoint(endpoint, file.current.uplink, lan.relays),
     }),
-    power: async ({ vmid, action }) => {
-      await setPower(controls, vmid, action);
-      return {};
-    },
-    link: async ({ vmid, up }) => {
-      await controls.setLink(vmid, up);
-      return {};
-    },
+    power: ({ vmid, action }) => controls[POWER_CONTROLS[action]](vmid),
+    link: ({ vmid, up }) => controls.setLink(vmid, up),
     probe: async ({ address }) => lan.probe(address),
-    hosts: async ({ records }) => {
-      await lan.setHosts(
-        Object.fromEntries(Object.entries(records).map(([name, address]) => [name, [address]])),
-      );
-      return {};
-    },
+    hosts: ({ records }) => lan.setHosts(mapValues(records, (address) => [address])),
     services: async (wanted) => {
       const endpoints = await lan.ensureServices(wanted);
       await updateDescriptor();
       return endpoints;
     },
-    images: async ({ images }) => {
-      await seed(images);
-      return {};
-    },
+    images: ({ images }) => seed(images),
     stop: async () => {
       // Stop these first. Otherwise, killed machines would count as crashed and stay off, and services would restart.
       await controls.cutAllPower();
       await lan.close();
       stop();
-      return {};
     },
   };
-}
-
-function setPower(
-  controls: MachineControls,
-  vmid: number,
-  action: OperationRequest<"power">["action"],
-): Promise<void> {
-  switch (action) {
-    case "on":
-      return controls.powerOn(vmid);
-    case "off":
-      return controls.shutDown(vmid);
-    case "cut":
-      return controls.powerOff(vmid);
-    default:
-      return action satisfies never;
-  }
 }
 
 async function listCrashes(folders: LabFolders, controls: MachineControls) {

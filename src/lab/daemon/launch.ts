@@ -3,7 +3,7 @@ import { mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { poll } from "../../support/poll.ts";
+import { poll, tryPoll } from "../../support/poll.ts";
 import { endProcess } from "../../support/process-identity.ts";
 import { findLockHolder } from "../../support/process-lock.ts";
 import type { LabDescriptor } from "../descriptor.ts";
@@ -127,24 +127,19 @@ async function waitForRunningDaemon(
 ): Promise<RunningLab | undefined> {
   const daemon = await findLockHolder(folders.daemonLock);
   if (daemon === undefined) return undefined;
-  const unresponsive = new Error("it does not respond");
-  try {
-    const found = await poll(
-      async () => {
-        const lab = await findLab(folders);
-        if (lab !== undefined) return { lab };
-        // Only a new daemon rewrites a damaged descriptor.
-        if (await isDescriptorDamaged(folders)) throw unresponsive;
-        return (await findLockHolder(folders.daemonLock)) === undefined ? { lab: undefined } : undefined;
-      },
-      { interval: 50, timeout: DAEMON_TIMEOUT_MS, signal, onTimeout: () => unresponsive },
-    );
-    return found.lab;
-  } catch (error) {
-    if (error !== unresponsive) throw error;
-    await endProcess(daemon.process, 10_000);
-    return undefined;
-  }
+  const found = await tryPoll(
+    async () => {
+      const lab = await findLab(folders);
+      if (lab !== undefined) return lab;
+      // Only a new daemon rewrites a damaged descriptor.
+      if (await isDescriptorDamaged(folders)) return "damaged";
+      return (await findLockHolder(folders.daemonLock)) === undefined ? "ended" : undefined;
+    },
+    { interval: 50, timeout: DAEMON_TIMEOUT_MS, signal },
+  );
+  if (typeof found === "object") return found;
+  if (found !== "ended") await endProcess(daemon.process, 10_000);
+  return undefined;
 }
 
 async function isDescriptorDamaged(folders: LabFolders): Promise<boolean> {

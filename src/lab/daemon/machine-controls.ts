@@ -10,30 +10,10 @@ import type { LabMachine } from "./control-protocol.ts";
 /** Milliseconds. */
 const SHUTDOWN_TIMEOUT_MS = 60_000;
 
-/** Physical actions that no API offers: pressing power buttons and pulling cables. */
-export interface MachineControls {
-  machines(): Promise<LabMachine[]>;
-  /** Simulates a power outage. Machines that were running start again when the lab comes back. */
-  cutAllPower(): Promise<void>;
-  powerOn(vmid: number): Promise<void>;
-  /** Shuts a machine down, and forces it off after a minute. */
-  shutDown(vmid: number): Promise<void>;
-  /** Forces a machine off. */
-  powerOff(vmid: number): Promise<void>;
-  /** Shuts a machine down like `shutDown`, and starts it again. */
-  restart(vmid: number): Promise<void>;
-  /** Installs a Talos next to the one that the machine runs; its next start boots it. */
-  install(vmid: number, talos: string, guestAgent: boolean): Promise<void>;
-  /**
-   * Restarts a machine with its previous Talos version.
-   * @returns that version
-   */
-  rollBack(vmid: number): Promise<string>;
-  /** Disconnects or reconnects all interfaces of a running machine. A restart also reconnects them. */
-  setLink(vmid: number, up: boolean): Promise<void>;
-}
+export type MachineControls = ReturnType<typeof createMachineControls>;
 
-export function createMachineControls({ file, power }: Datacenter, driver: MachineDriver): MachineControls {
+/** Physical actions that no API offers: pressing power buttons and pulling cables. */
+export function createMachineControls({ file, power }: Datacenter, driver: MachineDriver) {
   const find = (vmid: number): VmRecord => {
     const vm = file.state.vms.get(vmid);
     if (vm !== undefined) return vm;
@@ -44,10 +24,11 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
     else await power.start(vm);
   };
   return {
+    /** Simulates a power outage. Machines that were running start again when the lab comes back. */
     cutAllPower: async () => {
       await Promise.all([...file.state.vms.keys()].map((vmid) => driver.powerOff(vmid)));
     },
-    machines: () =>
+    machines: (): Promise<LabMachine[]> =>
       Promise.all(
         [...file.state.vms.values()]
           .toSorted((left, right) => left.vmid - right.vmid)
@@ -60,14 +41,18 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
             ...(runsInQemu(vm) && { accelerator: (await hasKvm()) ? ("kvm" as const) : ("tcg" as const) }),
           })),
       ),
-    powerOn: (vmid) =>
+    powerOn: (vmid: number) =>
       power.queue.run(vmid, async () => {
         const vm = find(vmid);
         if (!(await power.isOn(vmid))) await power.start(vm);
       }),
-    shutDown: (vmid) => power.queue.run(vmid, () => power.shutdown(find(vmid), SHUTDOWN_TIMEOUT_MS, true)),
-    restart: (vmid) => power.queue.run(vmid, () => restart(find(vmid))),
-    install: (vmid, talos, guestAgent) =>
+    /** Shuts a machine down, and forces it off after a minute. */
+    shutDown: (vmid: number) =>
+      power.queue.run(vmid, () => power.shutdown(find(vmid), SHUTDOWN_TIMEOUT_MS, true)),
+    /** Shuts a machine down like `shutDown`, and starts it again. */
+    restart: (vmid: number) => power.queue.run(vmid, () => restart(find(vmid))),
+    /** Installs a Talos next to the one that the machine runs; its next start boots it. */
+    install: (vmid: number, talos: string, guestAgent: boolean) =>
       power.queue.run(vmid, async () => {
         const vm = find(vmid);
         if (await power.isOn(vmid)) return power.slots.install(vm, talos, guestAgent);
@@ -76,15 +61,18 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
           hint: `castle lab power on ${vmName(vm)}`,
         });
       }),
-    rollBack: (vmid) =>
+    /** Restarts a machine with its previous Talos version. @returns that version */
+    rollBack: (vmid: number) =>
       power.queue.run(vmid, async () => {
         const vm = find(vmid);
         const version = await power.slots.flip(vm);
         await restart(vm);
         return version;
       }),
-    powerOff: (vmid) => power.queue.run(vmid, () => power.stop(find(vmid))),
-    setLink: async (vmid, up) => {
+    /** Forces a machine off. */
+    powerOff: (vmid: number) => power.queue.run(vmid, () => power.stop(find(vmid))),
+    /** Disconnects or reconnects all interfaces of a running machine. A restart also reconnects them. */
+    setLink: async (vmid: number, up: boolean) => {
       const vm = find(vmid);
       if (up && !linkUp(vm)) {
         throw new CastleError("lab/refused", {

@@ -1,3 +1,4 @@
+import { createLimiter } from "../../support/map-limit.ts";
 import type { LabFolders } from "../folders.ts";
 import { type LabSettings, writeSettings } from "./settings.ts";
 
@@ -5,7 +6,7 @@ import { type LabSettings, writeSettings } from "./settings.ts";
 export class SettingsFile {
   readonly #folders: LabFolders;
   #current: LabSettings;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #enqueue = createLimiter(1);
 
   constructor(folders: LabFolders, settings: LabSettings) {
     this.#folders = folders;
@@ -19,8 +20,6 @@ export class SettingsFile {
   /** Resolves once the change is on the disk. */
   async update(change: (settings: LabSettings) => LabSettings): Promise<void> {
     this.#current = change(this.#current);
-    const write = () => writeSettings(this.#folders, this.#current);
-    this.#writing = this.#writing.then(write, write);
-    await this.#writing;
+    await this.#enqueue(() => writeSettings(this.#folders, this.#current));
   }
 }

@@ -1,6 +1,7 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { z } from "zod";
+import type { Versions } from "../../spec/versions.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreMissingFile } from "../../support/errors/failure.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -56,10 +57,7 @@ const settingsShape = z.strictObject({
 export type LabSettings = z.infer<typeof settingsShape>;
 
 /** The versions that a lab's machines were made with. */
-export function readLabVersions({ parts }: Pick<LabSettings, "parts">): {
-  readonly talos: string;
-  readonly kubernetes: string;
-} {
+export function readLabVersions({ parts }: Pick<LabSettings, "parts">): Versions {
   const apiServer = parts.images.find(({ repository }) => repository.endsWith("/kube-apiserver"));
   return { talos: parts.rootfs.version, kubernetes: apiServer?.tag ?? versions.kubernetes };
 }

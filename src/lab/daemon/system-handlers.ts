@@ -26,12 +26,10 @@ export function createSystemHandlers({
         );
         return { ...settings, parts: { ...settings.parts, diskImages: [...(others ?? []), ...disks] } };
       });
-      return {};
     },
     system: async ({ system, images }) => {
       await seed(images);
       await file.update((settings) => withSystem(settings, system, images));
-      return {};
     },
     install: async ({ vmid, version, guestAgent = false }) => {
       const versions = listSystems(file.current).map((system) => system.version);
@@ -42,12 +40,8 @@ export function createSystemHandlers({
         });
       }
       await controls.install(vmid, version, guestAgent);
-      return {};
     },
-    restart: async ({ vmid }) => {
-      await controls.restart(vmid);
-      return {};
-    },
+    restart: ({ vmid }) => controls.restart(vmid),
     rollback: async ({ vmid }) => ({ version: await controls.rollBack(vmid) }),
   };
 }

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { listenOnLoopback } from "../lan/loopback.ts";
 import type { MachineDriver } from "../machine/machine.ts";
 import { createApiServer } from "./api/server.ts";
 import { serverCertificate } from "./certificate.ts";
@@ -15,7 +16,6 @@ import { allRoutes } from "./routes/all-routes.ts";
 import type { HypervisorSettings } from "./settings.ts";
 import { TaskList } from "./tasks/task-list.ts";
 import { HighAvailability } from "./high-availability.ts";
-import { startMachine } from "./routes/power.ts";
 
 /** The API never listens on the network: its clients can start privileged containers. */
 const LOOPBACK = "127.0.0.1";
@@ -70,16 +70,12 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
     file,
     power,
     isOff: (host) => settings.outages?.hosts?.has(host) === true,
-    ...(settings.timing?.statisticsInterval === undefined
-      ? {}
-      : { interval: settings.timing.statisticsInterval }),
+    interval: settings.timing?.statisticsInterval,
   });
   await statistics.measure();
   const memberships = new Memberships(settings);
   const replication = new Replication({ settings, file, memberships });
-  const highAvailability = new HighAvailability({ settings, fleet, power, replication }, (vm) =>
-    startMachine(datacenter, vm),
-  );
+  const highAvailability = new HighAvailability(settings);
   const datacenter: Datacenter = {
     memberships,
     replication,
@@ -94,11 +90,7 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
     stateFolder,
   };
   const listPoolMembers = () =>
-    new Map(
-      datacenter.fleet
-        .all()
-        .flatMap(({ vmid, pool }) => (pool === undefined ? [] : [[`/vms/${vmid}`, pool]])),
-    );
+    new Map(fleet.all().flatMap(({ vmid, pool }) => (pool === undefined ? [] : [[`/vms/${vmid}`, pool]])));
   const server = createApiServer({
     settings,
     routes: allRoutes(datacenter),
@@ -107,12 +99,9 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
     certificate,
     log,
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", (cause: NodeJS.ErrnoException) => reject(listenError(options.port, cause)));
-    server.listen(options.port, LOOPBACK, resolve);
+  const port = await listenOnLoopback(server, options.port).catch((cause: NodeJS.ErrnoException) => {
+    throw listenError(options.port, cause);
   });
-  const address = server.address();
-  const port = typeof address === "object" ? (address?.port ?? options.port) : options.port;
 
   return {
     endpoint: `https://${LOOPBACK}:${port}`,
@@ -121,7 +110,6 @@ export async function startHypervisor(options: HypervisorOptions): Promise<Hyper
     resume: () => power.resume(),
     close: async () => {
       statistics.close();
-      highAvailability.close();
       const closed = new Promise<void>((resolve) => server.close(() => resolve()));
       server.closeIdleConnections();
       const work = tasks.drain().then(() => power.queue.drain());

@@ -140,21 +140,19 @@ export class Power {
 
   /** `timeout` in milliseconds. Without `force`, it fails if the guest does not shut down, and leaves it on. */
   async reboot(vm: VmRecord, timeout: number, force = false): Promise<void> {
-    this.#restarting.add(vm.vmid);
-    try {
-      await this.shutdown(vm, timeout, force);
-      await this.start(vm);
-    } finally {
-      this.#restarting.delete(vm.vmid);
-    }
+    await this.#restart(vm, () => this.shutdown(vm, timeout, force), false);
   }
 
   /** A hard reset: the guest is not notified, and its virtual hardware does not change. */
   async reset(vm: VmRecord): Promise<void> {
+    await this.#restart(vm, () => this.#driver.powerOff(vm.vmid), true);
+  }
+
+  async #restart(vm: VmRecord, stop: () => Promise<void>, isSelfRestart: boolean): Promise<void> {
     this.#restarting.add(vm.vmid);
     try {
-      await this.#driver.powerOff(vm.vmid);
-      await this.start(vm, true);
+      await stop();
+      await this.start(vm, isSelfRestart);
     } finally {
       this.#restarting.delete(vm.vmid);
     }

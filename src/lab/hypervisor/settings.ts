@@ -95,8 +95,6 @@ interface Timing {
   readonly refusalDelay?: number;
   /** Between two measurements of the machines for `cluster/resources`; 10000 by default. */
   readonly statisticsInterval?: number;
-  /** Between two rounds of the HA manager; 10000 by default. */
-  readonly managerInterval?: number;
 }
 
 export const REFUSAL_DELAY_MS = 3000;

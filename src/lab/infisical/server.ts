@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
+import { listenOnLoopback } from "../lan/loopback.ts";
 import { Authenticator, type InfisicalIdentity } from "./authenticator.ts";
 import { ApiError } from "./api-error.ts";
 import { InfisicalRoutes } from "./routes.ts";
@@ -40,13 +41,11 @@ export async function serveInfisical({ folder, port }: InfisicalOptions): Promis
   const settings = join(folder, "settings.json");
   const routes = new InfisicalRoutes(vault, new Authenticator(identity), identity.project);
   const server = createServer((request, response) => void serve({ routes, settings }, request, response));
-  server.listen(port, "127.0.0.1");
-  await once(server, "listening");
-  const bound = server.address();
+  const bound = await listenOnLoopback(server, port);
   return {
     ...identity,
     settings,
-    url: `http://127.0.0.1:${bound === null || typeof bound === "string" ? port : bound.port}`,
+    url: `http://127.0.0.1:${bound}`,
     close: async () => {
       server.close();
       server.closeAllConnections();

@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { dirname } from "node:path/posix";
 import { z } from "zod";
 import { ignoreMissingFile } from "../../support/errors/failure.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
 const secretShape = z.object({
@@ -29,18 +30,14 @@ export type VaultFolder = z.infer<typeof folderShape>;
 const stateShape = z.object({ folders: z.array(folderShape), secrets: z.array(secretShape) });
 
 /** The location of a secret. */
-export interface VaultKey {
-  readonly environment: string;
-  readonly path: string;
-  readonly key: string;
-}
+export type VaultKey = Pick<VaultSecret, "environment" | "path" | "key">;
 
 /** Folders and secrets of one project in a file of mode 0600, written before a change is answered. */
 export class Vault {
   readonly #file: string;
   readonly #folders: VaultFolder[];
   #secrets: VaultSecret[];
-  #writing: Promise<void> = Promise.resolve();
+  readonly #enqueue = createLimiter(1);
 
   private constructor(file: string, { folders, secrets }: z.infer<typeof stateShape>) {
     this.#file = file;
@@ -118,13 +115,7 @@ export class Vault {
   }
 
   #write(): Promise<void> {
-    const turn = this.#writing.then(() =>
-      writeFileAtomic(
-        this.#file,
-        `${JSON.stringify({ folders: this.#folders, secrets: this.#secrets }, undefined, 2)}\n`,
-      ),
-    );
-    this.#writing = turn.catch(() => {});
-    return turn;
+    const state = () => ({ folders: this.#folders, secrets: this.#secrets });
+    return this.#enqueue(() => writeFileAtomic(this.#file, `${JSON.stringify(state(), undefined, 2)}\n`));
   }
 }

@@ -35,14 +35,13 @@ export function readLine(socket: Socket): Promise<string> {
     let received = Buffer.alloc(0);
     const stop = () => {
       socket.pause();
-      socket.off("data", onData).off("end", onEnd).off("close", onEnd).off("error", onError);
+      socket.off("data", onData).off("end", onEnd).off("close", onEnd).off("error", fail);
     };
     const fail = (error: Error) => {
       stop();
       reject(error);
     };
     const onEnd = () => fail(new Error("the connection ended before the first line"));
-    const onError = (error: Error) => fail(error);
     const onData = (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       const end = received.indexOf(0x0a);
@@ -56,7 +55,7 @@ export function readLine(socket: Socket): Promise<string> {
       if (rest.length > 0) socket.unshift(rest);
       resolve(received.toString("utf8", 0, end));
     };
-    socket.on("data", onData).on("end", onEnd).on("close", onEnd).on("error", onError);
+    socket.on("data", onData).on("end", onEnd).on("close", onEnd).on("error", fail);
     // A listener alone does not wake a socket that was paused on purpose.
     socket.resume();
   });

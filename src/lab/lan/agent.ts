@@ -45,16 +45,12 @@ export interface Agent {
   close(): Promise<void>;
 }
 
-interface Closable {
-  close(): Promise<void>;
-}
-
 /**
  * Runs the configured services inside the LAN. Clients dial into the LAN through its Unix socket, which crosses network
  * namespaces. The socket is created last, so it also signals readiness.
  */
 export async function runAgent(options: AgentOptions): Promise<Agent> {
-  const services: Closable[] = [];
+  const services: Agent[] = [];
   if (options.discovery !== undefined) services.push(await serveDiscovery(options.discovery));
   if (options.time !== undefined) services.push(await serveTime(options.time));
   if (options.names !== undefined) services.push(await serveNameUpdates(options.names));
@@ -70,7 +66,7 @@ export async function runAgent(options: AgentOptions): Promise<Agent> {
   };
 }
 
-async function serveSocket(path: string, dialTimeout: number): Promise<Closable> {
+async function serveSocket(path: string, dialTimeout: number): Promise<Agent> {
   const sockets = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
     sockets.add(client);

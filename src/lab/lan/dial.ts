@@ -34,6 +34,13 @@ export async function dialLan(
   });
 }
 
+/** Whether a port on the LAN accepts a connection within a second. */
+export async function isAccepting(socket: string, address: string, port: number): Promise<boolean> {
+  const connection = await dialLan(socket, address, port, { timeout: 1_000 }).catch(() => undefined);
+  connection?.destroy();
+  return connection !== undefined;
+}
+
 /**
  * Probes by ARP whether the address is in use.
  * @throws CastleError lan/agent-unreachable

@@ -192,7 +192,7 @@ describe("forwards", () => {
     expect(client.destroyed).toBe(true);
   });
 
-  it("can be removed and closed while connections are open", async () => {
+  it("can be closed while connections are open", async () => {
     const target = await machine(() => {});
     const forwards = await open();
     const { port } = await forwards.forward("api", [{ address: "127.0.0.1", port: target }]);
@@ -200,10 +200,8 @@ describe("forwards", () => {
     client.on("error", () => {});
     const closed = new Promise((resolve) => client.on("close", resolve));
     await new Promise((resolve) => client.once("connect", resolve));
-    await forwards.remove("api");
-    expect(forwards.list()).toEqual([]);
     await forwards.close();
     await closed;
-    expect(await readFile(join(folder, "forwards.json"), "utf8")).toBe("{}\n");
+    expect(forwards.list()).toEqual([]);
   });
 });

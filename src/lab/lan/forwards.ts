@@ -2,6 +2,7 @@ import { type Server, type Socket, createServer } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Report } from "../../support/journal/step.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { dialLan } from "./dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
@@ -52,7 +53,8 @@ export class Forwards {
   readonly #options: ForwardsOptions;
   readonly #open = new Map<string, OpenForward>();
   readonly #connections = new Set<Socket>();
-  #queue: Promise<unknown> = Promise.resolve();
+  /** Serializes changes, so that the file matches the open listeners. */
+  readonly #enqueue = createLimiter(1);
 
   private constructor(options: ForwardsOptions) {
     this.#options = options;
@@ -83,16 +85,6 @@ export class Forwards {
     });
   }
 
-  async remove(name: string): Promise<void> {
-    await this.#enqueue(async () => {
-      const open = this.#open.get(name);
-      if (open === undefined) return;
-      this.#open.delete(name);
-      open.server.close();
-      await this.#save();
-    });
-  }
-
   list(): Forward[] {
     return [...this.#open.keys()].toSorted().map((name) => this.#describe(name));
   }
@@ -107,13 +99,6 @@ export class Forwards {
       this.#open.clear();
       await Promise.all(closed);
     });
-  }
-
-  /** Serializes changes, so that the file matches the open listeners. */
-  #enqueue<T>(change: () => Promise<T>): Promise<T> {
-    const turn = this.#queue.then(change);
-    this.#queue = turn.catch(() => {});
-    return turn;
   }
 
   #describe(name: string): Forward {

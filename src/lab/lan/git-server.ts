@@ -1,12 +1,15 @@
 import { once } from "node:events";
 import { exists } from "../../support/exists.ts";
 import { spawn } from "node:child_process";
-import { createHash, timingSafeEqual } from "node:crypto";
-import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
+import { timingSafeEqual } from "node:crypto";
+import { mkdir, readFile, rename } from "node:fs/promises";
 import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { z } from "zod";
+import { memoize } from "../../support/memoize.ts";
 import { run } from "../../support/run.ts";
+import { withTemporaryFolder } from "../../support/scratch-folder.ts";
+import { computeDigest } from "../../support/sha256.ts";
 import { backendEnvironment, forwardResponse } from "./git-backend.ts";
 
 export const gitServerShape = z.strictObject({
@@ -43,9 +46,13 @@ export async function serveGit(options: GitServerOptions): Promise<GitServer> {
   // Read for each request, because a rotation changes the file.
   const readLogins = async () => (await readFile(options.login, "utf8")).trim().split("\n");
   await readLogins();
-  const repositories = new Repositories(options.repositories);
+  const creating = new Map<string, Promise<void>>();
+  const ensureRepository = (name: string) =>
+    memoize(creating, name, () =>
+      createRepository(options.repositories, name).finally(() => creating.delete(name)),
+    );
   const server = createServer((request, response) => {
-    void handleRequest(request, response, { readLogins, repositories, folder: options.repositories });
+    void handleRequest(request, response, { readLogins, ensureRepository, folder: options.repositories });
   });
   // A push may take long, and Git's clients keep a connection open between requests.
   server.requestTimeout = 0;
@@ -65,14 +72,14 @@ export async function serveGit(options: GitServerOptions): Promise<GitServer> {
 interface ServerContext {
   /** USER:TOKEN for the cluster's repositories, for the sources of sites, and the cluster's previous one, if any. */
   readonly readLogins: () => Promise<readonly string[]>;
-  readonly repositories: Repositories;
+  readonly ensureRepository: (name: string) => Promise<void>;
   readonly folder: string;
 }
 
 async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
-  { readLogins, repositories, folder }: ServerContext,
+  { readLogins, ensureRepository, folder }: ServerContext,
 ): Promise<void> {
   try {
     const logins = await readLogins();
@@ -91,7 +98,7 @@ async function handleRequest(
       sendError(request, response, { status: 403, text: "this login is for other repositories" });
       return;
     }
-    await repositories.ensure(name);
+    await ensureRepository(name);
     const [user = ""] = login.split(":");
     await runBackend(
       request,
@@ -165,41 +172,18 @@ function sendError(
 function hasLogin(header: string | undefined, login: string): boolean {
   const credentials = /^Basic +(\S+)$/i.exec(header ?? "")?.[1];
   if (credentials === undefined) return false;
-  return timingSafeEqual(digest(Buffer.from(credentials, "base64")), digest(Buffer.from(login)));
+  const given = computeDigest("sha256", Buffer.from(credentials, "base64"));
+  return timingSafeEqual(given, computeDigest("sha256", login));
 }
 
-function digest(text: Buffer): Buffer {
-  return createHash("sha256").update(text).digest();
-}
-
-/** The bare repositories in one folder. */
-class Repositories {
-  readonly #folder: string;
-  readonly #making = new Map<string, Promise<void>>();
-
-  constructor(folder: string) {
-    this.#folder = folder;
-  }
-
-  async ensure(name: string): Promise<void> {
-    const making = this.#making.get(name) ?? this.#make(name).finally(() => this.#making.delete(name));
-    this.#making.set(name, making);
-    await making;
-  }
-
-  /** Created under a temporary name and renamed, so a kill never leaves a partial repository. */
-  async #make(name: string): Promise<void> {
-    const path = join(this.#folder, name);
-    if (await exists(path)) return;
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    const draft = await mkdtemp(join(this.#folder, ".new-"));
-    try {
-      await run("git", ["init", "--quiet", "--bare", "--template=", "--initial-branch=main", draft], {
-        timeout: 10_000,
-      });
-      await rename(draft, path);
-    } finally {
-      await rm(draft, { recursive: true, force: true });
-    }
-  }
+/** Creates a missing bare repository under a temporary name and renames it, so a kill never leaves a partial one. */
+async function createRepository(folder: string, name: string): Promise<void> {
+  const path = join(folder, name);
+  if (await exists(path)) return;
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await withTemporaryFolder(join(folder, ".new-"), async (draft) => {
+    const args = ["init", "--quiet", "--bare", "--template=", "--initial-branch=main", draft];
+    await run("git", args, { timeout: 10_000 });
+    await rename(draft, path);
+  });
 }

@@ -23,7 +23,12 @@ export const kernelFeatures: readonly (KernelFeature & { readonly option: string
   },
   { module: "veth", option: "VETH", purpose: "network cards", isPresent: () => canMakeLink("veth") },
   { module: "bridge", option: "BRIDGE", purpose: "the LAN", isPresent: () => canMakeLink("bridge") },
-  { module: "vxlan", option: "VXLAN", purpose: "the pod network", isPresent: () => canMakeVxlan() },
+  {
+    module: "vxlan",
+    option: "VXLAN",
+    purpose: "the pod network",
+    isPresent: () => canMakeLink("vxlan", "id", "1", "dstport", "8472"),
+  },
   {
     module: "br_netfilter",
     option: "BRIDGE_NETFILTER",
@@ -99,10 +104,6 @@ async function canMakeLink(type: string, ...options: string[]): Promise<boolean>
   const args = ["--net", "ip", "link", "add", "probe0", "type", type, ...options];
   const done = await run("unshare", args, { accept: [1, 2], timeout: 10_000 });
   return done.exitCode === 0;
-}
-
-async function canMakeVxlan(): Promise<boolean> {
-  return canMakeLink("vxlan", "id", "1", "dstport", "8472");
 }
 
 /** The list is 10 MB. grep stops at the first match and does not block this process. */

@@ -8,7 +8,7 @@ import { lanNamespace } from "../namespaces.ts";
 import { parseUpstreamRules } from "../uplink/rules.ts";
 import { serveUplink, type UplinkOptions } from "../uplink/uplink.ts";
 import type { AgentOptions } from "./agent.ts";
-import { dialLan, probeLan } from "./dial.ts";
+import { isAccepting, probeLan } from "./dial.ts";
 import { type Hosts, addHosts, prepareDnsProgram, writeHosts, zoneFile } from "./dns.ts";
 import { NAME_UPDATES_PORT } from "./zone.ts";
 import { Forwards } from "./forwards.ts";
@@ -46,7 +46,6 @@ export interface LanOptions extends LanLocation {
   /** Undefined: the LAN has only its own images and names. */
   readonly uplink?: UplinkOptions | undefined;
   readonly report?: Report;
-  readonly signal?: AbortSignal;
 }
 
 const REGISTRY_PORT = 5000;
@@ -236,9 +235,9 @@ function ownHosts({ gateway }: LanOptions): Hosts {
 }
 
 async function startServices(options: LanOptions, processes: Processes): Promise<void> {
-  const namespace = await ensureLanNamespace(options, options.signal);
+  const namespace = await ensureLanNamespace(options);
   await raiseSysctls(options);
-  const { gateway: host, run, signal, uplink } = options;
+  const { gateway: host, run, uplink } = options;
   const agentOptions = buildAgentOptions(options);
   const registryPort = agentOptions.registry?.registryPort ?? REGISTRY_PORT;
   const { socket } = endpointsOf(options);
@@ -263,14 +262,6 @@ async function startServices(options: LanOptions, processes: Processes): Promise
       namespace,
     }),
   ]);
-  const accepts = (port: number) => () =>
-    dialLan(socket, host, port, { timeout: 1_000, signal }).then(
-      (connection) => {
-        connection.destroy();
-        return true;
-      },
-      () => false,
-    );
   const agent: Program = {
     name: "agent",
     command: [...options.agent, JSON.stringify(agentOptions)],
@@ -284,5 +275,7 @@ async function startServices(options: LanOptions, processes: Processes): Promise
   const started = await Promise.all(
     programs.map(async ([program, port]) => ({ supervised: await processes.start(program), port })),
   );
-  await Promise.all(started.map(({ supervised, port }) => supervised.ready(accepts(port), 20_000, signal)));
+  await Promise.all(
+    started.map(({ supervised, port }) => supervised.ready(() => isAccepting(socket, host, port), 20_000)),
+  );
 }

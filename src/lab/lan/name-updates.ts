@@ -2,6 +2,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { decode, encode, type Packet } from "dns-packet";
 import { z } from "zod";
+import { createLimiter } from "../../support/map-limit.ts";
 import { editZone, formatRecord, isInZone } from "./zone.ts";
 
 export const nameUpdatesShape = z.object({
@@ -36,24 +37,16 @@ export async function serveNameUpdates({
 }: NameUpdatesOptions): Promise<{ close(): Promise<void> }> {
   const socket = createSocket("udp4");
   // One change after the other, since each writes the whole file.
-  let last = Promise.resolve();
+  const enqueue = createLimiter(1);
   socket.on("message", (message, { address, port: from }) => {
-    const before = last;
-    const respond = async () => {
-      await before;
+    void enqueue(async () => {
       const answer = await update(zone, message).catch(() => undefined);
       if (answer !== undefined) socket.send(answer, from, address);
-    };
-    last = respond();
+    });
   });
   socket.bind(port, host);
   await once(socket, "listening");
-  return {
-    close: async () => {
-      await last;
-      await new Promise<void>((resolve) => socket.close(resolve));
-    },
-  };
+  return { close: () => enqueue(() => new Promise<void>((resolve) => socket.close(resolve))) };
 }
 
 const UPDATE_FLAGS = 5 << 11;

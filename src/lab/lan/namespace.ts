@@ -2,6 +2,7 @@ import { readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
 import { run } from "../../support/run.ts";
 import { lanNamespace, NETNS_FOLDER } from "../namespaces.ts";
 
@@ -17,6 +18,7 @@ export interface LanNamespaceOptions {
 
 /** The gateway has all addresses of this /16, which is reserved for benchmarks. They stand for public hosts. */
 export const TUNNEL_PREFIX = "198.19";
+const IP_OPTIONS = { timeout: 10_000 };
 
 /** @throws CastleError lan/name-invalid */
 function validNamespace(lab: string): string {
@@ -43,22 +45,16 @@ export async function listLanNamespaces(): Promise<string[]> {
  * Creates or repairs the LAN without affecting connected machines. None of its addresses appears in the root namespace.
  * @throws CastleError lan/name-invalid, command/missing, command/failed, command/timed-out
  */
-export async function ensureLanNamespace(
-  options: LanNamespaceOptions,
-  signal?: AbortSignal,
-): Promise<string> {
+export async function ensureLanNamespace(options: LanNamespaceOptions): Promise<string> {
   const namespace = validNamespace(options.lab);
   for (const bridge of options.bridges) assertBridgeName(bridge);
   if (!(await isUsable(namespace))) {
     await removeStaleFile(namespace);
-    await run("ip", ["netns", "add", namespace], ipOptions(signal));
+    await run("ip", ["netns", "add", namespace], IP_OPTIONS);
   }
-  await ensureBridges(namespace, options, signal);
-  await run(
-    enterNamespace(namespace)[0],
-    [...enterNamespace(namespace).slice(1), "sh", "-c", TUNING],
-    ipOptions(signal),
-  );
+  await ensureBridges(namespace, options);
+  const [program, ...args] = enterNamespace(namespace);
+  await run(program, [...args, "sh", "-c", TUNING], IP_OPTIONS);
   return namespace;
 }
 
@@ -102,7 +98,6 @@ const BRIDGE_MAC = "02:ca:57:1e:00:01";
 async function ensureBridges(
   namespace: string,
   { cidr, gateway, bridges }: LanNamespaceOptions,
-  signal?: AbortSignal,
 ): Promise<void> {
   const found = new Map((await listLinks(namespace)).map((link) => [link.ifname, link]));
   const commands: string[] = ["link set lo up", `route replace local ${TUNNEL_PREFIX}.0.0/16 dev lo`];
@@ -126,10 +121,7 @@ async function ensureBridges(
     }
     commands.push(`link set ${bridge} up`);
   }
-  await run("ip", ["-n", namespace, "-batch", "-"], {
-    ...ipOptions(signal),
-    input: `${commands.join("\n")}\n`,
-  });
+  await run("ip", ["-n", namespace, "-batch", "-"], { ...IP_OPTIONS, input: `${commands.join("\n")}\n` });
 }
 
 /** iproute2's JSON: a link without details comes as an empty object. */
@@ -152,7 +144,7 @@ const linksShape = z.array(
 type Link = z.infer<typeof linksShape>[number];
 
 async function listLinks(namespace: string): Promise<Link[]> {
-  const { stdout } = await run("ip", ["-n", namespace, "-json", "-details", "address", "show"], ipOptions());
+  const { stdout } = await run("ip", ["-n", namespace, "-json", "-details", "address", "show"], IP_OPTIONS);
   return linksShape.parse(JSON.parse(stdout === "" ? "[]" : stdout)).filter(({ ifname }) => ifname !== "");
 }
 
@@ -168,11 +160,7 @@ async function isUsable(namespace: string): Promise<boolean> {
 
 async function removeStaleFile(namespace: string): Promise<void> {
   const path = join(NETNS_FOLDER, namespace);
-  const exists = await stat(path).then(
-    () => true,
-    () => false,
-  );
-  if (!exists) return;
+  if (!(await exists(path))) return;
   await run("ip", ["netns", "delete", namespace], { accept: [1], timeout: 10_000 });
   await rm(path, { force: true });
 }
@@ -183,8 +171,4 @@ function assertBridgeName(bridge: string): void {
       message: `"${bridge}" is not a valid bridge name: expected a letter and up to 14 more letters, digits, _ . -`,
     });
   }
-}
-
-function ipOptions(signal?: AbortSignal): { readonly timeout: number; readonly signal?: AbortSignal } {
-  return { timeout: 10_000, ...(signal === undefined ? {} : { signal }) };
 }

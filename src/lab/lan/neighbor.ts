@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import { run } from "../../support/run.ts";
-import { poll } from "../../support/poll.ts";
+import { tryPoll } from "../../support/poll.ts";
 
 export interface Neighbor {
   readonly present: boolean;
@@ -28,20 +28,11 @@ export async function findNeighbor(address: string, timeout = 1_000): Promise<Ne
       socket.send("", 9, address, (error) => resolve(error === null));
     });
     if (!sent) return { present: false };
-    return await poll(() => readNeighbor(address), {
-      interval: 20,
-      timeout,
-      onTimeout: () => new NoResponse(),
-    });
-  } catch (error) {
-    if (error instanceof NoResponse) return { present: false };
-    throw error;
+    return (await tryPoll(() => readNeighbor(address), { interval: 20, timeout })) ?? { present: false };
   } finally {
     socket.close();
   }
 }
-
-class NoResponse extends Error {}
 
 /** Undefined: not settled yet. An address for which the kernel made no entry stays unsettled until the deadline. */
 async function readNeighbor(address: string): Promise<Neighbor | undefined> {

@@ -2,10 +2,12 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
+import type { OperationRequest } from "../daemon/control-protocol.ts";
 import type { LabAcme, LabGit } from "../descriptor.ts";
 import { type AcmeOptions, prepareAcmeProgram, fetchAcmeRoots, addRoots } from "./acme-server.ts";
-import { dialLan } from "./dial.ts";
+import { dialLan, isAccepting } from "./dial.ts";
 import type { Forwards } from "./forwards.ts";
 import { prepareGitProgram, rotateLogin } from "./git-program.ts";
 import { readJsonOrEmpty } from "./saved-json.ts";
@@ -24,15 +26,7 @@ export interface OnDemandOptions {
   readonly report?: Report | undefined;
 }
 
-export interface RequestedServices {
-  readonly git?: boolean | undefined;
-  readonly gitToken?: "add" | "drop" | undefined;
-  readonly acme?: boolean | undefined;
-  /** Path of the pebble binary; undefined: the last one. */
-  readonly pebble?: string | undefined;
-  /** PEM of roots to know besides the ACME server's own. */
-  readonly roots?: string | undefined;
-}
+export type RequestedServices = OperationRequest<"services">;
 
 export interface ServiceEndpoints {
   readonly git?: LabGit;
@@ -52,7 +46,7 @@ type SavedServices = z.infer<typeof savedShape>;
 export class OnDemandServices {
   readonly #options: OnDemandOptions;
   #endpoints: ServiceEndpoints = {};
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = createLimiter(1);
 
   constructor(options: OnDemandOptions) {
     this.#options = options;
@@ -81,9 +75,7 @@ export class OnDemandServices {
 
   /** @throws CastleError lan/service-failed, command/missing, command/failed */
   async ensure(wanted: RequestedServices): Promise<ServiceEndpoints> {
-    const turn = this.#queue.then(() => this.#start(wanted));
-    this.#queue = turn.catch(() => {});
-    return turn;
+    return this.#enqueue(() => this.#start(wanted));
   }
 
   async #start({
@@ -134,7 +126,7 @@ export class OnDemandServices {
       namespace,
     });
     const supervised = await processes.start(program);
-    await supervised.ready(() => this.#accepts(GIT_PORT));
+    await supervised.ready(() => isAccepting(this.#options.socket, host, GIT_PORT));
     const { port } = await forwards.forward("git", [{ address: host, port: GIT_PORT }]);
     return {
       inside: `http://${host}:${GIT_PORT}`,
@@ -145,7 +137,7 @@ export class OnDemandServices {
   }
 
   async #startAcme(program: string): Promise<LabAcme> {
-    const { host, namespace, state, run, processes } = this.#options;
+    const { host, namespace, socket, state, run, processes } = this.#options;
     const options: AcmeOptions = {
       program,
       host,
@@ -158,12 +150,11 @@ export class OnDemandServices {
     };
     const { certificate, ...command } = await prepareAcmeProgram(options);
     const supervised = await processes.start(command);
+    const dial = () => dialLan(socket, host, ACME_MANAGEMENT_PORT, { timeout: 1_000 });
     let roots = "";
     await supervised.ready(async () => {
-      if (!(await this.#accepts(ACME_PORT))) return false;
-      roots = await fetchAcmeRoots(options, certificate, () => this.#dial(ACME_MANAGEMENT_PORT)).catch(
-        () => "",
-      );
+      if (!(await isAccepting(socket, host, ACME_PORT))) return false;
+      roots = await fetchAcmeRoots(options, certificate, dial).catch(() => "");
       return roots !== "";
     });
     return {
@@ -172,19 +163,6 @@ export class OnDemandServices {
       roots,
       log: join(state, "logs", "acme.log"),
     };
-  }
-
-  #dial(port: number) {
-    return dialLan(this.#options.socket, this.#options.host, port, { timeout: 1_000 });
-  }
-
-  async #accepts(port: number): Promise<boolean> {
-    try {
-      (await this.#dial(port)).destroy();
-      return true;
-    } catch {
-      return false;
-    }
   }
 
   async #read(): Promise<SavedServices> {

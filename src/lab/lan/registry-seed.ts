@@ -4,6 +4,8 @@ import { copyFile, link, mkdir, readFile, rename, rm, stat, writeFile } from "no
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
+import { parseJson } from "../../support/json.ts";
 import { sha256 } from "../../support/sha256.ts";
 
 export interface SeedImage {
@@ -97,7 +99,7 @@ async function addManifest(descriptor: Descriptor, target: SeedTarget): Promise<
   if (INDEX_TYPES.has(descriptor.mediaType)) {
     const { manifests } = parse(image, indexShape, text, descriptor.digest);
     const present = await Promise.all(
-      manifests.map(async (child) => ((await hasBlob(image, child)) ? child : undefined)),
+      manifests.map(async (child) => ((await exists(blobOf(image, child))) ? child : undefined)),
     );
     const children = present.filter((child) => child !== undefined);
     // A layout may leave out platforms, but not all of them.
@@ -166,12 +168,8 @@ async function writeLink(file: string, { digest }: Descriptor): Promise<void> {
 }
 
 function parse<T>(image: SeedImage, shape: z.ZodType<T>, text: string, what: string): T {
-  let content: unknown;
-  try {
-    content = JSON.parse(text);
-  } catch {
-    throw brokenImageError(image, `${what} is not JSON`);
-  }
+  const content = parseJson(text);
+  if (content === undefined) throw brokenImageError(image, `${what} is not JSON`);
   const parsed = shape.safeParse(content);
   if (parsed.success) return parsed.data;
   throw brokenImageError(
@@ -184,13 +182,6 @@ function parse<T>(image: SeedImage, shape: z.ZodType<T>, text: string, what: str
 async function settleAll(works: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(works);
   await Promise.all(works);
-}
-
-async function hasBlob(image: SeedImage, descriptor: Descriptor): Promise<boolean> {
-  return stat(blobOf(image, descriptor)).then(
-    () => true,
-    () => false,
-  );
 }
 
 function blobOf(image: SeedImage, descriptor: Descriptor): string {

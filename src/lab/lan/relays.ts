@@ -7,6 +7,7 @@ import { addAbortSignal } from "node:stream";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
+import { createLimiter } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { lanNamespace, NETNS_FOLDER } from "../namespaces.ts";
 import { readJsonOrEmpty } from "./saved-json.ts";
@@ -40,7 +41,7 @@ export class Relays {
   readonly #file: string;
   /** By the gateway's port. */
   readonly #targets = new Map<number, Target>();
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = createLimiter(1);
 
   /** @param signal closes all relays */
   constructor(options: RelayOptions, signal: AbortSignal) {
@@ -60,13 +61,11 @@ export class Relays {
 
   /** @returns ADDRESS:PORT on the LAN, the same in every lab of this network @throws CastleError lan/service-failed */
   open(target: Target): Promise<string> {
-    const turn = this.#queue.then(async () => {
+    return this.#enqueue(async () => {
       const port = await this.#listen(target);
       await writeFileAtomic(this.#file, JSON.stringify([...this.#targets.values()]));
       return `${this.#options.gateway}:${port}`;
     });
-    this.#queue = turn.catch(() => undefined);
-    return turn;
   }
 
   async #listen(target: Target): Promise<number> {

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import {
   type IncomingHttpHeaders,
   type IncomingMessage,
@@ -153,10 +154,11 @@ export class SiteProxy {
     if (!secure) return socket.resume();
     const ca = this.#options.roots();
     const secured = connect({ socket, servername: host, ...(ca === undefined ? {} : { ca }) });
-    await new Promise<void>((resolve, reject) => {
-      secured.once("secureConnect", resolve);
-      secured.once("error", reject);
-    });
+    // The listener also takes an error that comes before the caller has added its own.
+    await once(
+      secured.on("error", () => undefined),
+      "secureConnect",
+    );
     return secured;
   }
 

@@ -115,10 +115,7 @@ export class SupervisedProcess {
         // A separate process group, so Ctrl-C in the daemon's terminal does not reach it.
         detached: true,
       });
-      await new Promise<void>((resolve, reject) => {
-        child.once("spawn", resolve);
-        child.once("error", reject);
-      });
+      await new Promise<void>((resolve, reject) => child.once("spawn", resolve).once("error", reject));
       await this.#writePidFile(child);
       return child;
     } finally {

@@ -13,15 +13,8 @@ export async function cgroupFolders(cgroup: string, root = CGROUP_ROOT): Promise
     // `unified` and the named hierarchies are folders too; links like cpu,cpuacct lead to the same place.
     ...hierarchies.filter((entry) => entry.isDirectory()).map((entry) => join(root, entry.name, cgroup)),
   ];
-  const found = await Promise.all(
-    candidates.map((folder) =>
-      readdir(folder).then(
-        () => [folder],
-        () => [],
-      ),
-    ),
-  );
-  return found.flat();
+  const listed = await Promise.all(candidates.map((folder) => readdir(folder).catch(() => undefined)));
+  return candidates.filter((_, index) => listed[index] !== undefined);
 }
 
 /** Names of the groups right below a group, over all hierarchies. */

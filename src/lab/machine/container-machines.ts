@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll, tryPoll } from "../../support/poll.ts";
 import { isAlive, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
+import { KeyedQueue } from "../hypervisor/inventory/keyed-queue.ts";
 import { rotateConsole, consoleSinceBoot, hasBeenReady } from "./console.ts";
 import {
   readExitCode,
@@ -50,7 +51,7 @@ export class ContainerMachines implements MachineDriver {
   readonly #location: LabLocation;
   readonly #parts: MachineParts;
   readonly #host: MachineHost;
-  readonly #queues = new Map<number, Promise<unknown>>();
+  readonly #queue = new KeyedQueue();
   readonly #listeners: ExitListener[] = [];
   /** Exits that are not reported yet, because there is no listener. */
   readonly #unreported: [number, Exit][] = [];
@@ -184,7 +185,7 @@ export class ContainerMachines implements MachineDriver {
     if ((await this.initPid(vmid)) !== undefined) return "running";
     const ended = await exists(machineNames(this.#location, vmid).poweredOn);
     // An open call handles the exit itself.
-    if (ended && (this.#pendingExits.has(vmid) || !this.#queues.has(vmid))) await this.#processExit(vmid);
+    if (ended && (this.#pendingExits.has(vmid) || !this.#queue.has(vmid))) await this.#processExit(vmid);
     return (await this.initPid(vmid)) === undefined ? "stopped" : "running";
   }
 
@@ -286,7 +287,7 @@ export class ContainerMachines implements MachineDriver {
     // This also applies during a requested shutdown, whose caller is waiting for it.
     await this.#shutdownTracker.assist(names, () => this.initPid(vmid));
     // An open call handles the exit itself.
-    if (this.#queues.has(vmid)) return;
+    if (this.#queue.has(vmid)) return;
     await rotateConsole(names.console);
     if (await this.#isUp(vmid, names)) return;
     await this.#processExit(vmid);
@@ -348,15 +349,8 @@ export class ContainerMachines implements MachineDriver {
   }
 
   /** One call at a time for each machine; machines do not wait for each other. */
-  async #enqueue<T>(vmid: number, work: (names: MachineNames) => Promise<T>): Promise<T> {
-    const before = this.#queues.get(vmid) ?? Promise.resolve();
-    const turn = before.catch(() => undefined).then(() => work(machineNames(this.#location, vmid)));
-    this.#queues.set(vmid, turn);
-    try {
-      return await turn;
-    } finally {
-      if (this.#queues.get(vmid) === turn) this.#queues.delete(vmid);
-    }
+  #enqueue<T>(vmid: number, work: (names: MachineNames) => Promise<T>): Promise<T> {
+    return this.#queue.run(vmid, () => work(machineNames(this.#location, vmid)));
   }
 }
 

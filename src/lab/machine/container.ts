@@ -158,30 +158,18 @@ const SUPERVISOR_TIMEOUT_MS = 10_000;
  */
 export async function killContainer(lab: string, names: MachineNames, runc: string): Promise<void> {
   const begin = performance.now();
-  await poll(
-    () => killStep(lab, names, { runc, isOverdue: performance.now() - begin > SUPERVISOR_TIMEOUT_MS }),
-    {
-      interval: 15,
-      timeout: 3 * SUPERVISOR_TIMEOUT_MS,
-      onTimeout: () =>
-        new CastleError("machine/will-not-die", {
-          message: `Processes of machine ${names.container} of lab ${lab} are still running after SIGKILL: cgroup ${names.cgroup}`,
-          hint: "castle lab down --keep-disks",
-        }),
-    },
-  );
+  await poll(() => killStep(lab, names, runc, performance.now() - begin > SUPERVISOR_TIMEOUT_MS), {
+    interval: 15,
+    timeout: 3 * SUPERVISOR_TIMEOUT_MS,
+    onTimeout: () =>
+      new CastleError("machine/will-not-die", {
+        message: `Processes of machine ${names.container} of lab ${lab} are still running after SIGKILL: cgroup ${names.cgroup}`,
+        hint: "castle lab down --keep-disks",
+      }),
+  });
 }
 
-interface KillOptions {
-  readonly runc: string;
-  readonly isOverdue: boolean;
-}
-
-async function killStep(
-  lab: string,
-  names: MachineNames,
-  { runc, isOverdue }: KillOptions,
-): Promise<true | undefined> {
+async function killStep(lab: string, names: MachineNames, runc: string, isOverdue: boolean) {
   const [init, supervisor] = await Promise.all([findInit(lab, names), findSupervisor(names)]);
   // Killing the init of a pid namespace kills all processes in it.
   if (init !== undefined) await sendSignal(init, "SIGKILL");

@@ -163,13 +163,6 @@ export async function confinesCilium(boot: string): Promise<boolean> {
 }
 
 async function firstFile(paths: readonly string[], root: string): Promise<string | undefined> {
-  const found = await Promise.all(
-    paths.map((path) =>
-      stat(join(root, path)).then(
-        (entry) => (entry.isFile() ? path : undefined),
-        () => undefined,
-      ),
-    ),
-  );
-  return found.find((path) => path !== undefined);
+  for (const path of paths) if ((await stat(join(root, path)).catch(() => undefined))?.isFile()) return path;
+  return undefined;
 }

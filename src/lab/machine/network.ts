@@ -82,11 +82,8 @@ export async function unplug(lab: string, vmid: number): Promise<void> {
   const lan = lanNamespace(lab);
   const cables = await cablesOf(lan, vmid);
   if (cables.length === 0) return;
-  await runIpBatch(
-    lan,
-    cables.map((cable) => `link delete ${cable}`),
-    "force",
-  );
+  const lines = cables.map((cable) => `link delete ${cable}`);
+  await runIpBatch(lan, lines, "force");
 }
 
 /** Removes the machine's namespace and cables. */

@@ -8,7 +8,8 @@ import { slimDefinition } from "./definition.ts";
 import { CERT_MANAGER, clusterIssuer, ISSUER_KIND, listIssuers, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod } from "./pod.ts";
+import { renderBinding, renderNamespace, renderService } from "./objects.ts";
+import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
 import { relabel } from "./upstream.ts";
 
 const NAME = CERT_MANAGER;
@@ -91,11 +92,7 @@ export const certManagerDefinitions: Descriptor = {
 
 /** `castle up` makes it before Flux does, with the Secrets that issuers read. */
 export function certManagerNamespace(): Manifest {
-  return {
-    apiVersion: "v1",
-    kind: "Namespace",
-    metadata: { name: namespace, labels: { ...labels(NAME, NAME), ...podSecurity("restricted") } },
-  };
+  return renderNamespace(namespace, labels(NAME, NAME), "restricted");
 }
 
 function controllerConfig(castle: Castle, images: References<typeof IMAGES>): object {
@@ -219,16 +216,12 @@ function controllerRole(upstream: Manifest): readonly Manifest[] {
 /** @param role in the namespace if it names one, else in the whole cluster */
 function granted(account: string, role: Manifest): readonly Manifest[] {
   const { name, namespace: where } = role.metadata;
-  return [
-    role,
-    {
-      apiVersion: `${RBAC}/v1`,
-      kind: `${role.kind}Binding`,
-      metadata: { name, ...(where === undefined ? {} : { namespace: where }), labels: labels(NAME, account) },
-      roleRef: { apiGroup: RBAC, kind: role.kind, name },
-      subjects: [{ kind: "ServiceAccount", name: account, namespace }],
-    },
-  ];
+  const metadata = {
+    name,
+    ...(where === undefined ? {} : { namespace: where }),
+    labels: labels(NAME, account),
+  };
+  return [role, renderBinding(metadata, { kind: role.kind, name }, { name: account, namespace })];
 }
 
 function ownRole(account: string, purpose: string, kind: "ClusterRole" | "Role", rules: readonly object[]) {
@@ -276,15 +269,7 @@ function webhookObjects(images: References<typeof IMAGES>): readonly Manifest[] 
     ...ownRole(WEBHOOK, "subjectaccessreviews", "ClusterRole", [
       { apiGroups: ["authorization.k8s.io"], resources: ["subjectaccessreviews"], verbs: ["create"] },
     ]),
-    {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata,
-      spec: {
-        ports: [{ name: port.name, port: 443, protocol: "TCP", targetPort: port.name }],
-        selector: selector(NAME, WEBHOOK),
-      },
-    },
+    renderService(metadata, port.name, 443, selector(NAME, WEBHOOK)),
     webhookConfiguration("Mutating", "/mutate", {
       apiGroups: ["cert-manager.io"],
       operations: ["CREATE"],

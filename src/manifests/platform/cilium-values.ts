@@ -2,7 +2,7 @@ import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { isUntainted } from "../../spec/workload-nodes.ts";
 import type { Fields } from "./manifest.ts";
-import { isMapping } from "../../spec/config-tree.ts";
+import { isMapping, mergeValues } from "../../spec/config-tree.ts";
 
 /** The chart's capabilities without SYS_MODULE, which Talos gives to no container. */
 const ADMIN = ["NET_ADMIN", "SYS_ADMIN", "SYS_RESOURCE"];
@@ -58,13 +58,4 @@ export function buildCiliumValues({ network, nodes, hypervisor, loadBalancer }: 
     own,
   ];
   return layers.reduce((base, top) => mergeValues(base, top));
-}
-
-/** As Helm merges files of values: mappings key by key, anything else as a whole. */
-function mergeValues(base: Fields, top: Fields): Fields {
-  const merged = Object.entries(top).map(([key, value]) => {
-    const below = base[key];
-    return [key, isMapping(below) && isMapping(value) ? mergeValues(below, value) : value] as const;
-  });
-  return { ...base, ...Object.fromEntries(merged) };
 }

@@ -1,3 +1,4 @@
+import { mapValues } from "../../support/map-values.ts";
 import type { Manifest } from "./manifest.ts";
 import { keepOnRemoval, relabel } from "./upstream.ts";
 import { isMapping } from "../../spec/config-tree.ts";
@@ -39,9 +40,7 @@ const SCHEMAS: ReadonlyMap<string, (inside: unknown) => unknown> = new Map([
 function stripDescriptions(schema: unknown): unknown {
   if (!isMapping(schema)) return schema;
   const { description: _, ...rest } = schema;
-  return Object.fromEntries(
-    Object.entries(rest).map(([key, inside]) => [key, SCHEMAS.get(key)?.(inside) ?? inside]),
-  );
+  return mapValues(rest, (inside, key) => SCHEMAS.get(key)?.(inside) ?? inside);
 }
 
 function stripList(schemas: unknown): unknown {
@@ -49,8 +48,5 @@ function stripList(schemas: unknown): unknown {
 }
 
 function stripNamed(schemas: unknown): unknown {
-  if (!isMapping(schemas)) return schemas;
-  return Object.fromEntries(
-    Object.entries(schemas).map(([name, schema]) => [name, stripDescriptions(schema)]),
-  );
+  return isMapping(schemas) ? mapValues(schemas, stripDescriptions) : schemas;
 }

@@ -1,10 +1,9 @@
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
+import { renderBinding } from "./objects.ts";
 import type { SourceObjects } from "./sources.ts";
 import { relabel } from "./upstream.ts";
-
-const RBAC = "rbac.authorization.k8s.io";
 
 /** A controller's service account, with the roles of upstream's manifests. */
 export function renderAccess(sources: SourceObjects, component: string, controller: string): Manifest[] {
@@ -37,11 +36,5 @@ function bindRole(
   controller: string,
   metadata: Manifest["metadata"],
 ): Manifest {
-  return {
-    apiVersion: `${RBAC}/v1`,
-    kind: `${role.kind}Binding`,
-    metadata,
-    roleRef: { apiGroup: RBAC, ...role },
-    subjects: [{ kind: "ServiceAccount", name: controller, namespace: FLUX_NAMESPACE }],
-  };
+  return renderBinding(metadata, role, { name: controller, namespace: FLUX_NAMESPACE });
 }

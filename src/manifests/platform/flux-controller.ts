@@ -1,5 +1,6 @@
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
+import { renderService } from "./objects.ts";
 import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
 
 export const FLUX_NAMESPACE = "flux-system";
@@ -21,15 +22,6 @@ const ARTIFACTS = { name: "http", containerPort: 9090, protocol: "TCP" };
 export function fluxController(controller: FluxController): Manifest[] {
   const { component, name, artifacts } = controller;
   const metadata = { name, namespace: FLUX_NAMESPACE, labels: labels(component, name) };
-  const service = {
-    apiVersion: "v1",
-    kind: "Service",
-    metadata,
-    spec: {
-      ports: [{ name: ARTIFACTS.name, port: 80, protocol: "TCP", targetPort: ARTIFACTS.name }],
-      selector: { app: name },
-    },
-  };
   return [
     {
       apiVersion: "apps/v1",
@@ -52,7 +44,7 @@ export function fluxController(controller: FluxController): Manifest[] {
         },
       },
     },
-    ...(artifacts ? [service] : []),
+    ...(artifacts ? [renderService(metadata, ARTIFACTS.name, 80, { app: name })] : []),
   ];
 }
 

@@ -5,7 +5,7 @@ import { FLUX_METRICS_PORT, FLUX_NAMESPACE, fluxController } from "./flux-contro
 import { nameService, renderEventArgs, renderFeatureGates } from "./flux-extras.ts";
 import { SOPS_SECRET } from "./flux-sync.ts";
 import { labels } from "./labels.ts";
-import { podSecurity } from "./pod.ts";
+import { renderNamespace } from "./objects.ts";
 import { keepOnRemoval } from "./upstream.ts";
 import type { Manifest } from "./manifest.ts";
 
@@ -93,17 +93,13 @@ function listFiles(controller: string, kinds: readonly string[], more: readonly 
 }
 
 function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>): ComponentFiles {
-  const metadata = {
-    name: FLUX_NAMESPACE,
-    labels: { ...labels(NAME, "flux"), ...podSecurity("restricted") },
-  };
   const definitions = [
     ...sources.definitions("source.toolkit.fluxcd.io", FLUX_MANIFESTS),
     ...sources.definitions("kustomize.toolkit.fluxcd.io", FLUX_MANIFESTS),
   ];
   return {
     files: {
-      "namespace.yaml": [keepOnRemoval({ apiVersion: "v1", kind: "Namespace", metadata })],
+      "namespace.yaml": [keepOnRemoval(renderNamespace(FLUX_NAMESPACE, labels(NAME, "flux"), "restricted"))],
       "crds.yaml": definitions.map((upstream) => slimDefinition(upstream, NAME, "flux")),
       "network-policies.yaml": networkPolicies(),
       "source-controller.yaml": [

@@ -8,7 +8,7 @@ import {
   speakerDaemonSet,
 } from "./metallb-workloads.ts";
 import type { Manifest } from "./manifest.ts";
-import { podSecurity } from "./pod.ts";
+import { renderBinding, renderNamespace } from "./objects.ts";
 import { relabel } from "./upstream.ts";
 import { isMapping } from "../../spec/config-tree.ts";
 
@@ -59,14 +59,8 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
   ];
   return {
     files: {
-      "namespace.yaml": [
-        {
-          apiVersion: "v1",
-          kind: "Namespace",
-          // The speaker answers ARP on the node's own network card.
-          metadata: { name: namespace, labels: { ...labels(NAME, NAME), ...podSecurity("privileged") } },
-        },
-      ],
+      // The speaker answers ARP on the node's own network card.
+      "namespace.yaml": [renderNamespace(namespace, labels(NAME, NAME), "privileged")],
       "crds.yaml": sources.definitions("metallb.io").map((upstream) => slimDefinition(upstream, NAME, NAME)),
       "rbac.yaml": [
         ...access("controller", "controller"),
@@ -93,13 +87,9 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
 
 /** MetalLB asks the API server whether a client may read its metrics. Upstream's plain manifests do not allow that. */
 function bindTokenReviews(): Manifest {
-  return {
-    apiVersion: "rbac.authorization.k8s.io/v1",
-    kind: "ClusterRoleBinding",
-    metadata: { name: `${namespace}:auth-delegator`, labels: labels(NAME, NAME) },
-    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "system:auth-delegator" },
-    subjects: ["controller", "speaker"].map((name) => ({ kind: "ServiceAccount", name, namespace })),
-  };
+  const metadata = { name: `${namespace}:auth-delegator`, labels: labels(NAME, NAME) };
+  const accounts = ["controller", "speaker"].map((name) => ({ name, namespace }));
+  return renderBinding(metadata, { kind: "ClusterRole", name: "system:auth-delegator" }, ...accounts);
 }
 
 /** @param pool FIRST-LAST */

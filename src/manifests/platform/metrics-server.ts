@@ -1,7 +1,8 @@
 import type { Descriptor, ModuleFiles } from "./component.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { deadNodeTolerations, podSecurity, restrictedContainer, restrictedPod } from "./pod.ts";
+import { renderBinding, renderNamespace, renderService } from "./objects.ts";
+import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
 
 const NAME = "metrics-server";
 const VERSION = "v0.8.1";
@@ -64,13 +65,7 @@ export const metricsServer: Descriptor<typeof IMAGES> = {
   testParts: [CHART],
   render: ({ images }) => ({
     files: {
-      "namespace.yaml": [
-        {
-          apiVersion: "v1",
-          kind: "Namespace",
-          metadata: { name: namespace, labels: { ...metadata.labels, ...podSecurity("restricted") } },
-        },
-      ],
+      "namespace.yaml": [renderNamespace(namespace, metadata.labels, "restricted")],
       "rbac.yaml": renderRoles(),
       "deployment.yaml": [renderDeployment(images.metricsServer)],
       "service.yaml": renderServices(),
@@ -81,13 +76,8 @@ export const metricsServer: Descriptor<typeof IMAGES> = {
 function renderRoles(): readonly Manifest[] {
   const apiVersion = `${RBAC}/v1`;
   const read = { resources: ["nodes", "pods"], verbs: ["get", "list", "watch"] };
-  const bind = (kind: string, role: string, binding: Manifest["metadata"]) => ({
-    apiVersion,
-    kind: `${kind}Binding`,
-    metadata: { ...binding, labels: metadata.labels },
-    roleRef: { apiGroup: RBAC, kind, name: role },
-    subjects: [{ kind: "ServiceAccount", name: NAME, namespace }],
-  });
+  const bind = (kind: string, role: string, binding: Manifest["metadata"]) =>
+    renderBinding({ ...binding, labels: metadata.labels }, { kind, name: role }, { name: NAME, namespace });
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata },
     {
@@ -162,9 +152,8 @@ function renderDeployment(image: string): Manifest {
 }
 
 function renderServices(): readonly Manifest[] {
-  const ports = [{ name: HTTPS.name, port: 443, protocol: "TCP", targetPort: HTTPS.name }];
   return [
-    { apiVersion: "v1", kind: "Service", metadata, spec: { ports, selector: selector(namespace, NAME) } },
+    renderService(metadata, HTTPS.name, 443, selector(namespace, NAME)),
     {
       apiVersion: "apiregistration.k8s.io/v1",
       kind: "APIService",

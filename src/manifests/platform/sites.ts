@@ -5,14 +5,8 @@ import { plain, secure } from "./entry-points.ts";
 import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import {
-  deadNodeTolerations,
-  podSecurity,
-  restrictedContainer,
-  restrictedPod,
-  spread,
-  countReplicas,
-} from "./pod.ts";
+import { renderNamespace, renderService } from "./objects.ts";
+import { deadNodeTolerations, restrictedContainer, restrictedPod, spread, countReplicas } from "./pod.ts";
 import { SITE, SITE_CERTIFICATE, siteNamespace } from "./site-names.ts";
 
 type Site = NonNullable<Castle["sites"]>[number];
@@ -45,11 +39,7 @@ function siteObjects(site: Site, { castle, images, context }: RenderInput<typeof
   const matchLabels = selector(COMPONENT, SITE);
   const image = context.siteImages?.[site.name] ?? images.placeholder;
   return [
-    {
-      apiVersion: "v1",
-      kind: "Namespace",
-      metadata: { name: namespace, labels: { ...labels(COMPONENT, SITE), ...podSecurity("restricted") } },
-    },
+    renderNamespace(namespace, metadata.labels, "restricted"),
     deployment(castle, { image, metadata, matchLabels }),
     {
       apiVersion: "policy/v1",
@@ -57,15 +47,7 @@ function siteObjects(site: Site, { castle, images, context }: RenderInput<typeof
       metadata,
       spec: { maxUnavailable: 1, selector: { matchLabels } },
     },
-    {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata,
-      spec: {
-        ports: [{ name: HTTP.name, port: 80, protocol: "TCP", targetPort: HTTP.name }],
-        selector: matchLabels,
-      },
-    },
+    renderService(metadata, HTTP.name, 80, matchLabels),
     ...peers(castle, namespace, matchLabels),
     ...(castle.ingress === undefined ? [] : route(metadata, site, castle.ingress.tls !== undefined)),
     ...certificate(metadata, site, siteIssuer(castle, context.acme)),

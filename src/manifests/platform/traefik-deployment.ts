@@ -19,12 +19,6 @@ const NAME = "traefik";
 /** The middleware that every request passes, in Traefik's own namespace. */
 export const RETRY = "retry";
 
-interface Placement {
-  readonly namespace: string;
-  readonly account: string;
-  readonly image: string;
-}
-
 /** How long a pod keeps listening after it stops being ready, so that the address can move first. */
 const DRAIN_SECONDS = 10;
 
@@ -56,7 +50,7 @@ export function readinessRoute(namespace: string): Manifest {
   };
 }
 
-export function traefikDeployment(castle: Castle, { namespace, account, image }: Placement): Manifest {
+export function traefikDeployment(castle: Castle, namespace: string, image: string): Manifest {
   const matchLabels = selector(NAME, NAME);
   return {
     apiVersion: "apps/v1",
@@ -99,7 +93,7 @@ export function traefikDeployment(castle: Castle, { namespace, account, image }:
             },
           ],
           securityContext: { ...restrictedPod, sysctls: lowPorts },
-          serviceAccountName: account,
+          serviceAccountName: NAME,
           terminationGracePeriodSeconds: 3 * DRAIN_SECONDS,
           tolerations: deadNodeTolerations,
           topologySpreadConstraints: spread(matchLabels, castle),

@@ -3,7 +3,7 @@ import { slimDefinition } from "./definition.ts";
 import { gatewayObjects } from "./gateway.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { podSecurity } from "./pod.ts";
+import { renderBinding, renderNamespace } from "./objects.ts";
 import type { SourceObjects } from "./sources.ts";
 import { readinessRoute, RETRY, traefikDeployment } from "./traefik-deployment.ts";
 import { relabel } from "./upstream.ts";
@@ -126,16 +126,10 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
   const metadata = { name: NAME, namespace, labels: labels(NAME, NAME) };
   return {
     files: {
-      "namespace.yaml": [
-        {
-          apiVersion: "v1",
-          kind: "Namespace",
-          metadata: { name: namespace, labels: { ...labels(NAME, NAME), ...podSecurity("restricted") } },
-        },
-      ],
+      "namespace.yaml": [renderNamespace(namespace, metadata.labels, "restricted")],
       "rbac.yaml": rbac(sources),
       "deployment.yaml": [
-        traefikDeployment(castle, { namespace, account: NAME, image: images.traefik }),
+        traefikDeployment(castle, namespace, images.traefik),
         readinessRoute(namespace),
         {
           apiVersion: "policy/v1",
@@ -179,15 +173,10 @@ function rbac(sources: SourceObjects): Manifest[] {
     },
     ...Object.entries(ROLES).flatMap(([role, name]) => {
       const upstream = relabel(sources.one(NAME, "ClusterRole", role), NAME, NAME);
+      const metadata = { name, labels: labels(NAME, NAME) };
       return [
         { ...upstream, metadata: { ...upstream.metadata, name } },
-        {
-          apiVersion: "rbac.authorization.k8s.io/v1",
-          kind: "ClusterRoleBinding",
-          metadata: { name, labels: labels(NAME, NAME) },
-          roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name },
-          subjects: [{ kind: "ServiceAccount", name: NAME, namespace }],
-        },
+        renderBinding(metadata, { kind: "ClusterRole", name }, { name: NAME, namespace }),
       ];
     }),
   ];

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { tryOrIgnore } from "../../support/try-call.ts";
 import { formatAddress, parseAddress } from "../address.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Castle } from "../castle.ts";
@@ -80,12 +81,7 @@ export function turnStorageOff({ text, castle }: EditedSpec, file: string, node:
 }
 
 function tryEdit(edit: () => EditedSpec): EditedSpec | undefined {
-  try {
-    return edit();
-  } catch (error) {
-    if (error instanceof CastleError) return undefined;
-    throw error;
-  }
+  return tryOrIgnore(edit);
 }
 
 /** @throws CastleError spec/invalid */

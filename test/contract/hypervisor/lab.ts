@@ -8,6 +8,7 @@ import { type Hypervisor, startHypervisor } from "../../../src/lab/hypervisor/hy
 import type { VmRecord } from "../../../src/lab/hypervisor/inventory/record.ts";
 import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
 import { Secret } from "../../../src/support/secret.ts";
+import { startHaManager } from "../../fixtures/ha-manager.ts";
 import { MemoryMachines } from "./memory-machines.ts";
 import type { ProxmoxConnection } from "../../../src/clients/machines/proxmox/connection.ts";
 
@@ -27,18 +28,24 @@ interface RawReply {
 
 export type Body = Readonly<Record<string, string | number | boolean>>;
 
+export type TestSettings = HypervisorSettings & {
+  /** `managerInterval`: milliseconds between two rounds of the HA manager, which runs if there are `jobs`. */
+  readonly timing?: { readonly managerInterval?: number };
+};
+
 type OpenHypervisor = Omit<Hypervisor, "datacenter"> & Partial<Hypervisor>;
 
 /** A hypervisor over machines in memory, in a folder of its own, and a small client for it. */
 export class TestLab {
   readonly driver = new MemoryMachines();
   readonly log: string[] = [];
-  readonly settings: HypervisorSettings;
+  readonly settings: TestSettings;
   readonly folder: string;
   #hypervisor: OpenHypervisor | undefined;
   #agent = new Agent();
+  #manager: NodeJS.Timeout | undefined;
 
-  constructor(folder: string, settings: Partial<HypervisorSettings>) {
+  constructor(folder: string, settings: Partial<TestSettings>) {
     this.folder = folder;
     this.settings = {
       hosts: ["pve1", "pve2", "pve3"],
@@ -68,7 +75,7 @@ export class TestLab {
     };
   }
 
-  static async start(settings: Partial<HypervisorSettings> = {}): Promise<TestLab> {
+  static async start(settings: Partial<TestSettings> = {}): Promise<TestLab> {
     const lab = new TestLab(await mkdtemp(join(tmpdir(), "castle-hypervisor-")), settings);
     await lab.open();
     return lab;
@@ -88,7 +95,10 @@ export class TestLab {
   async open(port = 0): Promise<void> {
     const { settings, driver } = this;
     const log = (line: string) => this.log.push(line);
-    this.#hypervisor = await startHypervisor({ settings, stateFolder: this.folder, driver, port, log });
+    const hypervisor = await startHypervisor({ settings, stateFolder: this.folder, driver, port, log });
+    this.#hypervisor = hypervisor;
+    if (settings.jobs)
+      this.#manager = startHaManager(hypervisor.datacenter, settings.timing?.managerInterval);
     this.#agent = new Agent({ connect: { ca: this.#hypervisor.certificate } });
   }
 
@@ -102,6 +112,7 @@ export class TestLab {
     if (this.#hypervisor === undefined) return;
     this.driver.release();
     await this.#agent.close();
+    clearInterval(this.#manager);
     await this.#hypervisor.close();
     this.#hypervisor = undefined;
   }

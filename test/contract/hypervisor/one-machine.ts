@@ -1,14 +1,13 @@
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import type { StepEvent } from "../../../src/support/journal/step.ts";
-import type { HypervisorSettings } from "../../../src/lab/hypervisor/settings.ts";
 import type { MachineRun } from "../../../src/clients/machines/provider.ts";
 import { ROLE_PRIVILEGES } from "../../../src/clients/machines/proxmox/privileges.ts";
 import { createProxmoxProvider } from "../../../src/clients/machines/proxmox/provider.ts";
 import type { CastleNode } from "../../../src/spec/castle.ts";
 import { known } from "../../../src/spec/known.ts";
 import { testCastle } from "../infra-castle.ts";
-import { TestLab } from "./lab.ts";
+import { TestLab, type TestSettings } from "./lab.ts";
 
 export const NODE: CastleNode = { ...known(testCastle().nodes[0]), disk: 2 };
 export const TAGS = "castle;castle-fortress";
@@ -19,7 +18,7 @@ export const POOL_GRANTS = Object.fromEntries(
 );
 
 /** Three hosts for one test, with the machine of `NODE` running on pve1 in the pool k8s. The token has the role Castle. */
-export async function startOneMachine(settings: Partial<HypervisorSettings> = {}) {
+export async function startOneMachine(settings: Partial<TestSettings> = {}) {
   const offline = new Set<string>();
   const managed = new Set<number>();
   const lab = await TestLab.start({

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { mapValues } from "../../../support/map-values.ts";
 import { CLUSTER_WIDE, defineKind, type ObjectOf } from "./kind.ts";
 import {
   conditions,
@@ -53,9 +54,7 @@ export const ConfigMaps = defineKind("v1", "ConfigMap", { data: strings, binaryD
 
 /** The entries of a Secret as text. */
 export function decodeSecret({ data }: ObjectOf<typeof Secrets>): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    Object.entries(data).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]),
-  );
+  return mapValues(data, (value) => Buffer.from(value, "base64").toString("utf8"));
 }
 
 export const ServiceAccounts = defineKind("v1", "ServiceAccount", {

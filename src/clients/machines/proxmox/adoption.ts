@@ -15,6 +15,12 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 
 const FILE = "imports.tf.json";
 
+export interface StateQuery {
+  readonly client: ProxmoxClient;
+  readonly state: readonly StateResource[];
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** A resource that is marked as the cluster's but is missing from the Terraform state. */
 export interface Orphan {
   readonly address: string;
@@ -32,7 +38,7 @@ export interface Orphan {
 export async function findOrphans(
   castle: Castle,
   connection: ProxmoxConnection,
-  { client, state, signal }: { client: ProxmoxClient; state: readonly StateResource[]; signal?: AbortSignal },
+  { client, state, signal }: StateQuery,
 ): Promise<readonly Orphan[]> {
   const known = new Set(state.map((resource) => resource.address));
   const unknown = listImages(castle).filter(({ address }) => !known.has(address));
@@ -80,11 +86,7 @@ export async function findOrphans(
 export async function findSupersededImages(
   castle: Castle,
   { imageDatastore }: ProxmoxConnection,
-  {
-    client,
-    state,
-    signal,
-  }: { client: ProxmoxClient; state: readonly StateResource[]; signal: AbortSignal | undefined },
+  { client, state, signal }: StateQuery,
 ): Promise<readonly StateResource[]> {
   const wanted = listImages(castle).map((image) => ({
     ...image,

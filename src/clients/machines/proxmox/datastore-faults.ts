@@ -1,8 +1,6 @@
-import type { Castle } from "../../../spec/castle.ts";
 import type { PreflightFault } from "../plan.ts";
-import type { ProxmoxConnection } from "./connection.ts";
 import { findMissingImages, listImages } from "./image.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
+import type { ProxmoxQuery } from "./proxmox-client.ts";
 import type { Permissions, StorageResponse } from "./proxmox-responses.ts";
 import type { Disk } from "./virtual-machine.ts";
 import { GIB } from "../../../support/units.ts";
@@ -17,12 +15,9 @@ interface HostResources {
   readonly storages: readonly StorageResponse[];
 }
 
-export interface HostCheck {
-  readonly castle: Castle;
-  readonly connection: ProxmoxConnection;
+export interface HostCheck extends Omit<ProxmoxQuery, "signal"> {
   readonly permissions: Permissions;
   readonly thickPools: ReadonlySet<string>;
-  readonly client: ProxmoxClient;
   readonly signal: AbortSignal | undefined;
 }
 

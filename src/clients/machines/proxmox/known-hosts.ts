@@ -1,9 +1,9 @@
-import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { z } from "zod";
 import { ignoreInGit } from "../../../support/git-ignore.ts";
 import { parseJson } from "../../../support/json.ts";
+import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 
@@ -39,7 +39,5 @@ export async function saveKnownHosts(access: EndpointAccess, hosts: readonly Kno
 
 /** What another endpoint reported, or one that was verified differently, is not trusted. */
 function hashSource({ endpoint, trust }: EndpointAccess): string {
-  return createHash("sha256")
-    .update(JSON.stringify([endpoint, trust]))
-    .digest("hex");
+  return sha256(JSON.stringify([endpoint, trust]));
 }

@@ -1,23 +1,20 @@
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import { isMachine, machineAddress, titleOf } from "../address.ts";
 import type { PlanSummary, ResourceChange } from "../plan.ts";
+import type { StateQuery } from "./adoption.ts";
 import { findDataDisks, hasAdoptedDisks } from "./disk-settings.ts";
 import { listForeignDevices } from "./foreign-devices.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
 import { findConflicts } from "./machine-settings.ts";
 import { readDiskSize, readStorage } from "./option-parts.ts";
 import { describeRefusal } from "./plan-summary.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
 import type { MachineSpec } from "./setting.ts";
-import type { StateMachine, StateResource } from "./state-file.ts";
+import type { StateMachine } from "./state-file.ts";
 import { DATA_SERIAL } from "./virtual-machine.ts";
 import type { Holder } from "./adopted-disks/inventory.ts";
 
-interface PlanContext {
-  readonly client: ProxmoxClient;
-  readonly state: readonly StateResource[];
+interface PlanContext extends StateQuery {
   readonly holders: readonly Holder[];
-  readonly signal: AbortSignal | undefined;
 }
 
 /** Adds the differences of existing machines to Terraform's plan, which ignores them. */

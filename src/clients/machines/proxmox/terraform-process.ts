@@ -1,6 +1,7 @@
 import { execa } from "execa";
 import { createInterface } from "node:readline";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { mapValues } from "../../../support/map-values.ts";
 import { tryKill } from "../../../support/program.ts";
 import { Secret } from "../../../support/secret.ts";
 import { terraformMissingError } from "../terraform-program.ts";
@@ -111,9 +112,7 @@ async function eachLine(stream: NodeJS.ReadableStream | null, take: (line: strin
 }
 
 function revealSecrets(env: TerraformCall["env"]): Record<string, string | undefined> {
-  return Object.fromEntries(
-    Object.entries(env).map(([key, value]) => [key, value instanceof Secret ? value.reveal() : value]),
-  );
+  return mapValues(env, (value) => (value instanceof Secret ? value.reveal() : value));
 }
 
 /** Redacts both the full token and its secret part. */

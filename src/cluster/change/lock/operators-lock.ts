@@ -176,11 +176,7 @@ async function sendHeartbeats(
 ): Promise<void> {
   let unreachable = false;
   for (;;) {
-    try {
-      await delay(heartbeat, undefined, { signal: ended });
-    } catch {
-      return;
-    }
+    if (await delay(heartbeat, false, { signal: ended }).catch(() => true)) return;
     const text = JSON.stringify({ ...record, renewed: now().toISOString() });
     try {
       const version = await backend.renew(text, own());

@@ -4,6 +4,7 @@ import type { ResourceKind } from "../../../clients/kubernetes/model/kind.ts";
 import { HTTPRoutes, Ingresses, IngressRoutes, Services } from "../../../clients/kubernetes/model/network.ts";
 import { type Api, listIfServed } from "../../../clients/kubernetes/model/read.ts";
 import { WORKLOAD_KINDS } from "../../../clients/kubernetes/model/workload.ts";
+import { awaitFields } from "../../../support/await-fields.ts";
 
 export type ClusterObjects = Awaited<ReturnType<typeof readClusterObjects>>;
 
@@ -11,33 +12,14 @@ export type ClusterObjects = Awaited<ReturnType<typeof readClusterObjects>>;
 export async function readClusterObjects(api: Api, signal: AbortSignal | undefined) {
   // A kind that the cluster does not have has no items.
   const read = async <T>(kind: ResourceKind<T>) => (await listIfServed(api, kind, { signal })) ?? [];
-  const [
-    kustomizations,
-    releases,
-    services,
-    ingresses,
-    httpRoutes,
-    ingressRoutes,
-    certificates,
-    ...workloads
-  ] = await Promise.all([
-    read(Kustomizations),
-    read(HelmReleases),
-    read(Services),
-    read(Ingresses),
-    read(HTTPRoutes),
-    read(IngressRoutes),
-    read(Certificates),
-    ...WORKLOAD_KINDS.map(read),
-  ]);
-  return {
-    kustomizations,
-    releases,
-    services,
-    ingresses,
-    httpRoutes,
-    ingressRoutes,
-    certificates,
-    workloads: workloads.flat(),
-  };
+  return awaitFields({
+    kustomizations: read(Kustomizations),
+    releases: read(HelmReleases),
+    services: read(Services),
+    ingresses: read(Ingresses),
+    httpRoutes: read(HTTPRoutes),
+    ingressRoutes: read(IngressRoutes),
+    certificates: read(Certificates),
+    workloads: Promise.all(WORKLOAD_KINDS.map(read)).then((lists) => lists.flat()),
+  });
 }

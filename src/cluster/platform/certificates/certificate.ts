@@ -15,6 +15,7 @@ import {
   issuerAnnotations,
 } from "../../../manifests/platform/issuers.ts";
 import { SITE_CERTIFICATE, siteNamespace } from "../../../manifests/platform/site-names.ts";
+import { tryCall } from "../../../support/try-call.ts";
 
 const savedShape = z.object({
   host: z.string(),
@@ -50,14 +51,11 @@ export function validUntil(
   { host, chain }: Pick<Certificate, "chain"> & Partial<Pick<Certificate, "host">>,
   now: Date,
 ): Date | undefined {
-  try {
-    const leaf = new X509Certificate(chain);
-    const until = new Date(leaf.validTo);
-    const fits = host === undefined || leaf.checkHost(host) !== undefined;
-    return fits && now < until ? until : undefined;
-  } catch {
-    return undefined;
-  }
+  const leaf = tryCall(() => new X509Certificate(chain));
+  if (leaf === undefined) return undefined;
+  const until = new Date(leaf.validTo);
+  const fits = host === undefined || tryCall(() => leaf.checkHost(host)) !== undefined;
+  return fits && now < until ? until : undefined;
 }
 
 /** Whether the certificate's chain ends at one of these roots. @param roots PEM */

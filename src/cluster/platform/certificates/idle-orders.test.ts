@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { StubApi } from "../../../../test/fixtures/stub-api.ts";
-import { IdleOrders } from "./idle-orders.ts";
+import { wakeIdleOrders } from "./idle-orders.ts";
 
 /** An Order as cert-manager creates it; one without a state has not been sent to the CA. */
 const order = (name: string, state?: string) => ({
@@ -18,11 +18,12 @@ it("an order that was never sent to the CA is retried once when its issuer is re
     return { body: { status: { conditions: [{ type: "Ready", status }] } } };
   });
   onTestFinished(() => stub.close());
-  const orders = new IdleOrders(stub.api, new AbortController().signal);
-  await orders.wake();
+  const woken = new Set<string>();
+  const wake = () => wakeIdleOrders(stub.api, woken, new AbortController().signal);
+  await wake();
   expect(changed).toEqual([]);
   status = "True";
-  await orders.wake();
-  await orders.wake();
+  await wake();
+  await wake();
   expect(changed).toEqual([expect.stringContaining("/namespaces/site-blog/orders/new?")]);
 });

@@ -5,29 +5,18 @@ import { type Api, find, listIfServed } from "../../../clients/kubernetes/model/
 
 /**
  * If cert-manager processes an order just before its issuer is ready, it waits five seconds before it retries. Any
- * change to the order triggers an immediate retry.
+ * change to the order triggers an immediate retry. This triggers one for each order that has not been sent to the CA,
+ * as soon as its issuer is ready.
+ * @param woken the UIDs of the orders that have had theirs; this adds to them
  */
-export class IdleOrders {
-  readonly #api: Api;
-  readonly #signal: AbortSignal;
-  readonly #woken = new Set<string>();
-
-  constructor(api: Api, signal: AbortSignal) {
-    this.#api = api;
-    this.#signal = signal;
-  }
-
-  /** Triggers one retry of each order that has not been sent to the CA, as soon as its issuer is ready. */
-  async wake(): Promise<void> {
-    const signal = this.#signal;
-    for (const { metadata, spec, status } of (await listIfServed(this.#api, Orders, { signal })) ?? []) {
-      const { kind, name } = spec.issuerRef;
-      if (status.state !== "" || this.#woken.has(metadata.uid) || kind !== "ClusterIssuer") continue;
-      if (!isReady(await find(this.#api, ClusterIssuers, { name, signal }))) continue;
-      this.#woken.add(metadata.uid);
-      const path = `${objectPath(Orders, metadata)}?fieldManager=castle`;
-      const body = { metadata: { annotations: { "castle.dev/issuer": "ready" } } };
-      await this.#api.call(mergePatch(path, body, signal));
-    }
+export async function wakeIdleOrders(api: Api, woken: Set<string>, signal: AbortSignal): Promise<void> {
+  for (const { metadata, spec, status } of (await listIfServed(api, Orders, { signal })) ?? []) {
+    const { kind, name } = spec.issuerRef;
+    if (status.state !== "" || woken.has(metadata.uid) || kind !== "ClusterIssuer") continue;
+    if (!isReady(await find(api, ClusterIssuers, { name, signal }))) continue;
+    woken.add(metadata.uid);
+    const path = `${objectPath(Orders, metadata)}?fieldManager=castle`;
+    const body = { metadata: { annotations: { "castle.dev/issuer": "ready" } } };
+    await api.call(mergePatch(path, body, signal));
   }
 }

@@ -11,10 +11,9 @@ import {
 } from "../../../manifests/platform/issuers.ts";
 import type { SecretName } from "../../../clients/secrets/store.ts";
 import { saveGivenSecret, type ValueRun } from "../../../clients/secrets/values.ts";
+import type { Environment } from "../../../support/http.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { PlatformEndpoints } from "../../infrastructure/infrastructure.ts";
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 const VARIABLES = { dns: "CASTLE_DNS_SECRET", eab: "CASTLE_EAB_KEY" } as const;
 

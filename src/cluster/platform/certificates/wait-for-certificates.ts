@@ -11,7 +11,7 @@ import type { Castle } from "../../../spec/castle.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { FluxWatcher } from "../flux/flux-wait.ts";
 import { type CertificateState, readCertificateStates } from "./certificate-state.ts";
-import { IdleOrders } from "./idle-orders.ts";
+import { wakeIdleOrders } from "./idle-orders.ts";
 import { IssuerWatcher } from "./issuer-watcher.ts";
 
 const POLL_INTERVAL_MS = 300;
@@ -25,22 +25,17 @@ const UNRESOLVED_TIMEOUT_MS = 15_000;
  *   platform/stalled
  */
 export function waitForCertificates(
-  {
-    castle,
-    report,
-    now,
-    signal,
-    timeout,
-  }: Pick<CastleRun, "castle" | "report" | "now" | "signal" | "timeout">,
+  run: Pick<CastleRun, "castle" | "report" | "now" | "signal" | "timeout">,
   watcher: Pick<FluxWatcher, "latest"> & { readonly api: Api },
   save: () => Promise<unknown>,
 ): Promise<{ detail: string }> {
+  const { castle, report, now, signal, timeout } = run;
   const hosts = (castle.sites ?? []).map(({ host }) => host);
   let savedCount = 0;
   const orders = new FailedOrders(({ site }) =>
     orderAgain(watcher.api, { namespace: siteNamespace(site), name: SITE }, signal),
   );
-  const idle = new IdleOrders(watcher.api, signal);
+  const woken = new Set<string>();
   const issuer = siteIssuer(castle, undefined);
   const issuers = new IssuerWatcher(watcher.api, signal);
   const observe = async (): Promise<Observation<{ detail: string }>> => {
@@ -52,7 +47,7 @@ export function waitForCertificates(
       return { message: "Flux has not applied the sites yet" };
     const [states] = await Promise.all([
       readCertificateStates(watcher.api, castle, { now: now(), signal }),
-      idle.wake(),
+      wakeIdleOrders(watcher.api, woken, signal),
     ]);
     const valid = states.filter(({ state }) => state === "valid").length;
     if (valid > savedCount) await save();

@@ -14,16 +14,7 @@ import { type Api, tryList } from "../../../clients/kubernetes/model/read.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import { KEPT_SYNC_NAME, SYNC_NAME } from "../../../manifests/platform/flux-sync.ts";
 
-export interface FluxSource {
-  /** The fetched revision, BRANCH@sha1:COMMIT. */
-  readonly revision: string | undefined;
-  /** The time of the fetch, ISO 8601. */
-  readonly fetchedAt: string | undefined;
-  /** The last request that was handled. */
-  readonly handled: string | undefined;
-  readonly verdict: Verdict;
-  readonly isSuspended: boolean;
-}
+export type FluxSource = ReturnType<typeof assessSource>;
 
 export interface FluxComponent {
   /** The last applied revision. */
@@ -74,18 +65,22 @@ function assessSources(repositories: readonly GitRepository[]): FluxState["sourc
   return new Map(
     repositories
       .filter(({ spec: { url, ref } }) => url === own?.url && ref?.branch === own.ref?.branch)
-      .map((repository) => {
-        const { artifact, lastHandledReconcileAt } = repository.status;
-        const source: FluxSource = {
-          revision: artifact?.revision,
-          fetchedAt: artifact?.lastUpdateTime,
-          handled: lastHandledReconcileAt,
-          verdict: assessAttempt(repository),
-          isSuspended: repository.spec.suspend,
-        };
-        return [repository.metadata.name, source] as const;
-      }),
+      .map((repository) => [repository.metadata.name, assessSource(repository)]),
   );
+}
+
+function assessSource(repository: GitRepository) {
+  const { artifact, lastHandledReconcileAt } = repository.status;
+  return {
+    /** The fetched revision, BRANCH@sha1:COMMIT. */
+    revision: artifact?.revision,
+    /** The time of the fetch, ISO 8601. */
+    fetchedAt: artifact?.lastUpdateTime,
+    /** The last request that was handled. */
+    handled: lastHandledReconcileAt,
+    verdict: assessAttempt(repository),
+    isSuspended: repository.spec.suspend,
+  };
 }
 
 function assessComponents(

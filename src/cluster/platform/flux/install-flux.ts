@@ -25,16 +25,6 @@ interface Bootstrap {
   readonly checkMove?: () => Promise<void>;
 }
 
-interface InstalledFlux {
-  /** How many objects were missing. */
-  readonly installed: number;
-  /**
-   * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the
-   * source is ready, and again for the attempt that failed.
-   */
-  readonly startComponents: () => Promise<unknown>;
-}
-
 /**
  * Installs Flux if it is missing, and points it to the repository. Existing objects stay as they are, because Flux
  * updates itself from its own folder. Only a new address or path of the repository has to be changed from outside.
@@ -46,7 +36,7 @@ export async function installFlux(
   api: KubernetesApi,
   bootstrap: Bootstrap,
   nodes: Promise<unknown>,
-): Promise<InstalledFlux> {
+) {
   const installed = new Set<string>();
   await withApiRetry(run, () => applyMissing(api, bootstrap, { ...run, nodes, installed }));
   const held = bootstrap.flux.filter(
@@ -54,7 +44,12 @@ export async function installFlux(
   );
   const options = { force: true, fieldManager: FLUX_MANAGER, signal: run.signal };
   return {
+    /** How many objects were missing. */
     installed: installed.size,
+    /**
+     * Creates the missing Kustomizations. One that Flux sees before its source is fetched is applied twice: when the
+     * source is ready, and again for the attempt that failed.
+     */
     startComponents: () => withApiRetry(run, () => applyObjects(api, held, options)),
   };
 }

@@ -6,8 +6,9 @@ import { isSshAddress, withScheme, sshServer } from "../../../clients/git/addres
 import type { GitCredentials } from "../../../clients/git/credentials.ts";
 import { Repository } from "../../../clients/git/repository.ts";
 import type { SecretStore } from "../../../clients/secrets/store.ts";
+import type { Environment } from "../../../support/http.ts";
 import { run } from "../../../support/run.ts";
-import { openScratch } from "../../../support/scratch-folder.ts";
+import { withScratch } from "../../../support/scratch-folder.ts";
 import { Secret } from "../../../support/secret.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { PlatformEndpoints } from "../../infrastructure/infrastructure.ts";
@@ -231,7 +232,7 @@ export function openRepository(
     signal,
     branch,
   }: Pick<CastleRun, "castle" | "home" | "signal"> & { readonly branch?: string },
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
   endpoints: PlatformEndpoints,
   { credentials }: GitAccess,
 ): Promise<Repository> {
@@ -255,19 +256,16 @@ export type DeployKey = Omit<Extract<SavedCredentials, { kind: "deploy-key" }>, 
  */
 export async function createDeployKey(url: string, castle: string, signal?: AbortSignal): Promise<DeployKey> {
   const knownHosts = await requireHostKeys(url, signal);
-  const folder = await openScratch("key");
-  try {
-    const file = join(folder.path, "key");
+  return withScratch("key", async (folder) => {
+    const file = join(folder, "key");
     const args = ["-q", "-t", "ed25519", "-N", "", "-C", `castle ${castle}`, "-f", file];
-    await run("ssh-keygen", args, signal === undefined ? {} : { signal });
+    await run("ssh-keygen", args, { signal });
     const [privateKey, publicKey] = await Promise.all([
       readFile(file, "utf8"),
       readFile(`${file}.pub`, "utf8"),
     ]);
     return { kind: "deploy-key", privateKey, publicKey: publicKey.trim(), knownHosts };
-  } finally {
-    await folder.remove();
-  }
+  });
 }
 
 async function requireHostKeys(url: string, signal: AbortSignal | undefined): Promise<string> {
@@ -285,10 +283,7 @@ async function requireHostKeys(url: string, signal: AbortSignal | undefined): Pr
 /** The host keys of the repository's server that this user trusts, as lines of a known_hosts file; undefined: none. */
 export async function readKnownHostKeys(url: string, signal?: AbortSignal): Promise<string | undefined> {
   const entry = knownHostsEntry(url);
-  const { stdout } = await run("ssh-keygen", ["-F", entry], {
-    accept: [1, 255],
-    ...(signal === undefined ? {} : { signal }),
-  });
+  const { stdout } = await run("ssh-keygen", ["-F", entry], { accept: [1, 255], signal });
   return parseHostKeys(stdout, entry);
 }
 

@@ -1,13 +1,14 @@
 import { join } from "node:path";
-import { findImage } from "../../../clients/git/edit/image-edit.ts";
+import type { YamlFile } from "../../../clients/git/edit/image-edit.ts";
 import { isSameImage, splitReference } from "../../../clients/registry/image-name.ts";
 import { generatedFolder } from "../../../manifests/platform/flux-sync.ts";
 import { siteNamespace } from "../../../manifests/platform/site-names.ts";
 import { platformImages } from "../../../manifests/platform/components.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { Castle } from "../../../spec/castle.ts";
+import type { Environment } from "../../../support/http.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
+import { findImagePlace } from "./manifests.ts";
 
 /** What the tip of the GitOps repository contains. */
 export interface GitTip {
@@ -24,10 +25,7 @@ type TipRun = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "
  * castle's.
  * @throws CastleError gitops/…, lifecycle/not-raised
  */
-export async function readGitTip(
-  run: TipRun,
-  environment: Readonly<Record<string, string | undefined>>,
-): Promise<GitTip> {
+export async function readGitTip(run: TipRun, environment: Environment): Promise<GitTip> {
   const { castle, home } = run;
   const { gitops, sites = [] } = castle;
   if (gitops === undefined) throw new Error("expected gitops to be configured");
@@ -52,20 +50,10 @@ export async function readGitTip(
 }
 
 /** The site's release, or the placeholder before the first one; undefined: the file names neither. */
-function findSiteImage(
-  castle: Castle,
-  file: { readonly path: string; readonly bytes: Uint8Array },
-  image: string,
-): string | undefined {
+function findSiteImage(castle: Castle, file: YamlFile, image: string): string | undefined {
   const placeholder = splitReference(platformImages(castle).placeholder).name;
-  try {
-    const { name, tag, digest } = findImage([file], {
-      name: image,
-      isOurs: (name) => isSameImage(name, image) || name === placeholder,
-    });
-    return `${name}${tag === undefined ? "" : `:${tag}`}${digest === undefined ? "" : `@${digest}`}`;
-  } catch (error) {
-    if (error instanceof CastleError) return undefined;
-    throw error;
-  }
+  const found = findImagePlace(file, image, (name) => isSameImage(name, image) || name === placeholder);
+  if (found === undefined) return undefined;
+  const { name, tag, digest } = found;
+  return `${name}${tag === undefined ? "" : `:${tag}`}${digest === undefined ? "" : `@${digest}`}`;
 }

@@ -26,8 +26,8 @@ import type { Castle } from "../../../spec/castle.ts";
 import { isMonitored } from "../../../spec/monitoring.ts";
 import type { Secret } from "../../../support/secret.ts";
 import { findImage, writeImage, type YamlFile } from "../../../clients/git/edit/image-edit.ts";
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isSameImage, splitReference } from "../../../clients/registry/image-name.ts";
+import { tryOrIgnore } from "../../../support/try-call.ts";
 import type { PlatformEndpoints } from "../../infrastructure/infrastructure.ts";
 import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { findFluxOwner, type FluxOwner } from "../flux/flux-owner.ts";
@@ -180,9 +180,9 @@ function toPlatformContext(
     keptControllers,
     keptFlux,
     repository: { url: repository.inside, ...(hasCredentials ? { secret: GIT_SECRET } : {}) },
-    ...(acme === undefined
-      ? {}
-      : { acme: { directory: acme.directory, caBundle: acme.certificate, nameServer: acme.nameServer } }),
+    ...(acme && {
+      acme: { directory: acme.directory, caBundle: acme.certificate, nameServer: acme.nameServer },
+    }),
   };
 }
 
@@ -227,11 +227,6 @@ export function preserveReleases(castle: Castle): PreservedParts {
 }
 
 /** Undefined: the file has no such image, or none that castle may edit. */
-function findImagePlace(file: YamlFile, name: string, isOurs: (name: string) => boolean) {
-  try {
-    return findImage([file], { name, isOurs });
-  } catch (error) {
-    if (error instanceof CastleError) return undefined;
-    throw error;
-  }
+export function findImagePlace(file: YamlFile, name: string, isOurs: (name: string) => boolean) {
+  return tryOrIgnore(() => findImage([file], { name, isOurs }));
 }

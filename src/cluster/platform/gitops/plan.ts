@@ -3,6 +3,7 @@ import { planFolder } from "../../../clients/git/generated-folder.ts";
 import { componentNames } from "../../../manifests/platform/components.ts";
 import { generatedFolder } from "../../../manifests/platform/flux-sync.ts";
 import type { Castle } from "../../../spec/castle.ts";
+import { ignoreCode } from "../../../support/errors/failure.ts";
 import { runStep } from "../../../support/journal/step.ts";
 import { confirmLosses } from "../../infrastructure/agreement.ts";
 import type { PlatformInputs, PlatformRun } from "../platform-run.ts";
@@ -29,11 +30,8 @@ export type PlanRun = Pick<PlatformRun, "castle" | "infrastructure" | "home" | "
 
 /** Reads the repository and changes nothing in it. @throws CastleError gitops/…, lifecycle/not-raised */
 export async function planPlatform(run: PlanRun, inputs: PlatformInputs): Promise<PlatformPlan> {
-  const endpoints = await run.infrastructure.platform().catch((error: unknown) => {
-    // The lab is up, but has no platform yet.
-    if (error instanceof CastleError && error.code === "lifecycle/not-raised") return undefined;
-    throw error;
-  });
+  // The lab may be up, and have no platform yet.
+  const endpoints = await run.infrastructure.platform().catch(ignoreCode("lifecycle/not-raised"));
   if (endpoints === undefined) return planNewPlatform(run.castle);
   const access = await readGitAccess(run, endpoints, {
     token: inputs.gitToken,

@@ -1,3 +1,4 @@
+import { parseJson } from "../../../support/json.ts";
 import { parameterError } from "./api-error.ts";
 
 /** Request parameters as strings. Proxmox treats forms, queries and JSON the same way. */
@@ -9,12 +10,8 @@ export function parseForm(text: string): Input {
 
 /** @throws ApiError 400 if the text is not one flat JSON object. */
 export function parseJsonBody(text: string): Input {
-  let body: unknown;
-  try {
-    body = JSON.parse(text);
-  } catch {
-    throw parameterError({ body: "not valid JSON" });
-  }
+  const body = parseJson(text);
+  if (body === undefined) throw parameterError({ body: "not valid JSON" });
   if (typeof body !== "object" || body === null || Array.isArray(body)) {
     throw parameterError({ body: "a JSON object is expected" });
   }

@@ -32,6 +32,6 @@ describe("routes", () => {
     expect(values("nodes", "pve1")).toBeUndefined();
     expect(values("nodes", "pve1", "qemu", "100", "config", "more")).toBeUndefined();
     expect(values("nodes", "pve1", "content")).toBeUndefined();
-    expect(matchRoute(routes, "DELETE", ["nodes"])).toBe("wrong-method");
+    expect(matchRoute(routes, "DELETE", ["nodes"])).toBeUndefined();
   });
 });

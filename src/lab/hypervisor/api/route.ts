@@ -39,15 +39,12 @@ export function matchRoute(
   routes: readonly Route[],
   method: string,
   segments: readonly string[],
-): RouteMatch | "wrong-method" | undefined {
-  let wrongMethod = false;
+): RouteMatch | undefined {
   for (const route of routes) {
     const values = matchPath(route.path, segments);
-    if (values === undefined) continue;
-    if (route.method === method) return { route, values };
-    wrongMethod = true;
+    if (values !== undefined && route.method === method) return { route, values };
   }
-  return wrongMethod ? "wrong-method" : undefined;
+  return undefined;
 }
 
 function matchPath(pattern: string, segments: readonly string[]): ReadonlyMap<string, string> | undefined {

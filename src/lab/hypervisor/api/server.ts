@@ -3,13 +3,14 @@ import { type Server, createServer } from "node:https";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import { computeDigest } from "../../../support/sha256.ts";
 import { type ApiToken, type HypervisorSettings, REFUSAL_DELAY_MS } from "../settings.ts";
 import { Access, type PoolMembers } from "./access.ts";
 import { ApiError } from "./api-error.ts";
 import { type Input, parseForm, parseJsonBody } from "./input.ts";
 import { assertWritable } from "./quorum.ts";
 import { type Route, matchRoute } from "./route.ts";
-import { createHash, timingSafeEqual } from "node:crypto";
+import { timingSafeEqual } from "node:crypto";
 
 const PREFIX = "/api2/json/";
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -43,13 +44,10 @@ export class Page {
 
 /** The HTTPS server of the API, not yet listening. HTTP/1.1 only, because errors travel in the reason phrase. */
 export function createApiServer(options: ApiServerOptions): Server {
-  const server = createServer(
+  return createServer(
     { key: options.key, cert: options.certificate, minVersion: "TLSv1.3", requestTimeout: 30_000 },
-    (request, response) => {
-      void serve(options, request, response);
-    },
+    (request, response) => void serve(options, request, response),
   );
-  return server;
 }
 
 async function serve(
@@ -90,7 +88,7 @@ async function handleRequest(options: ApiServerOptions, request: IncomingMessage
   if (!rawPath.startsWith(PREFIX)) throw new ApiError(404, `no such file '${reasonPhrase(rawPath)}'`);
   const segments = decodeSegments(rawPath.slice(PREFIX.length));
   const match = matchRoute(options.routes, method, segments);
-  if (match === undefined || match === "wrong-method") {
+  if (match === undefined) {
     throw new ApiError(501, `Method '${method} /${segments.join("/")}' not implemented`);
   }
   const { route, values } = match;
@@ -195,11 +193,7 @@ const SCHEME = "PVEAPIToken=";
  */
 function findTokenFault(authorization: string | undefined, token: ApiToken): string | undefined {
   if (authorization === undefined || !authorization.startsWith(SCHEME)) return "No ticket";
-  const given = digest(authorization.slice(SCHEME.length));
-  const expected = digest(`${token.id}=${token.secret.reveal()}`);
+  const given = computeDigest("sha256", authorization.slice(SCHEME.length));
+  const expected = computeDigest("sha256", `${token.id}=${token.secret.reveal()}`);
   return timingSafeEqual(given, expected) ? undefined : "Authentication failed!";
-}
-
-function digest(text: string): Buffer {
-  return createHash("sha256").update(text).digest();
 }

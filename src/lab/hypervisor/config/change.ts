@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { type Input, isTrue } from "../api/input.ts";
+import type { Input } from "../api/input.ts";
 import { parameterError } from "../api/api-error.ts";
 import type { ChangeTarget, Configuration } from "./configuration.ts";
 import { isDiskSlot, isUnusedSlot } from "./disk.ts";
@@ -42,7 +42,7 @@ export function changeConfiguration(
   for (const [key, value] of input) {
     if (CONTROL.has(key)) continue;
     try {
-      after = changeKey(after, { key, value }, target);
+      after = changeKey(after, key, value, target);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       errors[key] = error.message;
@@ -52,13 +52,9 @@ export function changeConfiguration(
   return trackUnusedDisks(before, after, target);
 }
 
-function changeKey(
-  before: Configuration,
-  { key, value }: { readonly key: string; readonly value: string },
-  target: ChangeTarget,
-): Configuration {
+function changeKey(before: Configuration, key: string, value: string, target: ChangeTarget): Configuration {
   if (isDiskSlot(key)) return changeDisk(before, { slot: key, text: value }, target);
-  return { ...before, options: { ...before.options, [key]: readValue(before, { key, value }) } };
+  return { ...before, options: { ...before.options, [key]: readValue(before, key, value) } };
 }
 
 function isKnown(key: string): boolean {
@@ -67,10 +63,7 @@ function isKnown(key: string): boolean {
   );
 }
 
-function readValue(
-  before: Configuration,
-  { key, value }: { readonly key: string; readonly value: string },
-): string {
+function readValue(before: Configuration, key: string, value: string): string {
   if (CARD.test(key)) {
     const kept = before.options[key];
     return formatCard(
@@ -96,8 +89,4 @@ function freeMac(): string {
   return ["BC", "24", "11", ...[...randomBytes(3)].map((byte) => byte.toString(16).padStart(2, "0"))]
     .join(":")
     .toUpperCase();
-}
-
-export function isStartRequested(input: Input): boolean {
-  return isTrue(input.get("start"));
 }

@@ -1,5 +1,6 @@
+import { GIB } from "../../../support/units.ts";
 import { type Properties, formatProperties, normalizeBooleans, parseProperties } from "./property-string.ts";
-import { GIBIBYTE, formatSize } from "./size.ts";
+import { formatSize } from "./size.ts";
 
 /** A client's request for a disk's slot (scsi0, virtio0, ide2 …). */
 export type DiskRequest =
@@ -9,7 +10,7 @@ export type DiskRequest =
       /** Bytes; 0 if the size is the imported image's. */
       readonly size: number;
       /** Volume that the content comes from. */
-      readonly importFrom?: string;
+      readonly importFrom?: string | undefined;
       readonly options: Properties;
     }
   | { readonly kind: "volume"; readonly volume: string; readonly options: Properties }
@@ -46,14 +47,8 @@ export function parseDisk(text: string): DiskRequest {
   if (storage === "" || name === "") throw new RangeError(`'${file}' is not of the form storage:volume`);
   if (name === "cloudinit") return { kind: "cloud-init", storage };
   if (/^\d+(\.\d+)?$/.test(name)) {
-    const size = Math.round(Number(name) * GIBIBYTE);
-    return {
-      kind: "new",
-      storage,
-      size,
-      ...(importFrom === undefined ? {} : { importFrom }),
-      options: properties,
-    };
+    const size = Math.round(Number(name) * GIB);
+    return { kind: "new", storage, size, importFrom, options: properties };
   }
   const kind = properties.get("media") === "cdrom" ? "cdrom" : "volume";
   return { kind, volume: file, options: properties };

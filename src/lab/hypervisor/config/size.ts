@@ -1,11 +1,11 @@
-const UNITS: readonly (readonly [string, number])[] = [
-  ["T", 1024 ** 4],
-  ["G", 1024 ** 3],
-  ["M", 1024 ** 2],
-  ["K", 1024],
-];
+import { GIB, KIB, MIB } from "../../../support/units.ts";
 
-export const GIBIBYTE = 1024 ** 3;
+const UNITS: readonly (readonly [string, number])[] = [
+  ["T", 1024 * GIB],
+  ["G", GIB],
+  ["M", MIB],
+  ["K", KIB],
+];
 
 /** Bytes as Proxmox writes a disk's size: the largest unit that gives a whole number, for example 20G. */
 export function formatSize(bytes: number): string {

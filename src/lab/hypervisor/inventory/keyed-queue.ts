@@ -13,6 +13,11 @@ export class KeyedQueue {
     }
   }
 
+  /** Whether work for the machine is running or waiting. */
+  has(key: number): boolean {
+    return this.#last.has(key);
+  }
+
   /** Resolves when all previously queued work has settled. */
   async drain(): Promise<void> {
     await Promise.all(this.#last.values());

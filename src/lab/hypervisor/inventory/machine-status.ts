@@ -1,27 +1,11 @@
+import { MIB } from "../../../support/units.ts";
 import { vmMemory, vmName } from "../config/machine-config.ts";
 import type { Power } from "../power.ts";
 import type { VmRecord, VolumeRecord } from "./record.ts";
 import { isCloudInit } from "./volumes.ts";
 
-const MEBIBYTE = 1024 ** 2;
-
 /** A machine's metrics. Lab machines are containers, so metrics without a container equivalent are 0. */
-export interface MachineStatus {
-  readonly vmid: number;
-  readonly name: string;
-  readonly status: "running" | "stopped";
-  readonly cpus: number;
-  /** Share of all its processors. */
-  readonly cpu: number;
-  readonly maxmem: number;
-  readonly mem: number;
-  readonly memhost: number;
-  readonly maxdisk: number;
-  readonly disk: number;
-  readonly netin: number;
-  readonly netout: number;
-  readonly uptime: number;
-}
+export type MachineStatus = Awaited<ReturnType<typeof machineStatus>>;
 
 const UNCOUNTED = { disk: 0, netin: 0, netout: 0 };
 const PRESSURES = {
@@ -34,11 +18,7 @@ const PRESSURES = {
 };
 
 /** A machine as its own host sees it now. */
-export async function machineStatus(
-  vm: VmRecord,
-  power: Power,
-  volumes: readonly VolumeRecord[],
-): Promise<MachineStatus> {
+export async function machineStatus(vm: VmRecord, power: Power, volumes: readonly VolumeRecord[]) {
   const on = await power.isOn(vm.vmid);
   const seen = { ...vm, options: visibleOptions(vm) };
   const disk = volumes.find((volume) => volume.vmid === vm.vmid && !isCloudInit(volume));
@@ -46,6 +26,7 @@ export async function machineStatus(
   const { memory, processors } = on ? await power.usage(vm.vmid) : { memory: 0, processors: 0 };
   return {
     ...UNCOUNTED,
+    /** Share of all its processors. */
     cpu: processors / cpus,
     mem: memory,
     memhost: memory,
@@ -53,7 +34,7 @@ export async function machineStatus(
     name: vmName(seen),
     status: on ? "running" : "stopped",
     cpus,
-    maxmem: vmMemory(seen) * MEBIBYTE,
+    maxmem: vmMemory(seen) * MIB,
     maxdisk: vm.lock === "create" ? 0 : (disk?.size ?? 0),
     uptime: on ? power.uptime(vm.vmid) : 0,
   };

@@ -1,3 +1,4 @@
+import { memoize } from "../../../support/memoize.ts";
 import type { HypervisorSettings } from "../settings.ts";
 
 export type Row = Record<string, string | number>;
@@ -35,15 +36,8 @@ export class Memberships {
   }
 
   getFirewall(vmid: number): Firewall {
-    const firewall = this.#firewalls.get(vmid) ?? {
-      options: {},
-      rules: [],
-      aliases: [],
-      ipset: [],
-      entries: new Map(),
-    };
-    this.#firewalls.set(vmid, firewall);
-    return firewall;
+    const empty = { options: {}, rules: [], aliases: [], ipset: [], entries: new Map() };
+    return memoize(this.#firewalls, vmid, () => empty);
   }
 
   /** Without `purges`, a deleted machine stays in its backup jobs. */

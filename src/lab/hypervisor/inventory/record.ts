@@ -1,24 +1,4 @@
-import type { StorageContent } from "../settings.ts";
-
-/** A machine's stored record. API responses are derived from it, so nothing is stored twice. */
-export interface VmRecord {
-  readonly vmid: number;
-  host: string;
-  /** Configuration keys and values exactly as GET config echoes them. */
-  options: Readonly<Record<string, string>>;
-  /** Changes that take effect at the next start. A null value deletes the key. */
-  pending?: Readonly<Record<string, string | null>>;
-  template: boolean;
-  /** The resource pool that it is a member of. */
-  pool?: string;
-  /** The requested power state: true brings the machine back after a restart of the host. */
-  onWanted: boolean;
-  /** The disks must be wiped before the next start, because of a reset. */
-  wipeWanted: boolean;
-  /** Its disks may hold data, so a clone would have to copy them, which the lab cannot. */
-  everStarted: boolean;
-  lock?: (typeof LOCKS)[number];
-}
+import { z } from "zod";
 
 /** The locks of Proxmox tasks that the lab does not run itself. */
 const FOREIGN_LOCKS = [
@@ -31,7 +11,29 @@ const FOREIGN_LOCKS = [
   "suspending",
 ] as const;
 /** The lab's own operations are completed or rolled back after a crash. */
-export const LOCKS = ["create", "clone", "destroy", ...FOREIGN_LOCKS] as const;
+const LOCKS = ["create", "clone", "destroy", ...FOREIGN_LOCKS] as const;
+
+export const vmShape = z.object({
+  vmid: z.number().int().positive(),
+  host: z.string(),
+  /** Configuration keys and values exactly as GET config echoes them. */
+  options: z.record(z.string(), z.string()),
+  /** Changes that take effect at the next start. A null value deletes the key. */
+  pending: z.exactOptional(z.record(z.string(), z.string().nullable())),
+  template: z.boolean(),
+  /** The resource pool that it is a member of. */
+  pool: z.exactOptional(z.string()),
+  /** The requested power state: true brings the machine back after a restart of the host. */
+  onWanted: z.boolean(),
+  /** The disks must be wiped before the next start, because of a reset. */
+  wipeWanted: z.boolean(),
+  /** Its disks may hold data, so a clone would have to copy them, which the lab cannot. */
+  everStarted: z.boolean(),
+  lock: z.exactOptional(z.enum(LOCKS)),
+});
+
+/** A machine's stored record. API responses are derived from it, so nothing is stored twice. */
+export type VmRecord = z.infer<typeof vmShape>;
 
 export function hasForeignLock({ lock }: VmRecord): boolean {
   return FOREIGN_LOCKS.some((one) => one === lock);
@@ -51,52 +53,54 @@ export function newRecord(vmid: number, host: string): VmRecord {
 }
 
 /** The Talos version in a disk's inactive boot slot. */
-export interface OtherSystem {
-  readonly talos: string;
-  readonly guestAgent?: boolean;
+const otherSystemShape = z.object({
+  talos: z.string(),
+  guestAgent: z.exactOptional(z.boolean()),
   /**
    * `next`: the next start boots it. `fallback`: it boots again if the one that runs does not get ready. `previous`: only
    * a rollback boots it.
    */
-  readonly role: "next" | "fallback" | "previous";
-}
+  role: z.enum(["next", "fallback", "previous"]),
+});
 
-export interface VolumeRecord {
-  readonly host: string;
+export const volumeShape = z.object({
+  host: z.string(),
   /** Every host has it, not only `host`. */
-  readonly isShared?: boolean | undefined;
+  isShared: z.boolean().optional(),
   /** storage:name */
-  readonly volid: string;
-  readonly content: StorageContent;
-  readonly format: "raw" | "qcow2" | "iso";
+  volid: z.string(),
+  content: z.enum(["images", "import", "iso"]),
+  format: z.enum(["raw", "qcow2", "iso"]),
   /** Bytes */
-  size: number;
+  size: z.number(),
   /** Talos version of an image, and of a disk that was imported from one. */
-  readonly talos?: string;
+  talos: z.exactOptional(z.string()),
   /** Whether that Talos has the guest agent's extension. */
-  readonly guestAgent?: boolean;
+  guestAgent: z.exactOptional(z.boolean()),
   /** Only of a machine's own disk, once another Talos was installed on it. */
-  readonly otherSystem?: OtherSystem;
-  /** Names the file with the content of a data disk. */
-  image?: string | undefined;
-  /** Names the file with the content of a virtual machine's own disk, which is stored in the machine's folder. */
-  file?: string | undefined;
-  /** The image that a disk was imported from. */
-  readonly importedFrom?: string;
+  otherSystem: z.exactOptional(otherSystemShape),
   /** The machine that the volume belongs to. */
-  readonly vmid?: number;
+  vmid: z.exactOptional(z.number().int().positive()),
+  /** Names the file with the content of a data disk. */
+  image: z.uuid().optional(),
+  /** Names the file with the content of a virtual machine's own disk, which is stored in the machine's folder. */
+  file: z.uuid().optional(),
+  /** The image that a disk was imported from. */
+  importedFrom: z.exactOptional(z.string()),
   /** Seconds since 1970. */
-  readonly created: number;
-}
+  created: z.number(),
+});
+export type VolumeRecord = z.infer<typeof volumeShape>;
 
-export interface TaskRecord {
-  readonly upid: string;
+export const taskShape = z.object({
+  upid: z.string(),
   /** Seconds since 1970; undefined while it runs. */
-  endTime?: number;
+  endTime: z.exactOptional(z.number()),
   /** OK, or what went wrong, in one line. */
-  exitStatus?: string;
-  readonly log: string[];
-}
+  exitStatus: z.exactOptional(z.string()),
+  log: z.array(z.string()),
+});
+export type TaskRecord = z.infer<typeof taskShape>;
 
 export interface HypervisorState {
   readonly vms: Map<number, VmRecord>;

@@ -5,58 +5,15 @@ import { ignoreMissingFile } from "../../../support/errors/failure.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { dataDisksFolder, machinesFolder } from "../../machine/names.ts";
-import { LOCKS, type HypervisorState, type TaskRecord, type VmRecord, type VolumeRecord } from "./record.ts";
+import { type HypervisorState, taskShape, vmShape, type VolumeRecord, volumeShape } from "./record.ts";
 
 const FORMAT = 1;
 
-const vmSchema = z.object({
-  vmid: z.number().int().positive(),
-  host: z.string(),
-  options: z.record(z.string(), z.string()),
-  pending: z.exactOptional(z.record(z.string(), z.string().nullable())),
-  template: z.boolean(),
-  pool: z.exactOptional(z.string()),
-  onWanted: z.boolean(),
-  wipeWanted: z.boolean(),
-  everStarted: z.boolean(),
-  lock: z.exactOptional(z.enum(LOCKS)),
-}) satisfies z.ZodType<VmRecord>;
-
-const volumeSchema = z.object({
-  host: z.string(),
-  isShared: z.boolean().optional(),
-  volid: z.string(),
-  content: z.enum(["images", "import", "iso"]),
-  format: z.enum(["raw", "qcow2", "iso"]),
-  size: z.number(),
-  talos: z.exactOptional(z.string()),
-  guestAgent: z.exactOptional(z.boolean()),
-  otherSystem: z.exactOptional(
-    z.object({
-      talos: z.string(),
-      guestAgent: z.exactOptional(z.boolean()),
-      role: z.enum(["next", "fallback", "previous"]),
-    }),
-  ),
-  vmid: z.exactOptional(z.number().int().positive()),
-  image: z.uuid().optional(),
-  file: z.uuid().optional(),
-  importedFrom: z.exactOptional(z.string()),
-  created: z.number(),
-}) satisfies z.ZodType<VolumeRecord>;
-
-const taskSchema = z.object({
-  upid: z.string(),
-  endTime: z.exactOptional(z.number()),
-  exitStatus: z.exactOptional(z.string()),
-  log: z.array(z.string()),
-}) satisfies z.ZodType<TaskRecord>;
-
 const fileSchema = z.object({
   format: z.literal(FORMAT),
-  vms: z.array(vmSchema),
-  volumes: z.array(volumeSchema),
-  tasks: z.array(taskSchema),
+  vms: z.array(vmShape),
+  volumes: z.array(volumeShape),
+  tasks: z.array(taskShape),
   /** Missing in files from castle versions without pools. */
   pools: z.record(z.string(), z.string()).default({}),
 });

@@ -17,7 +17,7 @@ export interface StatisticsOptions {
   readonly power: Power;
   /** Hosts that are off measure nothing. */
   readonly isOff: (host: string) => boolean;
-  readonly interval?: number;
+  readonly interval?: number | undefined;
 }
 
 /**

@@ -12,7 +12,7 @@ import type { Datacenter } from "../datacenter.ts";
 import { type VmRecord, newRecord } from "../inventory/record.ts";
 import { cloudInitVolume, findVolume, freeDiskName, selectOnHost, storageOf } from "../inventory/volumes.ts";
 import type { StorageSettings } from "../settings.ts";
-import { assertValidVmId, assertNoPool, parseVmId } from "./parameters.ts";
+import { assertValidVmId, parseVmId } from "./parameters.ts";
 
 export function cloneRoutes(datacenter: Datacenter): readonly Route[] {
   return [
@@ -48,7 +48,8 @@ async function clone(datacenter: Datacenter, { path, input, user, access }: Call
   const vmid = requiredInteger(input, "newid");
   assertValidVmId(vmid);
   assertAllocateAccess(access, vmid);
-  assertNoPool(input.get("pool"));
+  const pool = input.get("pool");
+  if (pool) throw parameterError({ pool: `pool '${pool}' does not exist` });
   assertSameHost(host, input.get("target"));
   if (source.everStarted) {
     throw new ApiError(400, `VM ${source.vmid} has been started: this lab clones only machines without data`);

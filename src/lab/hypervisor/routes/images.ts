@@ -15,13 +15,6 @@ const NAMES: Readonly<Record<"import" | "iso", { readonly pattern: RegExp; reado
   iso: { pattern: /\.(iso|img)$/i, fault: "wrong file extension" },
 };
 
-interface Download {
-  readonly content: "import" | "iso";
-  readonly filename: string;
-  readonly url: string;
-  readonly compression: string | undefined;
-}
-
 /**
  * Image downloads. Nothing is actually downloaded: a container boots the lab's root file system for the Talos version
  * in the URL or file name, and a virtual machine the disk image of that name. Other versions are rejected.
@@ -104,7 +97,7 @@ function mayDownload(access: Call["access"], path: Call["path"]): void {
   if (!access.allows(`/nodes/${path("host")}`, "Sys.AccessNetwork")) throw forbidden();
 }
 
-function readDownload(input: Call["input"]): Download {
+function readDownload(input: Call["input"]) {
   const content = requiredText(input, "content");
   if (!isDownloadable(content)) {
     throw parameterError({
@@ -139,7 +132,7 @@ function assertKnownTalos({ settings }: Datacenter, url: string, name: string): 
 }
 
 /** A compressed file, or one with the wrong extension, is stored but cannot boot. */
-function isBootable({ filename, url, compression }: Download): boolean {
+function isBootable({ filename, url, compression }: ReturnType<typeof readDownload>): boolean {
   const kept =
     compression === undefined ? fileName(url) : fileName(url).replace(/\.(gz|xz|zst|lzo|bz2)$/, "");
   return extensionOf(kept) === extensionOf(filename);

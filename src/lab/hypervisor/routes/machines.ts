@@ -3,7 +3,7 @@ import { forbidden } from "../api/access.ts";
 import { ApiError } from "../api/api-error.ts";
 import { isTrue, requiredInteger } from "../api/input.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
-import { changeConfiguration, isStartRequested } from "../config/change.ts";
+import { changeConfiguration } from "../config/change.ts";
 import { assertAllocateAccess, assertConfigAccess } from "../config/config-access.ts";
 import type { Configuration } from "../config/configuration.ts";
 import type { Datacenter } from "../datacenter.ts";
@@ -109,7 +109,7 @@ async function create(datacenter: Datacenter, { path, input, user, access }: Cal
         throw new Error(`unable to create VM ${vmid} - ${reason}`, { cause });
       });
       log(`VM ${vmid} created`);
-      if (isStartRequested(input)) await power.start(vm);
+      if (isTrue(input.get("start"))) await power.start(vm);
     }),
   );
 }

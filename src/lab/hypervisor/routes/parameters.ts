@@ -9,10 +9,6 @@ export function assertValidVmId(vmid: number): void {
   }
 }
 
-export function assertNoPool(pool: string | undefined): void {
-  if (pool !== undefined && pool !== "") throw parameterError({ pool: `pool '${pool}' does not exist` });
-}
-
 /** The id in a path. */
 export function parseVmId(text: string): number {
   if (!/^\d+$/.test(text)) throw parameterError({ vmid: `type check ('integer') failed - got '${text}'` });

@@ -1,18 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { TaskRecord } from "../inventory/record.ts";
 import type { StateFile } from "../inventory/state-file.ts";
-import { formatUpid } from "./upid.ts";
+import { formatUpid, type Upid } from "./upid.ts";
 
 /** Finished tasks beyond this number are forgotten, oldest first. */
 const MAX_TASKS = 500;
 const MAX_PID = 0x3f_ff_ff;
 
-export interface TaskRequest {
-  readonly host: string;
-  readonly type: string;
-  readonly id: string;
-  readonly user: string;
-}
+export type TaskRequest = Pick<Upid, "host" | "type" | "id" | "user">;
 
 export type TaskWork = (log: (line: string) => void) => Promise<void>;
 

@@ -1,5 +1,6 @@
 import { isIPv6 } from "node:net";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import {
   Server,
   ServerCredentials,
@@ -61,7 +62,18 @@ function isService(definition: AnyDefinition): definition is ServiceDefinition {
  */
 export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<DiscoveryService> {
   const store = new DiscoveryStore(() => performance.now());
-  const expiry = new Expiry(store);
+  let expiry: NodeJS.Timeout | undefined;
+  // Fires when the next entry expires, so that watchers are notified without a request.
+  const scheduleExpiry = () => {
+    clearTimeout(expiry);
+    const next = store.nextExpiry();
+    if (next === undefined) return;
+    const wait = Math.max(1, Math.ceil(next - performance.now()));
+    expiry = setTimeout(() => {
+      store.sweep();
+      scheduleExpiry();
+    }, wait);
+  };
   const server = new Server({ "grpc.max_receive_message_length": 64 * 1024 });
   const handlers: Record<string, UntypedHandleCall> = {
     Hello: unary<{ clusterId: string }, { clientIp: Buffer }>((request, peer) => {
@@ -76,7 +88,7 @@ export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<
         endpoints: request.affiliateEndpoints,
         ttl: (request.ttl?.seconds ?? 0) * 1000 + (request.ttl?.nanos ?? 0) / 1_000_000,
       });
-      expiry.schedule();
+      scheduleExpiry();
       return {};
     }),
     AffiliateDelete: unary<{ clusterId: string; affiliateId: string }, object>((request) => {
@@ -89,46 +101,16 @@ export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<
     Watch: (call: ServerWritableStream<{ clusterId: string }, WatchResponse>) => watch(store, call),
   };
   server.addService(clusterClient().service, handlers);
-  const bound = await new Promise<number>((resolve, reject) => {
-    const address = isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
-    server.bindAsync(address, ServerCredentials.createInsecure(), (error, bound) => {
-      if (error === null) resolve(bound);
-      else reject(error);
-    });
-  });
+  const address = isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+  const bound = await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure());
   return {
     port: bound,
     // Watches never finish, so there is nothing to wait for.
     async close() {
-      expiry.stop();
+      clearTimeout(expiry);
       server.forceShutdown();
     },
   };
-}
-
-/** Fires when the next entry expires, so that watchers are notified without a request. */
-class Expiry {
-  readonly #store: DiscoveryStore;
-  #timer: NodeJS.Timeout | undefined;
-
-  constructor(store: DiscoveryStore) {
-    this.#store = store;
-  }
-
-  schedule(): void {
-    this.stop();
-    const next = this.#store.nextExpiry();
-    if (next === undefined) return;
-    const wait = Math.max(1, Math.ceil(next - performance.now()));
-    this.#timer = setTimeout(() => {
-      this.#store.sweep();
-      this.schedule();
-    }, wait);
-  }
-
-  stop(): void {
-    clearTimeout(this.#timer);
-  }
 }
 
 function unary<Request, Response>(

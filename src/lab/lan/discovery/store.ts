@@ -1,3 +1,5 @@
+import { memoize } from "../../../support/memoize.ts";
+
 /** A cluster member as the other members see it. */
 export interface Affiliate {
   readonly id: string;
@@ -171,9 +173,7 @@ export class DiscoveryStore {
   }
 
   #cluster(name: string): Cluster {
-    const cluster = this.#clusters.get(name) ?? { entries: new Map(), listeners: new Set() };
-    this.#clusters.set(name, cluster);
-    return cluster;
+    return memoize(this.#clusters, name, () => ({ entries: new Map(), listeners: new Set<Listener>() }));
   }
 
   #forgetIfEmpty(name: string): void {

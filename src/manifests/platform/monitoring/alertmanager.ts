@@ -2,6 +2,7 @@ import { stringify } from "yaml";
 import { z } from "zod";
 import type { Castle } from "../../../spec/castle.ts";
 import { readYamlDocuments } from "../../../spec/yaml-documents.ts";
+import { mapValues } from "../../../support/map-values.ts";
 import { labels } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { COMPONENT, metadataOf, namespace, port } from "./names.ts";
@@ -84,9 +85,7 @@ export function webhookSecret(files: Readonly<Record<string, string>>): Manifest
       namespace,
       labels: { ...labels(COMPONENT, NAME), "app.kubernetes.io/managed-by": "castle" },
     },
-    data: Object.fromEntries(
-      Object.entries(files).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
-    ),
+    data: mapValues(files, (text) => Buffer.from(text).toString("base64")),
     type: "Opaque",
   };
 }

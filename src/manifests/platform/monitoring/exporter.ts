@@ -2,12 +2,11 @@ import { stringify } from "yaml";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { plain, secure } from "../entry-points.ts";
-import { labels } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
 import { ingressAddress } from "../pool.ts";
-import { COMPONENT, metadataOf, namespace, port } from "./names.ts";
+import { metadataOf, port } from "./names.ts";
 import { TALOS_ACCESS } from "./talos-access.ts";
-import { workload } from "./workload.ts";
+import { clusterAccess, workload } from "./workload.ts";
 
 const NAME = "exporter";
 const CONFIG_FILE = "config.yaml";
@@ -16,8 +15,11 @@ const CONFIG_FILE = "config.yaml";
 export function exporter(castle: Castle, image: string): Manifest[] {
   const config = stringify(configuration(castle), { lineWidth: 0 });
   return [
-    { apiVersion: "v1", kind: "ServiceAccount", metadata: metadataOf(NAME) },
-    ...fluxAccess(),
+    ...clusterAccess(NAME, [
+      { apiGroups: ["source.toolkit.fluxcd.io"], resources: ["gitrepositories"], verbs: ["list"] },
+      { apiGroups: ["kustomize.toolkit.fluxcd.io"], resources: ["kustomizations"], verbs: ["list"] },
+      { apiGroups: ["helm.toolkit.fluxcd.io"], resources: ["helmreleases"], verbs: ["list"] },
+    ]),
     { apiVersion: "v1", kind: "ConfigMap", metadata: metadataOf(NAME), data: { [CONFIG_FILE]: config } },
     ...workload({
       name: NAME,
@@ -52,28 +54,4 @@ function configuration(castle: Castle): object {
             tls,
           })),
   };
-}
-
-function fluxAccess(): Manifest[] {
-  const name = `castle-${NAME}`;
-  const metadata = { name, labels: labels(COMPONENT, NAME) };
-  return [
-    {
-      apiVersion: "rbac.authorization.k8s.io/v1",
-      kind: "ClusterRole",
-      metadata,
-      rules: [
-        { apiGroups: ["source.toolkit.fluxcd.io"], resources: ["gitrepositories"], verbs: ["list"] },
-        { apiGroups: ["kustomize.toolkit.fluxcd.io"], resources: ["kustomizations"], verbs: ["list"] },
-        { apiGroups: ["helm.toolkit.fluxcd.io"], resources: ["helmreleases"], verbs: ["list"] },
-      ],
-    },
-    {
-      apiVersion: "rbac.authorization.k8s.io/v1",
-      kind: "ClusterRoleBinding",
-      metadata,
-      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name },
-      subjects: [{ kind: "ServiceAccount", name: NAME, namespace }],
-    },
-  ];
 }

@@ -11,7 +11,7 @@ import {
 } from "../component.ts";
 import { labels, OPTIONAL_WORKLOAD } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { podSecurity } from "../pod.ts";
+import { renderNamespace } from "../objects.ts";
 import { ALERTMANAGER_FILE, alertmanager } from "./alertmanager.ts";
 import { exporter } from "./exporter.ts";
 import { grafana } from "./grafana.ts";
@@ -136,14 +136,7 @@ function render({ castle, images }: RenderInput<typeof IMAGES>): ComponentFiles 
 }
 
 export function monitoringNamespace(): Manifest {
-  return {
-    apiVersion: "v1",
-    kind: "Namespace",
-    metadata: {
-      name: namespace,
-      labels: { ...labels(COMPONENT, COMPONENT), ...podSecurity("restricted") },
-    },
-  };
+  return renderNamespace(namespace, labels(COMPONENT, COMPONENT), "restricted");
 }
 
 /** A lab without internet access cannot pull Grafana; spec/warnings.ts says so to the user. */

@@ -2,7 +2,8 @@ import type { Castle } from "../../../spec/castle.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
 import { labels, selector } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { podSecurity, restrictedContainer, restrictedPod } from "../pod.ts";
+import { renderNamespace } from "../objects.ts";
+import { restrictedContainer, restrictedPod } from "../pod.ts";
 import { COMPONENT, port } from "./names.ts";
 
 const NAME = "node-exporter";
@@ -27,11 +28,7 @@ const FOLDERS = { "/proc": "/host/proc", "/sys": "/host/sys", "/": "/host/root" 
 export function nodeExporter(castle: Castle, image: string): Manifest[] {
   const metadata = { name: NAME, namespace, labels: labels(COMPONENT, NAME) };
   return [
-    {
-      apiVersion: "v1",
-      kind: "Namespace",
-      metadata: { name: namespace, labels: { ...labels(COMPONENT, NAME), ...podSecurity("privileged") } },
-    },
+    renderNamespace(namespace, metadata.labels, "privileged"),
     {
       apiVersion: "apps/v1",
       kind: "DaemonSet",

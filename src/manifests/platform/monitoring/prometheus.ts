@@ -1,18 +1,21 @@
 import { stringify } from "yaml";
 import type { Castle } from "../../../spec/castle.ts";
-import { labels } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { COMPONENT, metadataOf, namespace, port } from "./names.ts";
+import { metadataOf, port } from "./names.ts";
 import { rules } from "./rules.ts";
 import { scrapeConfig } from "./scrape-config.ts";
-import { workload } from "./workload.ts";
+import { clusterAccess, workload } from "./workload.ts";
 
 const NAME = "prometheus";
 
 export function prometheus(castle: Castle, image: string): Manifest[] {
   return [
-    { apiVersion: "v1", kind: "ServiceAccount", metadata: metadataOf(NAME) },
-    ...access(),
+    // Allows reading metrics and discovering pods, but not Secrets or logs.
+    ...clusterAccess(NAME, [
+      { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "watch"] },
+      { apiGroups: [""], resources: ["nodes/metrics"], verbs: ["get"] },
+      { nonResourceURLs: ["/metrics"], verbs: ["get"] },
+    ]),
     {
       apiVersion: "v1",
       kind: "ConfigMap",
@@ -49,29 +52,4 @@ export function prometheus(castle: Castle, image: string): Manifest[] {
 
 function text(content: object): string {
   return stringify(content, { aliasDuplicateObjects: false, lineWidth: 0 });
-}
-
-/** Allows reading metrics and discovering pods, but not Secrets or logs. */
-function access(): Manifest[] {
-  const name = `castle-${NAME}`;
-  const metadata = { name, labels: labels(COMPONENT, NAME) };
-  return [
-    {
-      apiVersion: "rbac.authorization.k8s.io/v1",
-      kind: "ClusterRole",
-      metadata,
-      rules: [
-        { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "watch"] },
-        { apiGroups: [""], resources: ["nodes/metrics"], verbs: ["get"] },
-        { nonResourceURLs: ["/metrics"], verbs: ["get"] },
-      ],
-    },
-    {
-      apiVersion: "rbac.authorization.k8s.io/v1",
-      kind: "ClusterRoleBinding",
-      metadata,
-      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name },
-      subjects: [{ kind: "ServiceAccount", name: NAME, namespace }],
-    },
-  ];
 }

@@ -1,7 +1,8 @@
 import { labels, selector } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
+import { renderBinding, renderService } from "../objects.ts";
 import { deadNodeTolerations, restrictedContainer, restrictedPod } from "../pod.ts";
-import { COMPONENT, metadataOf } from "./names.ts";
+import { COMPONENT, metadataOf, namespace } from "./names.ts";
 import { sha256 } from "../../../support/sha256.ts";
 
 interface Workload {
@@ -42,15 +43,17 @@ export function workload(options: Workload): Manifest[] {
         template: template(options),
       },
     },
-    {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata: metadataOf(name),
-      spec: {
-        ports: [{ name: "http", port, protocol: "TCP", targetPort: "http" }],
-        selector: selector(COMPONENT, name),
-      },
-    },
+    renderService(metadataOf(name), "http", port, selector(COMPONENT, name)),
+  ];
+}
+
+/** A workload's service account, with a ClusterRole that has these rules. */
+export function clusterAccess(name: string, rules: readonly object[]): Manifest[] {
+  const metadata = { name: `castle-${name}`, labels: labels(COMPONENT, name) };
+  return [
+    { apiVersion: "v1", kind: "ServiceAccount", metadata: metadataOf(name) },
+    { apiVersion: "rbac.authorization.k8s.io/v1", kind: "ClusterRole", metadata, rules },
+    renderBinding(metadata, { kind: "ClusterRole", name: metadata.name }, { name, namespace }),
   ];
 }
 

@@ -32,8 +32,8 @@ import {
   TRAPPED_LOOKUP,
   type Variant,
 } from "./templates.ts";
-import { ENCRYPTED, mergeValues, replaceEncrypted, resolveLayers } from "./values.ts";
-import { asMapping, asText } from "../../../spec/config-tree.ts";
+import { ENCRYPTED, replaceEncrypted, resolveLayers } from "./values.ts";
+import { asMapping, asText, mergeValues } from "../../../spec/config-tree.ts";
 
 export interface ChartSettings extends HelmSettings, DownloadSettings {
   readonly kustomize: KustomizeProgram;

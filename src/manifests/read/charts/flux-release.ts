@@ -6,16 +6,8 @@ import type { SourceFiles } from "../repository/source-files.ts";
 import { findObject, formatReference, readFluxSource } from "./flux-source.ts";
 import { attempt, type ReleaseInputs } from "./inputs.ts";
 import type { ChartFailure } from "./release.ts";
-import {
-  createPlaceholder,
-  ENCRYPTED,
-  mergeValues,
-  parsePath,
-  parseSetValue,
-  parseValues,
-  setValue,
-} from "./values.ts";
-import { asMapping, listLeaves, asList, asText } from "../../../spec/config-tree.ts";
+import { createPlaceholder, ENCRYPTED, parsePath, parseSetValue, parseValues, setValue } from "./values.ts";
+import { asList, asMapping, asText, listLeaves, mergeValues } from "../../../spec/config-tree.ts";
 
 const MAX_NAME_LENGTH = 53;
 

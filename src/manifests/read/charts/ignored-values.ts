@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { copyFields, type Fields } from "../repository/objects.ts";
-import { mergeValues, setValue } from "./values.ts";
-import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
+import { setValue } from "./values.ts";
+import { asMapping, asText, isMapping, mergeValues } from "../../../spec/config-tree.ts";
 
 /** For one release. If values remain untried by then, the search calls `onLimit`. */
 const MAX_RENDERS = 200;

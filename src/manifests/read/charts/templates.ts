@@ -1,3 +1,4 @@
+import { mapValues } from "../../../support/map-values.ts";
 import type { ChartFiles } from "./inputs.ts";
 import { isMapping, listLeaves } from "../../../spec/config-tree.ts";
 import { posix } from "node:path";
@@ -75,9 +76,7 @@ export function maskRandom(one: unknown, other: unknown): unknown {
   if (one === other) return one;
   if (Array.isArray(one) && Array.isArray(other)) return one.map((item, at) => maskRandom(item, other[at]));
   if (isMapping(one) && isMapping(other))
-    return Object.fromEntries(
-      Object.entries(one).map(([key, value]) => [key, maskRandom(value, other[key])]),
-    );
+    return mapValues(one, (value, key) => maskRandom(value, other[key]));
   if (typeof one === "number" && typeof other === "number") return 1;
   if (typeof one === "object" || other === undefined) return one;
   const [words = [], others = []] = [one, other].map((text) =>

@@ -3,19 +3,10 @@ import { sha256 } from "../../../support/sha256.ts";
 import { readDocuments } from "../objects/yaml-documents.ts";
 import { copyFields, type Fields } from "../repository/objects.ts";
 import { ChartError, type ChartFiles, type ReleaseInputs, unwrap } from "./inputs.ts";
-import { asMapping, isMapping } from "../../../spec/config-tree.ts";
+import { asMapping, mergeValues } from "../../../spec/config-tree.ts";
 import type { Path } from "../../../spec/problem.ts";
 
 export const ENCRYPTED = "ENC[AES256_GCM,";
-
-/** Merges as Helm does: maps key by key, and everything else as a whole. The result shares maps with both. */
-export function mergeValues(base: Fields, over: Fields): Fields {
-  const merged = Object.entries(over).map(([key, value]) => {
-    const old = Object.hasOwn(base, key) ? base[key] : undefined;
-    return [key, isMapping(old) && isMapping(value) ? mergeValues(old, value) : value] as const;
-  });
-  return { ...base, ...Object.fromEntries(merged) };
-}
 
 /** @throws ChartError */
 export function parseValues(text: string, name: string): Fields {

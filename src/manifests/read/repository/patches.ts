@@ -1,5 +1,6 @@
 import { immutableJSONPatch } from "immutable-json-patch";
 import { z } from "zod";
+import { mapValues } from "../../../support/map-values.ts";
 import { tryCall } from "../../../support/try-call.ts";
 import {
   type BuiltObject,
@@ -15,8 +16,9 @@ import { asMapping, isMapping, asText } from "../../../spec/config-tree.ts";
 
 /** Whether the target of a patch or a replacement selects an object. Names are regular expressions. */
 export function selects(selector: unknown, object: BuiltObject): boolean {
-  const { group, version, kind, name, namespace, labelSelector, annotationSelector } = Object.fromEntries(
-    Object.entries(asMapping(selector)).map(([key, value]) => [key, asText(value)]),
+  const { group, version, kind, name, namespace, labelSelector, annotationSelector } = mapValues(
+    asMapping(selector),
+    (value) => asText(value),
   );
   const { labels, annotations } = metadataOf(object);
   const called = [{ name: nameOf(object), namespace: namespaceOf(object) }, ...object.formerly];

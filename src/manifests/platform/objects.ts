@@ -1,0 +1,43 @@
+import type { Manifest } from "./manifest.ts";
+import { podSecurity, type PodSecurity } from "./pod.ts";
+
+const RBAC = "rbac.authorization.k8s.io";
+
+/** @param labels besides those of Pod Security */
+export function renderNamespace(
+  name: string,
+  labels: Readonly<Record<string, string>>,
+  level: PodSecurity,
+): Manifest {
+  return {
+    apiVersion: "v1",
+    kind: "Namespace",
+    metadata: { name, labels: { ...labels, ...podSecurity(level) } },
+  };
+}
+
+/** Grants a Role or a ClusterRole to service accounts. */
+export function renderBinding(
+  metadata: Manifest["metadata"],
+  role: { readonly kind: string; readonly name: string },
+  ...accounts: readonly { readonly name: string; readonly namespace: string }[]
+): Manifest {
+  return {
+    apiVersion: `${RBAC}/v1`,
+    kind: `${role.kind}Binding`,
+    metadata,
+    roleRef: { apiGroup: RBAC, ...role },
+    subjects: accounts.map((account) => ({ kind: "ServiceAccount", ...account })),
+  };
+}
+
+/** A Service with one port, which leads to the container port of that name. */
+export function renderService(
+  metadata: Manifest["metadata"],
+  name: string,
+  port: number,
+  selector: object,
+): Manifest {
+  const ports = [{ name, port, protocol: "TCP", targetPort: name }];
+  return { apiVersion: "v1", kind: "Service", metadata, spec: { ports, selector } };
+}
