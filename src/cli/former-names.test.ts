@@ -12,7 +12,7 @@ import * as take from "../features/backup/take-backup.ts";
 import * as durable from "../features/rotate/durable.ts";
 import * as upgrade from "../features/upgrade/run-upgrade.ts";
 import * as verify from "../features/backup/verify/verify-backup.ts";
-import { planRelease } from "../features/publish/publish-plan.ts";
+import * as plan from "../features/publish/publish-plan.ts";
 import * as publish from "../features/publish/publish-site.ts";
 import * as up from "../features/up/run-up.ts";
 import { app } from "./app.ts";
@@ -55,7 +55,8 @@ beforeEach(() => {
   replace(target, "findSite", async () => ({ from: {} }));
   replace(target, "createPublishHost", () => ({}));
   replace(target, "openTarget", async () => ({}));
-  replace(publish, "withSource", (_, __, work) => record(work === planRelease ? "plan" : "publish"));
+  replace(publish, "withSource", (_, __, work: () => unknown) => work());
+  replace(plan, "planRelease", () => record("plan"));
   return () => vi.restoreAllMocks();
 });
 

@@ -46,12 +46,10 @@ it.each([
 it.each([
   ["exclude: [media/films]", "only the claims of the class castle"],
   ['include: ["*/*"], exclude: ["*/*"]', "by their full names"],
-  ['include: ["*/*"], exclude: ["media/*"]', undefined],
+  ['include: ["*/*"], exclude: ["media/*"]', "no warning"],
 ])("warns if backup.volumes selects less than it seems to: %s", (text, expected) => {
   const found = warnings(alertCastle(`backup: { volumes: { ${text} } }`));
-  expect(found.find(({ id }) => id === "few-volumes-selected")?.message).toEqual(
-    expected && expect.stringContaining(expected),
-  );
+  expect(found.find(({ id }) => id === "few-volumes-selected")?.message ?? "no warning").toContain(expected);
 });
 
 it("keeps values and written URLs out of anything that prints the cluster", () => {

@@ -90,7 +90,7 @@ export const hypervisorSection = z
       }),
     ],
     {
-      error: "lab, none, or a section with the key lab or proxmox",
+      error: "lab, none, or a section with the key lab or proxmox, as castle init --proxmox writes it",
     },
   )
   .meta({

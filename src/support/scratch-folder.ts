@@ -34,7 +34,11 @@ export async function openScratch(purpose: string, root = tmpdir()): Promise<Scr
 /** Gives `work` the path of a scratch folder, and removes it afterwards. */
 export async function withScratch<T>(purpose: string, work: (folder: string) => Promise<T>): Promise<T> {
   const scratch = await openScratch(purpose);
-  return work(scratch.path).finally(() => scratch.remove());
+  try {
+    return await work(scratch.path);
+  } finally {
+    await scratch.remove();
+  }
 }
 
 async function sweep(root: string, prefix: string): Promise<void> {

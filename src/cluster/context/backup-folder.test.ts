@@ -4,6 +4,7 @@ import { execa } from "execa";
 import { beforeEach, describe, expect, it } from "vitest";
 import { createComputer, createRoot, FIRST } from "../../../test/fixtures/checkouts.ts";
 import { castle } from "../../../test/fixtures/cli-context.ts";
+import { quoteForShell } from "../../support/quote.ts";
 import { findBackupFile } from "./backups.ts";
 
 beforeEach(createRoot);
@@ -86,7 +87,7 @@ it("~ is the home folder", async () => {
   await addBackup(join(home, "backups"));
   expect(await run("backup", "list")).toMatchObject({ stdout: expect.stringContaining(BACKUP), stderr: "" });
   expect((await findBackupFile(await load(), `~/backups/${BACKUP}`))?.argument).toBe(
-    join(home, "backups", BACKUP),
+    quoteForShell(join(home, "backups", BACKUP)),
   );
 });
 

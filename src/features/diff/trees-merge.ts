@@ -8,7 +8,12 @@ import { type Checkout, listGit, readGit } from "./trees-git.ts";
  * The result of merging the working tree into the base's tip. A file with a conflict stays as the tip has it.
  * @param objects the object folder that has the uncommitted files
  */
-export async function mergeTrees(checkout: Checkout, base: Base, tip: Tree, working: Tree, objects: string) {
+export async function mergeWorkingTree(
+  checkout: Checkout,
+  base: Base,
+  [tip, working]: [Tree, Tree],
+  objects: string,
+) {
   if (base.tip === undefined) return { tree: working, conflicts: [] };
   const ancestor = await readTree(checkout, base.commit);
   const [later, differing] = [listChanged(ancestor, tip), listChanged(tip, working)].map(

@@ -8,7 +8,7 @@ import { openScratch } from "../../support/scratch-folder.ts";
 import { type Base, findBase, verify } from "./trees-base.ts";
 import { exportTrees, listChanged, readTree, type Tree } from "./trees-export.ts";
 import { type Checkout, openCheckout, readGit } from "./trees-git.ts";
-import { mergeTrees } from "./trees-merge.ts";
+import { mergeWorkingTree } from "./trees-merge.ts";
 import type { TreePair } from "./render/render.ts";
 import { readWorkingTree } from "./trees-working.ts";
 import type { Unrendered } from "./documents.ts";
@@ -52,7 +52,7 @@ export async function withTrees<T>(
     const objects = join(scratch.path, "objects");
     await mkdir(objects);
     const { index, tree: working, filtered } = await readWorkingTree(checkout, objects);
-    const { tree, conflicts } = await mergeTrees(checkout, base, old, working, objects);
+    const { tree, conflicts } = await mergeWorkingTree(checkout, base, [old, working], objects);
     const oversized = await exportTrees(
       checkout,
       new Map<string, Tree>().set(before, old).set(after, tree),

@@ -61,10 +61,11 @@ export function findLostVariables(
     });
 }
 
+const isActive = ({ variables }: RenderedOwner) =>
+  Boolean(variables?.sources.length || variables?.values.size);
+
 /** Text such as a script's `${HOME}`, which the base applies as it is, and which Flux now takes for a variable. */
 export function findNewSubstitutions({ before, after }: RenderedCluster): readonly Problem[] {
-  const isActive = ({ variables }: RenderedOwner) =>
-    Boolean(variables?.sources.length || variables?.values.size);
   const old = indexObjects(before);
   return [...indexObjects(after)].flatMap(([id, { object, owner }]): Problem | [] => {
     const base = old.get(id);

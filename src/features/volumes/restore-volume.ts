@@ -4,11 +4,8 @@ import { awaitCopy, endWaiting } from "../../cluster/backup/files/awaited-copies
 import { cancelRestore, planCancellation } from "../../cluster/backup/recovery/cancel-restore.ts";
 import { openVolumeRepository } from "../../cluster/backup/recovery/open-repository.ts";
 import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
-import {
-  type ClaimRequest,
-  planClaimRestore,
-  restoreClaim,
-} from "../../cluster/backup/recovery/restore-claim.ts";
+import { type ClaimRequest, planClaimRestore } from "../../cluster/backup/recovery/plan-claim-restore.ts";
+import { restoreClaim } from "../../cluster/backup/recovery/restore-claim.ts";
 import { toRestoreEffect } from "../../cluster/backup/recovery/restore-effects.ts";
 import { planOneRestore, restoreOneVolume } from "../../cluster/backup/recovery/restore-volumes.ts";
 import { listVolumes, type Overview } from "../../cluster/backup/volumes/overview.ts";
