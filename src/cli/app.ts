@@ -2,7 +2,7 @@ import { buildApplication, run, text_en } from "@stricli/core";
 import { splitWords } from "./command-line.ts";
 import type { CommandLine } from "./context.ts";
 import type { CastleError } from "../support/errors/castle-error.ts";
-import { describeVersion } from "./version.ts";
+import { describeVersion } from "../support/castle-version.ts";
 import { kubeconfigCommand, talosconfigCommand } from "./commands/access.ts";
 import { alertsRoutes } from "./commands/alerts.ts";
 import { adoptCommand, leaveCommand } from "./commands/adopt.ts";

@@ -2,6 +2,8 @@ import { CastleError } from "../support/errors/castle-error.ts";
 import type { ExitCode } from "../support/errors/exit-code.ts";
 import { formatShownPlan, type ShownPlan } from "../cluster/infrastructure/effects.ts";
 import { FREE_DISK, isDiskFull } from "../support/disk-full.ts";
+import { watchFailedRequests } from "../support/failed-requests.ts";
+import type { StepEvent } from "../support/journal/step.ts";
 import { askYesNo, canAsk } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
 import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
@@ -58,13 +60,19 @@ export function createCommand<Flags extends object, Args extends readonly unknow
       };
     };
     const isDryRun = "dryRun" in flags && flags.dryRun === true;
+    const requests = watchFailedRequests();
+    const events: StepEvent[] = [];
+    const report = (event: StepEvent) => {
+      if (event.type !== "progress") events.push(event);
+      progress.report(event);
+    };
     try {
       const context = {
         ...this,
         showPlan,
         insecureRegistries,
         allowedUntested: Array.isArray(allowed) ? allowed.map(String) : [],
-        report: progress.report,
+        report,
         pauseProgress: progress.pause,
       };
       const ask = canAsk(context) ? (question: string) => askYesNo(context, question) : undefined;
@@ -77,12 +85,16 @@ export function createCommand<Flags extends object, Args extends readonly unknow
       printResult(this, output, addPlan({ ...result, text: text.slice(1, -1) }, plan, isDryRun));
     } catch (thrown) {
       progress.stop();
-      const error = toCastleError(thrown, this.signal);
+      const failed = { error: toCastleError(thrown, this.signal), events, requests: requests.list() };
+      const { offerReport } = await import("./offer-report.ts");
+      const error = await offerReport(this, flags, failed);
       if (output === "text" && plan?.refusals[0]?.message === error.message) {
         const lines = formatShownPlan({ ...plan, refusals: plan.refusals.slice(1) });
         this.process.stderr.write(this.addFileFlag(["Refused plan:", ...lines, ""].join("\n")));
       }
       printError(this, output, error, plan);
+    } finally {
+      requests.stop();
     }
   };
 }

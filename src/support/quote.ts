@@ -39,7 +39,11 @@ export function quoteMessage(text: string): string {
 }
 
 /** The same for each line of a log. @param secrets values that are masked wherever they occur */
-export function quoteLog(text: string, secrets: readonly string[]): readonly string[] {
+export function quoteLog(
+  text: string,
+  secrets: readonly string[],
+  maxLength = MAX_LOG_LINE_LENGTH,
+): readonly string[] {
   const values = secrets
     .flatMap((secret) => [secret, encodeURIComponent(secret), JSON.stringify(secret).slice(1, -1)])
     .flatMap((secret) => secret.split("\n").map(flatten))
@@ -49,7 +53,7 @@ export function quoteLog(text: string, secrets: readonly string[]): readonly str
     .split("\n")
     .map((line) => values.reduce((rest, value) => rest.replaceAll(value, STARS), flatten(line)))
     .filter((line) => line !== "")
-    .map((line) => mask(line, [...CREDENTIALS, ...LOGGED_CREDENTIALS], MAX_LOG_LINE_LENGTH));
+    .map((line) => mask(line, [...CREDENTIALS, ...LOGGED_CREDENTIALS], maxLength));
 }
 
 function flatten(text: string): string {

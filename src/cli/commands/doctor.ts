@@ -5,6 +5,7 @@ const doctorFlags = {
   ...clusterFlags,
   kubeconfig: textFlag("FILE", "Examine the cluster in this kubeconfig, even if castle did not create it"),
   offline: switchFlag("With PATH, download nothing: render only local and cached charts"),
+  report: textFlag("FILE", "Write a bug report about the last failed command, without secrets or addresses"),
 } as const;
 
 export type DoctorFlags = FlagValues<typeof doctorFlags>;

@@ -2,6 +2,7 @@ import { request } from "node:https";
 import { setTimeout as delay } from "node:timers/promises";
 import type { WebSocket } from "ws";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { noteFailedRequest } from "../../support/failed-requests.ts";
 import { parseJson } from "../../support/json.ts";
 import type { Secret } from "../../support/secret.ts";
 import { type ControlPlaneRequest, ControlPlanesAgent } from "./control-planes-agent.ts";
@@ -103,6 +104,11 @@ export class KubernetesApi {
       () => this.#ask(call),
       ({ status }) => status === 401,
     );
+    if (answer.status >= 400 && answer.status !== 404) {
+      // A rejection may quote the object.
+      const body = /\/(?:secrets|proxy)\b/.test(call.path) ? "" : answer.bytes.toString("utf8", 0, 2_000);
+      noteFailedRequest(`Kubernetes: ${call.method ?? "GET"} ${call.path}`, `${answer.status} ${body}`);
+    }
     if (answer.status !== 401) return answer;
     throw new CastleError("kubernetes/refused", {
       message: "The Kubernetes API rejected this kubeconfig (401)",
@@ -151,6 +157,7 @@ export class KubernetesApi {
       if (signal?.aborted === true) {
         throw new CastleError("command/interrupted", { message: "the call was interrupted", cause });
       }
+      noteFailedRequest(`Kubernetes: ${method} ${path}`, String(cause));
       throw new CastleError("kubernetes/unreachable", {
         message: `The Kubernetes API at ${this.#credentials.server.host} does not respond: ${deadline.aborted ? `timed out after ${timeout} ms` : String(cause)}`,
         ...(OTHER_AUTHORITY.test(String(cause)) && { details: { hasOtherAuthority: true } }),

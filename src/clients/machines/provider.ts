@@ -124,6 +124,10 @@ export interface ManagedMachines {
   list(query: MachineQuery): Promise<readonly Machine[]>;
   readPower(machine: MachinePlace, signal: AbortSignal): Promise<MachinePower>;
   readUsage?(node: CastleNode, signal: AbortSignal): Promise<MachineUsage>;
+  /** For a bug report: the hypervisor's version, all its hosts, and the types of the storages that could be read. */
+  describe?(
+    query: MachineQuery,
+  ): Promise<{ version: string; hosts: string[]; storageTypes: Map<string, string | undefined> }>;
   /** A place for the cluster's lock that every operator can reach. */
   createLock?(query: MachineQuery): LockBackend;
   createNote?(query: MachineQuery): ClusterNote;

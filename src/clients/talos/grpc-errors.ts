@@ -1,6 +1,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ErrorCode } from "../../support/errors/catalogue.ts";
+import { noteFailedRequest } from "../../support/failed-requests.ts";
 
 /** The details of a call, for error messages. */
 export interface CallAttempt {
@@ -21,6 +22,10 @@ export interface CallAttempt {
 export function translateGrpcError(error: ServiceError, attempt: CallAttempt): CastleError {
   const { node, call, deadline, trusted, signal } = attempt;
   const reason = extractReason(error.details === "" ? error.message : error.details);
+  // A rejection may quote the machine configuration.
+  const answer = call === "ApplyConfiguration" ? "" : reason;
+  if (signal?.aborted !== true)
+    noteFailedRequest(`Talos: ${call} on ${node}`, `${status[error.code]} ${answer}`);
   const fail = (code: ErrorCode, message: string, hint?: string) =>
     new CastleError(code, {
       message,

@@ -20,6 +20,8 @@ export interface CastleHome {
   readonly kubeconfig: string;
   readonly talosconfig: string;
   readonly lock: string;
+  /** The last failed command, for a bug report. */
+  readonly failure: string;
   /** The current and former names, addresses, MACs and VM IDs of the nodes. */
   readonly ledger: string;
   /** Where the persistent volumes were when the API last responded. */
@@ -50,6 +52,7 @@ export function homeOf(specFolder: string, name: string): CastleHome {
     kubeconfig: join(folder, "kubeconfig"),
     talosconfig: join(folder, "talosconfig"),
     lock: join(folder, "lock"),
+    failure: join(folder, "failure.json"),
     ledger: join(folder, "ledger.json"),
     volumes: join(folder, "volumes.json"),
     secretsCopy: join(folder, "secrets-copy.age"),

@@ -41,6 +41,9 @@ export const doctorDocuments = {
         .describe("What was not checked, or what backups lack; does not cause exit code 3"),
     })
     .describe("castle doctor; exit code 3 if something was found"),
+  ReportWritten: z
+    .object({ file: z.string(), hasFailure: z.boolean().describe("A failed command was recorded") })
+    .describe("castle doctor --report"),
 };
 
 export type CheckResult = Infer<typeof doctorDocuments.CastleHealth>["checks"][number];

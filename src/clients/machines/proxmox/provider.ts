@@ -79,6 +79,13 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       const { status: power, cpu: processors, mem: memory, maxmem: totalMemory } = found;
       return { power, load: { processors, memory, totalMemory } };
     },
+    describe: async ({ signal }) => {
+      const [version, hosts] = await Promise.all([client.version(signal), client.hosts(signal)]);
+      const online = connection.hosts.filter((host) => hosts.get(host) === "online");
+      const lists = await Promise.all(online.map((host) => client.storages(host, signal).catch(() => [])));
+      const storageTypes = new Map(lists.flat().map(({ storage, type }) => [storage, type]));
+      return { version, hosts: [...hosts.keys()], storageTypes };
+    },
     createLock: (query) => createPoolLock(query.castle.name, connect(query)),
     createNote: (query) => createPoolNote(connect(query)),
     power: {

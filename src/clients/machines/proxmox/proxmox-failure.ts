@@ -1,5 +1,6 @@
 import { platform } from "node:process";
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { noteFailedRequest } from "../../../support/failed-requests.ts";
 import type { Response } from "undici";
 import type { ProxmoxConnection } from "./connection.ts";
 import { formatGrant, pveumLines, readTokenId, ROLE_PRIVILEGES } from "./privileges.ts";
@@ -110,13 +111,25 @@ export function quoteTaskLog(exitStatus: string, log: readonly { readonly t: str
   return lines.length === 0 ? exitStatus : `${exitStatus} (its log ends with: ${lines.slice(-3).join("; ")})`;
 }
 
+/** Credentials, and text that the user has written. */
+const PRIVATE_FIELD = /password|user|key|mail|description|comment|notes|args|smbios/;
+
 /** Translates a response with an error status. */
 export async function responseFailure(
   { endpoint, token, pool }: Pick<ProxmoxConnection, "endpoint" | "token" | "pool">,
   path: string,
   response: Response,
+  method = "GET",
+  form: ConstructorParameters<typeof URLSearchParams>[0] = {},
 ): Promise<CastleError> {
   const text = (await response.text()).slice(0, 500);
+  const fields = [...new URLSearchParams(form)].map(
+    ([key, value]) => ` ${key}=${PRIVATE_FIELD.test(key) ? "***" : value}`,
+  );
+  noteFailedRequest(
+    `Proxmox: ${method} ${path}${fields.join("")}`,
+    `${response.status} ${response.statusText} ${text}`,
+  );
   if (response.status === 401) return tokenRejected(endpoint);
   if (showsNoQuorum(response.statusText)) return noQuorumError();
   const details = { path, status: response.status };
