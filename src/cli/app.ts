@@ -37,6 +37,7 @@ import { renderCommand } from "./commands/render.ts";
 import { restoreCommand } from "./commands/restore.ts";
 import { rotateCommand } from "./commands/rotate.ts";
 import { secretsRoutes } from "./commands/secrets.ts";
+import { selftestCommand } from "./commands/selftest.ts";
 import { statusCommand } from "./commands/status.ts";
 import { kubectlCommand, talosctlCommand } from "./commands/tools.ts";
 import { upCommand } from "./commands/up.ts";
@@ -48,6 +49,7 @@ import { buildGroupedRoutes, type CommandGroups } from "./help.ts";
 export const COMMAND_GROUPS: CommandGroups = {
   "Getting started": {
     init: initCommand,
+    selftest: selftestCommand,
     up: upCommand,
     status: statusCommand,
     app: appRoutes,
@@ -144,7 +146,7 @@ export const app = buildApplication(root, {
 export async function runWords(context: CommandLine, words: readonly string[], refusal?: CastleError) {
   const explain = async (cause: unknown) =>
     (await import("./usage-error.ts")).toUsageError(root, words, cause);
-  const error = refusal ?? (await run(app, words, context).catch(explain));
+  const error = refusal ?? (await run(app, words, { ...context, runWords }).catch(explain));
   if (error === undefined) return;
   const wantsJson = /(^| )(-o|--output)[ =]json( |$)/.test(splitWords(words).own.join(" "));
   (await import("./output.ts")).printError(context, wantsJson ? "json" : "text", error);

@@ -14,6 +14,10 @@ export interface CommandLine extends CommandContext, Omit<HostContext, "report">
   readonly terminated: AbortSignal;
   /** Adds `-f FILE` of this command line to castle's own commands in a text; used for all output. */
   readonly addFileFlag: (text: string) => string;
+  /** Runs another command in this process. */
+  readonly runWords?: (context: CommandLine, words: readonly string[]) => Promise<void>;
+  /** Receives the progress of such a command, instead of standard error. */
+  readonly parentReport?: HostContext["report"];
   /** Only during completion: the names in castle.yaml for NODE, HOST, or SITE. */
   readonly listNames?: (placeholder: string) => Promise<readonly string[]>;
   /** Only in tests, which check it against its schema: gets a command's document as JSON, even if text is printed. */

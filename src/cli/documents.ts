@@ -16,6 +16,7 @@ import { resetDocuments } from "../features/reset/documents.ts";
 import { restoreDocuments } from "../features/restore/documents.ts";
 import { rotateDocuments } from "../features/rotate/documents.ts";
 import { secretDocuments } from "../features/secrets/documents.ts";
+import { selftestDocuments } from "../features/selftest/documents.ts";
 import { statusDocuments } from "../features/status/documents.ts";
 import { upDocuments } from "../features/up/documents.ts";
 import { upgradeDocuments } from "../features/upgrade/documents.ts";
@@ -51,6 +52,7 @@ export const documents = {
   ...restoreDocuments,
   ...rotateDocuments,
   ...secretDocuments,
+  ...selftestDocuments,
   ...specDocuments,
   ...statusDocuments,
   ...upDocuments,
@@ -93,6 +95,7 @@ const CHANGE_KINDS: ReadonlySet<DocumentKind> = new Set([
   "MaintenanceEnded",
   "MaintenanceStarted",
   "NodesRebooted",
+  "SelfTest",
   "VolumeDeleted",
   "VolumeMoved",
   "VolumeRestoreCanceled",

@@ -111,13 +111,17 @@ function addPlan<K extends DocumentKind>(
 }
 
 function openProgress(
-  { process: { stderr }, interactive, color, addFileFlag }: CommandLine,
+  { process: { stderr }, interactive, color, addFileFlag, parentReport }: CommandLine,
   output: OutputFormat,
 ) {
   const progress =
     interactive && output === "text"
       ? createLiveProgress(stderr, { color })
-      : { report: createPlainProgress(stderr), stop: () => {}, pause: <T>(work: () => Promise<T>) => work() };
+      : {
+          report: parentReport ?? createPlainProgress(stderr),
+          stop: () => {},
+          pause: <T>(work: () => Promise<T>) => work(),
+        };
   return {
     ...progress,
     ...collectWarnings((event) =>

@@ -124,12 +124,19 @@ export interface ManagedMachines {
   list(query: MachineQuery): Promise<readonly Machine[]>;
   readPower(machine: MachinePlace, signal: AbortSignal): Promise<MachinePower>;
   readUsage?(node: CastleNode, signal: AbortSignal): Promise<MachineUsage>;
-  /** For a bug report: the hypervisor's version, all its hosts, and the types of the storages that could be read. */
+  /** The hypervisor's version and hosts, and the storages' types and hosts' free bytes that could be read. */
   describe?(
     query: MachineQuery,
-  ): Promise<{ version: string; hosts: string[]; storageTypes: Map<string, string | undefined> }>;
+  ): Promise<{
+    version: string;
+    hosts: string[];
+    storageTypes: Map<string, string | undefined>;
+    freeMemory: Map<string, number>;
+  }>;
   /** A place for the cluster's lock that every operator can reach. */
   createLock?(query: MachineQuery): LockBackend;
+  /** Names the machines, disks, images, and records whose names contain the cluster's, such as "the VM 100". */
+  listResources?(query: MachineQuery): Promise<readonly string[]>;
   createNote?(query: MachineQuery): ClusterNote;
   readonly power?: PowerSwitch;
   readonly manager?: MachineManager;
@@ -141,6 +148,7 @@ export interface ClusterNote {
   read(): Promise<string | undefined>;
   /** Only under the cluster's lock. */
   write(text: string): Promise<void>;
+  remove(): Promise<void>;
 }
 
 export interface PowerSwitch {

@@ -11,7 +11,7 @@ import type { StepEvent } from "../../support/journal/step.ts";
 import { parseJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
-const ReportStep = z.object({
+export const ReportStep = z.object({
   name: z.string(),
   result: z.enum(["passed", "failed", "skipped"]),
   seconds: z.number(),

@@ -33,6 +33,17 @@ export async function findSizeFaults(
   });
 }
 
+/** Bytes, for each host that shows them to the token. */
+export async function readFreeMemory(
+  client: ProxmoxClient,
+  signal: AbortSignal,
+): Promise<Map<string, number>> {
+  const hosts = await client.get("nodes", NodesResponse, signal);
+  return new Map(
+    hosts.flatMap(({ node, maxmem, mem }) => (maxmem && mem !== undefined ? [[node, maxmem - mem]] : [])),
+  );
+}
+
 const settingsShape = z.array(
   z.object({ storage: z.string(), type: z.string(), sparse: z.coerce.number().default(0) }),
 );

@@ -8,6 +8,10 @@ export function createPoolNote({ castle, connection, client, signal }: ProxmoxQu
   const find = async () => [...(await client.pools(signal))].find(([id]) => id.split("/").at(-1) === name);
   return {
     read: async () => (await find())?.[1],
+    remove: async () => {
+      const [id] = (await find()) ?? [];
+      if (id !== undefined) await client.removePool(id, signal);
+    },
     write: async (text) => {
       const [id] = (await find()) ?? [];
       if (id !== undefined && (await client.describePool(id, text, signal))) return;

@@ -42,6 +42,8 @@ import { createPoolLock } from "./pool-lock.ts";
 import { assertNoFaults, assertPrivileges } from "./preflight.ts";
 import { ProxmoxClient, type ProxmoxQuery } from "./proxmox-client.ts";
 import { assertQuorum } from "./quorum.ts";
+import { readFreeMemory } from "./capacity.ts";
+import { listResources } from "./list-resources.ts";
 import { render } from "./render.ts";
 import type { MachineSpec } from "./setting.ts";
 import { readState } from "./state-file.ts";
@@ -84,8 +86,14 @@ export function createProxmoxProvider(connection: ProxmoxConnection): ManagedMac
       const online = connection.hosts.filter((host) => hosts.get(host) === "online");
       const lists = await Promise.all(online.map((host) => client.storages(host, signal).catch(() => [])));
       const storageTypes = new Map(lists.flat().map(({ storage, type }) => [storage, type]));
-      return { version, hosts: [...hosts.keys()], storageTypes };
+      return {
+        version,
+        hosts: [...hosts.keys()],
+        storageTypes,
+        freeMemory: await readFreeMemory(client, signal),
+      };
     },
+    listResources: (query) => listResources(connect(query)),
     createLock: (query) => createPoolLock(query.castle.name, connect(query)),
     createNote: (query) => createPoolNote(connect(query)),
     power: {
