@@ -63,9 +63,7 @@ function createRunner(outer: Context): RunCommand {
       message = `castle ${words[0]} exited with ${process.exitCode}${warning}`,
     } = document;
     // A command in a hint, such as castle down, would act on the real cluster.
-    throw new CastleError(code, {
-      message,
-      hint: /\bcastle [a-z]/.test(document.hint ?? "") ? undefined : document.hint,
-    });
+    const isSafe = document.hint !== undefined && !/\bcastle [a-z]/.test(document.hint);
+    throw new CastleError(code, { message, ...(isSafe && { hint: document.hint }) });
   };
 }

@@ -125,9 +125,7 @@ export interface ManagedMachines {
   readPower(machine: MachinePlace, signal: AbortSignal): Promise<MachinePower>;
   readUsage?(node: CastleNode, signal: AbortSignal): Promise<MachineUsage>;
   /** The hypervisor's version and hosts, and the storages' types and hosts' free bytes that could be read. */
-  describe?(
-    query: MachineQuery,
-  ): Promise<{
+  describe?(query: MachineQuery): Promise<{
     version: string;
     hosts: string[];
     storageTypes: Map<string, string | undefined>;

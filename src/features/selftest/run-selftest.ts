@@ -8,7 +8,7 @@ import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.t
 import { castleHome } from "../../cluster/infrastructure/home.ts";
 import { known } from "../../spec/known.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { asSubsteps, runStep } from "../../support/journal/step.ts";
+import { asSubsteps, runStep, type StepResult } from "../../support/journal/step.ts";
 import { readFailure, recordFailure, type ReportStep } from "../report/failure-record.ts";
 import { approveReportFile, writeReport } from "../report/write-report.ts";
 import { listSteps, planUpgrade, type TestStep } from "./steps.ts";
@@ -49,16 +49,16 @@ class Results {
         note: text,
       });
     const own = cluster.with({ report: asSubsteps(id, report) });
-    await runStep(report, { id, title: name }, async () => ({ detail: (await run(own)) ?? undefined })).then(
-      ({ detail }) => add("passed", detail),
-      (cause: unknown) => {
-        const code = signal.aborted ? "command/interrupted" : "command/unexpected";
-        const error =
-          cause instanceof CastleError ? cause : new CastleError(code, { message: String(cause), cause });
-        this.error ??= error;
-        add("failed", error.message);
-      },
-    );
+    try {
+      const work = () => run(own).then((detail) => (detail === undefined ? {} : { detail }));
+      add("passed", (await runStep<Partial<StepResult>>(report, { id, title: name }, work)).detail);
+    } catch (cause) {
+      const code = signal.aborted ? "command/interrupted" : "command/unexpected";
+      const error =
+        cause instanceof CastleError ? cause : new CastleError(code, { message: String(cause), cause });
+      this.error ??= error;
+      add("failed", error.message);
+    }
   }
 }
 
