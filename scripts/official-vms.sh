@@ -1,6 +1,7 @@
 #!/bin/bash
-# Runs three control planes in virtual machines with KVM and the official images, and checks that a file on a volume
-# survives an upgrade, its rollback, and new machines. Needs root and internet access. Usage: official-vms.sh nodeID|tpm
+# Runs the self-test and three control planes in virtual machines with KVM and the official images, and checks that a file
+# on a volume survives an upgrade, its rollback, and new machines.
+# Needs root and internet access. Usage: official-vms.sh nodeID|tpm
 set -euo pipefail
 key=$1
 from=v1.14.0 to=v1.14.1
@@ -60,7 +61,11 @@ check_cluster() {
   expect '^kept$' run_on_volume "cat file"
 }
 
-castle up --install-tools
+# Unlike a lab without internet access, this one must not skip the upgrade.
+report=$(sed "s/version: $from/version: $to/" castle.yaml >next.yaml && castle selftest -f next.yaml --yes --install-tools)
+expect "Upgrade Talos +passed" echo "$report"
+
+castle up
 expect "qemu \(KVM\)" castle lab status
 expect "^vm-image-.* pulled " castle parts list
 run_on_volume "echo kept >file"

@@ -26,5 +26,5 @@ jobs:
       - name: Free disk space for the machines
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - run: npm ci
-      - name: Create, upgrade and roll back a cluster from the Image Factory
+      - name: Run the self-test, and create, upgrade and roll back a cluster from the Image Factory
         run: sudo env "PATH=$PATH" scripts/official-vms.sh ${{ matrix.key }}
