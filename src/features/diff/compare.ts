@@ -82,7 +82,11 @@ async function renderUpgrades(cluster: RenderedCluster): Promise<RenderedCluster
 }
 
 async function compareCluster(rendered: RenderedCluster, files: SourceFiles, charts: Charts) {
-  const { cluster, unrendered } = settleGaps(rendered, files);
+  const { cluster: settled, unrendered } = settleGaps(rendered, files);
+  const withHooks = addHooks(settled);
+  const objects = compareObjects(withHooks);
+  const doctor = objects.length === 0 ? undefined : findNewFindings(settled, objects, files);
+  const cluster = { ...settled, invalid: doctor?.invalid ?? [] };
   const data = predictData(cluster);
   /** The objects with data that are lost if an owner's broken entries are removed. */
   const listLosses = ({ name }: RenderedOwner) => {
@@ -103,7 +107,6 @@ async function compareCluster(rendered: RenderedCluster, files: SourceFiles, cha
       .filter(({ name }) => changed.has(name))
       .map((owner) => checkOwner(old.get(owner.name), owner, { charts, unchecked, listLosses })),
   );
-  const withHooks = addHooks(cluster);
   const mayHideSecrets = cluster.after.some(
     ({ name, omissions }) =>
       changed.has(name) && omissions.some(({ key, lacksValues }) => key === SECRETS_ONLY && !lacksValues),
@@ -117,21 +120,18 @@ async function compareCluster(rendered: RenderedCluster, files: SourceFiles, cha
     ...findLostVariables(cluster, changed),
     ...ofOwners.flat(),
   ];
-  const objects = compareObjects(withHooks);
-  const doctor =
-    objects.length === 0 ? { findings: [], problems: [] } : findNewFindings(cluster, objects, files);
   const report: DiffReport = {
     data,
     problems: [
       ...problems,
-      ...doctor.problems.filter(
+      ...(doctor?.problems ?? []).filter(
         ({ rule, place }) => !problems.some((one) => one.rule === rule && one.place === place),
       ),
     ],
     restarts: listRestarts(cluster),
     images: listImageChanges(withHooks),
     objects,
-    findings: doctor.findings,
+    findings: doctor?.findings ?? [],
     unrendered: [...unrendered, ...unchecked, ...listUnknownData(cluster)],
   };
   const touched = new Set([

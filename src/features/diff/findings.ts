@@ -14,12 +14,15 @@ import type { DiffReport, ObjectChange, Problem } from "./documents.ts";
 const UNSERVED =
   /^Kubernetes \S+ has no (?:\w+ in (?:(?:\S+\/)?v\d+:|(?:extensions|apps|batch|policy|autoscaling|rbac\S+|apiextensions\S+)\/)|Ingress )/;
 
+/** Server-side apply fails on these before it validates the object. */
+const UNDECODABLE = /: unknown field|, not a |must be (?:a quantity|base64)/;
+
 /** What the doctor finds only in the new tree. A finding that stops an object or its pods from being created is a problem. */
 export function findNewFindings(
   { before, after }: RenderedCluster,
   changes: readonly ObjectChange[],
   files: SourceFiles,
-): Pick<DiffReport, "findings" | "problems"> {
+): Pick<DiffReport, "findings" | "problems"> & { invalid: readonly string[] } {
   const changed = new Set(changes.map(({ object }) => object));
   const hasNewSchema = changes.some(({ object }) => object.startsWith("CustomResourceDefinition "));
   const isValidated = (object: Manifest) =>
@@ -31,24 +34,27 @@ export function findNewFindings(
   const objects = new Map(
     [...indexObjects(after).values()].map(({ object }) => [objectName(object), object]),
   );
-  const all = found
-    .filter((one) => !known.has(identifyFinding(one)))
-    .map((one) => {
-      const { disease, severity, object, message, fix, evidence } = one;
-      // What other objects of the base already depend on was probably created by hand.
-      const isManual =
-        disease === "flux-reference" &&
-        severity === "warning" &&
-        old.some((other) => other.message === message);
-      return {
-        rule: isManual ? undefined : classify(one, objects.get(object), files),
-        object: object.replace(" /", " "),
-        place: /^(.+?:\d+): /.exec(evidence[0] ?? "")?.[1],
-        message: isManual ? message.replace(/, so .*/, ", so it must already exist in the cluster") : message,
-        fix,
-      };
-    });
+  const added = found.filter((one) => !known.has(identifyFinding(one)));
+  const all = added.map((one) => {
+    const { disease, severity, object, message, fix, evidence } = one;
+    // What other objects of the base already depend on was probably created by hand.
+    const isManual =
+      disease === "flux-reference" &&
+      severity === "warning" &&
+      old.some((other) => other.message === message);
+    return {
+      rule: isManual ? undefined : classify(one, objects.get(object), files),
+      object: object.replace(" /", " "),
+      place: /^(.+?:\d+): /.exec(evidence[0] ?? "")?.[1],
+      message: isManual ? message.replace(/, so .*/, ", so it must already exist in the cluster") : message,
+      fix,
+    };
+  });
   return {
+    invalid: added
+      .filter(({ message }) => message.startsWith("the API server rejects it"))
+      .filter(({ evidence }) => !UNDECODABLE.test(evidence.join()))
+      .map(({ object }) => object.replace(" /", " ")),
     findings: all.flatMap(({ rule, ...rest }) => (rule === undefined ? [rest] : [])),
     problems: all.flatMap(({ rule, fix = "correct the object", ...rest }) =>
       rule === undefined ? [] : [{ ...rest, rule, fix }],

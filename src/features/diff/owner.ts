@@ -23,6 +23,8 @@ export interface Owner {
 export interface ClusterChange {
   readonly before: readonly Owner[];
   readonly after: readonly Owner[];
+  /** The objects of `after` that fail the API server's validation, as KIND NAMESPACE/NAME. */
+  readonly invalid?: readonly string[];
 }
 
 /** An object that both trees have, whether it differs or not. */

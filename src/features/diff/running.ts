@@ -1,8 +1,15 @@
 import { basename } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { YamlFile } from "../../manifests/read/objects/yaml-documents.ts";
+import { listPredecessors } from "./data/policies.ts";
 import type { RenderTools } from "./render/builder.ts";
 import { renderTrees, type TreePair } from "./render/render.ts";
-import { indexOwners, type RenderedCluster, type RenderedOwner } from "./render/rendered.ts";
+import {
+  findChangedOwners,
+  indexOwners,
+  type RenderedCluster,
+  type RenderedOwner,
+} from "./render/rendered.ts";
 
 const MAX_RENDERED_COMMITS = 20;
 
@@ -25,9 +32,9 @@ export async function findRunning(rendered: readonly RenderedCluster[], trees: T
     const drafts = await render(() => false);
     const wanted = clusters.flatMap((cluster) => {
       const old = indexOwners(findOwners(drafts, cluster) ?? []);
-      return listBroken(cluster).filter(
-        ({ name }) => !old.get(name)?.problems.some(({ missing }) => missing),
-      );
+      return listBroken(cluster)
+        .filter(({ name }) => !old.get(name)?.problems.some(({ missing }) => missing))
+        .flatMap((broken) => [broken, ...listWaiting(cluster, broken)]);
     });
     const isWanted = ({ name, parents }: RenderedOwner) =>
       wanted.some((one) => [name, ...parents].includes(one.name) || one.parents.includes(name));
@@ -42,8 +49,13 @@ export async function findRunning(rendered: readonly RenderedCluster[], trees: T
         // A parent that does not build may hide it.
         const relevant = old.has(name) ? [name] : parents;
         if (relevant.some((one) => old.get(one)?.problems.length)) continue;
-        current = replaceOwner(current, broken, owners ?? []);
-        if (old.has(name)) earlier.push({ object: name, commit: older.commit });
+        const waiting = listWaiting(current, broken).filter(
+          (one) => old.get(one.name)?.problems.length === 0,
+        );
+        for (const held of [broken, ...waiting]) {
+          current = replaceOwner(current, held, owners ?? []);
+          if (old.has(held.name)) earlier.push({ object: held.name, commit: older.commit });
+        }
       }
       inputs.push(...listBroken(current).flatMap((owner) => listCauses(owner, owners ?? [])));
       return current;
@@ -62,6 +74,14 @@ function listBroken({ before, after }: RenderedCluster): readonly RenderedOwner[
   return before.filter(({ name, problems }) => problems.length > 0 && !next.get(name)?.problems.length);
 }
 
+/** The Kustomizations that the change affects, and that `dependsOn` has kept at the same commit as a broken one. */
+function listWaiting(cluster: RenderedCluster, { name }: RenderedOwner): readonly RenderedOwner[] {
+  const changed = findChangedOwners(cluster);
+  return cluster.before.filter(
+    (one) => changed.has(one.name) && listPredecessors(one, cluster.before).some((at) => at.name === name),
+  );
+}
+
 /** The files whose content decides whether an owner builds. `*` stands for those of a chart and its values. */
 function listCauses(owner: RenderedOwner, owners: readonly RenderedOwner[]): readonly string[] {
   const chain = owners.filter(({ name }) => name === owner.name || owner.parents.includes(name));
@@ -70,7 +90,7 @@ function listCauses(owner: RenderedOwner, owners: readonly RenderedOwner[]): rea
     : [owner, ...chain].flatMap(({ files, manifest }) => [...files, manifest.origin.replace(/:\d+$/, "")]);
 }
 
-/** Its children follow the base, except those that it has not been able to create or delete. */
+/** Its children follow the base, except those that it has not been able to create, update, or delete. */
 function replaceOwner(cluster: RenderedCluster, broken: RenderedOwner, older: readonly RenderedOwner[]) {
   const [base, old, next] = [indexOwners(cluster.before), indexOwners(older), indexOwners(cluster.after)];
   const isOnlyIn = (owner: RenderedOwner, other: typeof old) => {
@@ -82,7 +102,14 @@ function replaceOwner(cluster: RenderedCluster, broken: RenderedOwner, older: re
   const running = last.isDraft ? (next.get(last.name) ?? last) : last;
   const before = cluster.before
     .filter((owner) => !isOnlyIn(owner, old))
-    .map((owner) => (owner === broken ? { ...running, manifest: broken.manifest } : owner));
+    .map((owner) => {
+      if (owner.name === broken.name) return { ...running, manifest: owner.manifest };
+      const applied = owner.parents.at(-1) === broken.name ? old.get(owner.name) : undefined;
+      if (applied === undefined || isDeepStrictEqual(applied.manifest.body, owner.manifest.body))
+        return owner;
+      const isRendered = owner.release !== undefined && !owner.isDraft && !applied.isDraft;
+      return isRendered ? applied : { ...owner, manifest: applied.manifest };
+    });
   return {
     ...cluster,
     before: [...before, ...older.filter((one) => isOnlyIn(one, base) && !base.has(one.name))],

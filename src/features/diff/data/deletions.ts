@@ -9,8 +9,8 @@ import {
   type Owner,
   pairObjects,
 } from "../owner.ts";
-import { findImmutableChanges, isForced } from "../rules/immutable.ts";
-import { findDefaultConflicts } from "../rules/refused.ts";
+import { isForced } from "../rules/immutable.ts";
+import { findRefusedFields } from "../rules/refused.ts";
 import {
   deletesGenerated,
   explainNoPruning,
@@ -201,9 +201,10 @@ export class Deletions {
       this.#delete(before, { type: "forced", reason });
       return;
     }
-    const fields = [...findImmutableChanges(before, after), ...findDefaultConflicts(pair, change)];
-    if (fields.length === 0) return;
-    const refusal = `The API server refuses to change ${fields.join(", ")} of ${name}, so ${owner.name}`;
+    const fields = findRefusedFields(pair, change).join(", ");
+    // Flux takes every validation error for an immutable field.
+    if (fields === "" && !change.invalid?.includes(name)) return;
+    const refusal = `The API server refuses to change ${fields && `${fields} of `}${name}, so ${owner.name}`;
     const old = this.before.asOwner(owner.manifest);
     // Flux also obeys the annotation in the cluster, and can apply the commit before its own settings change.
     if (

@@ -9,6 +9,7 @@ import {
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 import { isReplicated } from "../../../manifests/read/objects/flux-objects.ts";
 import { listReferences } from "../../../manifests/read/objects/pod-references.ts";
+import { asText } from "../../../spec/config-tree.ts";
 import type { Deletions } from "../data/deletions.ts";
 import { isIdle } from "../../doctor/rules/pod-security.ts";
 import type { Problem } from "../documents.ts";
@@ -31,6 +32,7 @@ const CONTROLLER_FIELDS = Object.entries({
   "decryption.secretRef": "Secret",
   "kubeConfig.secretRef": "Secret",
   secretStoreRef: "SecretStore",
+  serviceAccountName: "ServiceAccount",
 });
 const POD_FIELDS = Object.entries({
   serviceAccountName: "ServiceAccount",
@@ -116,7 +118,8 @@ function listRequired(object: Manifest) {
       .filter((entry) => !isTrue(entry, "optional"))
       .map((entry) => {
         const read = (key: string) => selectString(entry, key);
-        const target = refer(`spec.${field}`, read("kind") ?? kind, read("name") ?? "", read("namespace"));
+        const name = read("name") ?? asText(entry);
+        const target = refer(`spec.${field}`, read("kind") ?? kind, name, read("namespace"));
         return field === "valuesFrom" ? { ...target, keys: [read("valuesKey") ?? "values.yaml"] } : target;
       }),
   );

@@ -34,7 +34,6 @@ const SHORT_TTL_SECONDS = 3600;
 /** The updates that a new cluster would accept, and a running one refuses. */
 export function findRefusals(change: ClusterChange): readonly Problem[] {
   const old = indexObjects(change.before);
-  const definitions = listKind(change.after, "CustomResourceDefinition");
   return pairObjects(change).flatMap((pair): Problem[] => {
     const { before, after, owner } = pair;
     if (isDeepStrictEqual(before.body, after.body) || isSkipped(after, owner) || isTransient(pair)) return [];
@@ -48,11 +47,7 @@ export function findRefusals(change: ClusterChange): readonly Problem[] {
         fix,
       },
     ];
-    const fields = [
-      ...findImmutableChanges(before, after),
-      ...findDefaultConflicts(pair, change),
-      ...findFrozenFields(before, after, definitions),
-    ].filter((path) => !isIgnored(pair, path));
+    const fields = findRefusedFields(pair, change).filter((path) => !isIgnored(pair, path));
     if (fields.length > 0)
       return isForced(pair) ? [] : report(describeFields(after, fields), suggestFix(pair, fields));
     // This refusal is "forbidden" and not "invalid", so Flux does not force it.
@@ -64,6 +59,15 @@ export function findRefusals(change: ClusterChange): readonly Problem[] {
           "keep the old size; for more space, add a larger claim with another name and copy the data",
         );
   });
+}
+
+/** The fields for which the API server rejects an update as invalid. */
+export function findRefusedFields(pair: ObjectPair, change: ClusterChange): readonly string[] {
+  return [
+    ...findImmutableChanges(pair.before, pair.after),
+    ...findDefaultConflicts(pair, change),
+    ...findFrozenFields(pair.before, pair.after, listKind(change.after, "CustomResourceDefinition")),
+  ];
 }
 
 function listKind(owners: readonly Owner[], kind: string): readonly Manifest[] {
@@ -91,19 +95,16 @@ function isReinstalled(object: Manifest, owner: Owner | undefined, { after }: Cl
   return next === undefined || explainReinstall(owner, next) !== undefined;
 }
 
-/** Whether the owner keeps the cluster's value of the field. */
+/** Whether Argo CD keeps the cluster's value of the field. Flux's `ignore` takes effect only after its dry run. */
 function isIgnored({ before, after, owner }: ObjectPair, path: string): boolean {
-  const { body } = owner.manifest;
-  const isRespected = readSyncOption(after, owner, "RespectIgnoreDifferences") === "true";
-  const prefixes = selectValues(body, isRespected ? "spec.ignoreDifferences" : "spec.ignore")
+  if (readSyncOption(after, owner, "RespectIgnoreDifferences") !== "true") return false;
+  const prefixes = selectValues(owner.manifest.body, "spec.ignoreDifferences")
     .filter((rule) =>
       (["kind", "namespace", "name"] as const).every((key) =>
-        [undefined, "*", ".*", after[key]].includes(selectString(readPath(rule, "target") ?? rule, key)),
+        [undefined, "*", ".*", after[key]].includes(selectString(rule, key)),
       ),
     )
-    .flatMap((rule) =>
-      ["paths", "jsonPointers", "jqPathExpressions"].flatMap((key) => selectStrings(rule, key)),
-    )
+    .flatMap((rule) => ["jsonPointers", "jqPathExpressions"].flatMap((key) => selectStrings(rule, key)))
     .map((pointer) => `${pointer.replaceAll(/\[\d*\]|\?|\/\d+\b/g, "").replaceAll("/", ".")}.`);
   const fields = compareField(before, after, path);
   return (fields.length > 0 ? fields : [path]).every((field) =>
@@ -120,8 +121,8 @@ function findDefaultClass(owners: readonly Owner[]): string | undefined {
   return defaults.length === 1 ? defaults[0]?.name : undefined;
 }
 
-/** Adds to `findImmutableChanges` the fields that conflict with a default that the object got in the cluster. */
-export function findDefaultConflicts(pair: ObjectPair, change: ClusterChange): readonly string[] {
+/** The fields that conflict with a default that the object got in the cluster. */
+function findDefaultConflicts(pair: ObjectPair, change: ClusterChange): readonly string[] {
   const { before, after } = pair;
   const path = STRATEGIES.get(qualifyKind(after));
   if (path === undefined) return findClassChange(pair, change);
