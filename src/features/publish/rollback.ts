@@ -2,11 +2,11 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { showsRelease } from "../../clients/git/edit/image-edit.ts";
 import type { Tip } from "../../clients/git/repository.ts";
+import { checkPastContainer } from "./delivery/container-check.ts";
 import type { Delivery, ReleaseName } from "./delivery/delivery.ts";
 import { type FluxSync, readFluxObjects, waitForFluxSync } from "./delivery/flux-sync.ts";
 import type { LiveRelease } from "./delivery/live-release.ts";
 import { commitRelease, runCommitPhase } from "./delivery/manifest-commit.ts";
-import { checkPastPorts } from "./delivery/port-check.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
 import { createReceipt } from "./delivery/receipt.ts";
 import { DeliveryRun } from "./delivery/run.ts";
@@ -37,7 +37,7 @@ export async function rollback(delivery: Delivery, digits: string | undefined, s
       run.within("registry", resolvePastRelease(delivery, past)),
       findSync(history.live.place.file, history.tip.commit),
     ]);
-    await run.within("gitops", checkPastPorts(delivery, history.live, { ...past, ...release }));
+    await run.within("gitops", checkPastContainer(delivery, history.live, { ...past, ...release }));
     return { release, sync, seen: history, detail: release.tag };
   });
   const { release, sync, seen: history } = target;

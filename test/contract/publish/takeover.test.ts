@@ -201,6 +201,23 @@ patches:
     expect(await world.manifest()).toContain(tagOf(COMMITS.first));
   });
 
+  it.each([MOUNT, "args: [--root, /public]"])(
+    "is not rolled back to an image without its %s",
+    async (setting) => {
+      await pushOther("v1.4", 8080);
+      await world.remote.commit(withSetting(setting));
+      const { tag } = await publish(await world.delivery(), world.options(COMMITS.first, { pushOnly: true }));
+      await world.remote.commit({ [MANIFEST]: onPort(8080, `:${tag}`) });
+      await expect(rollback(await world.delivery(), undefined)).rejects.toMatchObject({
+        code: "publish/container",
+        hint: expect.stringContaining("git show"),
+      });
+      expect(await world.manifest()).toContain(tag);
+      await world.remote.commit(withSetting(setting, `:${tag}`));
+      expect(await rollback(await world.delivery(), undefined)).toMatchObject({ tag: "v1.4" });
+    },
+  );
+
   it("gets a sortable tag and no commit with --push-only, and has its port checked", async () => {
     const push = async () =>
       publish(await world.delivery(), world.options(COMMITS.first, { pushOnly: true }));

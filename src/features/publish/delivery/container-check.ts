@@ -1,8 +1,9 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { PackedRelease } from "../release.ts";
-import type { Delivery } from "./delivery.ts";
-import type { LiveRelease } from "./live-release.ts";
-import { checkPorts } from "./port-check.ts";
+import type { Delivery, ReleaseName } from "./delivery.ts";
+import { type LiveRelease, readLiveRelease } from "./live-release.ts";
+import { checkPastPorts, checkPorts } from "./port-check.ts";
 import { readPageCount } from "./release-facts.ts";
 import { findSiteContainers, PROBES, readSiteContainers, type SiteContainer } from "./site-containers.ts";
 
@@ -12,9 +13,8 @@ interface Obstacle {
   readonly fix: string;
 }
 
-/** Mounts that replace the release's nginx configuration. The official images copy their templates over it. */
-const SERVER_CONFIGURATION =
-  /^\/etc\/nginx(?:\/(?:nginx\.conf|conf\.d(?:\/default\.conf)?|templates.*))?\/?$/;
+/** Mounts that replace or extend the release's nginx configuration. The official images copy their templates over it. */
+const SERVER_CONFIGURATION = /^\/etc\/nginx(?:\/(?:nginx\.conf|conf\.d(?:\/[^/]+\.conf)?|templates.*))?\/?$/;
 /** For settings that the live image needs as long as it runs. */
 const CHANGE_TOGETHER =
   "push the image with castle publish --push-only, while its line has no $imagepolicy marker; then set that image and remove the command or mount in one commit";
@@ -45,7 +45,40 @@ export async function checkContainer(
   });
 }
 
-function listObstacles({ user, uses, settings }: SiteContainer, release: PackedRelease): readonly Obstacle[] {
+/**
+ * The same for an earlier release. Another pipeline's image may need the command and the mounts that it had.
+ * @param revision its first commit in the manifests
+ * @throws CastleError publish/port, publish/container
+ */
+export async function checkPastContainer(
+  delivery: Delivery,
+  live: LiveRelease,
+  { revision, ...release }: ReleaseName & { readonly revision: string },
+): Promise<void> {
+  const past = await readLiveRelease(delivery, { commit: revision }).catch(ignoreFailure);
+  const hint = `restore the image and its container's settings together, in one commit of the GitOps repository: git show ${revision.slice(0, 12)}`;
+  await checkPastPorts(delivery, live, release, { past, hint });
+  const [had = [], has] = [past, live].map((one) => one && findSiteContainers(one));
+  const lost = had
+    .flatMap(listOverrides)
+    .find((one) => has?.length && !has.flatMap(listOverrides).includes(one));
+  if (lost === undefined || (await readPageCount(delivery, release)) !== undefined) return;
+  const message = `${release.tag || release.digest} was deployed in a container that ${lost}, and today's does not`;
+  throw new CastleError("publish/container", { message, hint });
+}
+
+/** The settings that replace an image's server or its configuration. */
+function listOverrides({ settings }: SiteContainer): readonly string[] {
+  return settings.flatMap(({ command, args, volumeMounts }) => [
+    ...(/^$|\bnginx\b/.test([...command, ...args].join(" ")) ? [] : ["sets a command that is not nginx"]),
+    ...volumeMounts
+      .filter(({ mountPath }) => SERVER_CONFIGURATION.test(mountPath))
+      .map(({ mountPath }) => `mounts ${mountPath} over the release's configuration`),
+  ]);
+}
+
+function listObstacles(site: SiteContainer, release: PackedRelease): readonly Obstacle[] {
+  const { user, uses, taken, settings } = site;
   const obstacles: Obstacle[] = [];
   const add = (problem: string, fix: string) => obstacles.push({ problem: `${user} ${problem}`, fix });
   const mounts = settings.flatMap(({ volumeMounts }) => volumeMounts.map(({ mountPath }) => mountPath));
@@ -61,12 +94,10 @@ function listObstacles({ user, uses, settings }: SiteContainer, release: PackedR
     }
     if (container.securityContext?.readOnlyRootFilesystem === true && !mounts.some(isTemporaryFolder))
       add("has a read-only root, and nginx needs to write to /tmp", "mount an emptyDir at /tmp");
-    const command = [...container.command, ...container.args].join(" ");
-    if (command !== "" && !/\bnginx\b/.test(command))
-      add("sets a command that is not nginx", CHANGE_TOGETHER);
   }
-  for (const path of mounts.filter((one) => SERVER_CONFIGURATION.test(one)))
-    add(`mounts ${path} over the release's configuration`, CHANGE_TOGETHER);
+  for (const problem of listOverrides(site)) add(problem, CHANGE_TOGETHER);
+  for (const { user: other, port } of taken.filter((one) => release.ports.includes(one.port)))
+    add(`has the container ${other} on port ${port}, which nginx opens too`, `move ${other} to another port`);
   return obstacles;
 }
 
@@ -74,9 +105,12 @@ function isTemporaryFolder(path: string): boolean {
   return /^\/tmp\/?$/.test(path);
 }
 
-/** A site with a base path is also served at the root, so only the end of a file's path counts. */
+/** A site with a base path is also served at the root, and its first index.html shows that path. */
 function servesPath({ files }: PackedRelease, url: string): boolean {
   const path = `/${url.replaceAll(/^\/|\?.*/g, "")}`;
   const names = [path, `${path}.html`, `${path.replace(/\/$/, "")}/index.html`];
-  return path === "/healthz" || files.some((file) => names.some((name) => `/${file.path}`.endsWith(name)));
+  const pages = files.map((file) => `/${file.path}`);
+  const [home = ""] = pages.filter((one) => one.endsWith("/index.html")).sort((a, b) => a.length - b.length);
+  const base = home.replace(/\/index\.html$/, "");
+  return path === "/healthz" || names.some((name) => pages.includes(name) || pages.includes(base + name));
 }

@@ -1,8 +1,8 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { ignoreCode, ignoreFailure } from "../../../support/errors/failure.ts";
+import { ignoreCode } from "../../../support/errors/failure.ts";
 import type { PackedRelease } from "../release.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
-import { type LiveRelease, readLiveRelease } from "./live-release.ts";
+import type { LiveRelease } from "./live-release.ts";
 import { readExposedPorts } from "./release-facts.ts";
 import {
   findSiteContainers,
@@ -10,6 +10,8 @@ import {
   type PortUse,
   type SiteContainer,
 } from "./site-containers.ts";
+
+const LIVE_IMAGE = "the live image";
 
 /**
  * Checks that a new release listens where the Deployment and its Services expect it.
@@ -30,11 +32,16 @@ export async function checkPorts(
     const reference = live.digest ?? live.tag;
     const exposed =
       reference && (await readExposedPorts(delivery, reference).catch(ignoreCode("image/not-found")));
-    const declared = (exposed || []).map((port) => ({ port, user: "the live image" }));
+    const declared = (exposed || []).map((port) => ({ port, user: LIVE_IMAGE }));
     isKnown = declared.length > 0;
     uses.push(...(isKnown ? declared : unrendered.flatMap(guessPort)));
   }
   const missing = uses.filter(({ port }) => !ports.includes(port));
+  if (missing.some(({ port, user }) => (port === 443 || port === 8443) && user !== LIVE_IMAGE)) {
+    const hint =
+      "castle's image serves only plain HTTP: terminate TLS in your ingress, and then remove the HTTPS port from the container and its Services";
+    throw portError(describeMissing(tag, ports, missing), hint);
+  }
   const low = [...lowPorts, ...missing.map(({ port }) => port)].find((port) => port < 1024);
   // Only some container runtimes let nginx open a low port without root. A probe keeps the old pods if it cannot.
   const addProbe =
@@ -75,22 +82,21 @@ function guessPort({ path, text }: { readonly path: string; readonly text: strin
 
 /**
  * The same for an earlier release. An image need not declare its ports, so those that it was deployed with count too.
- * @param revision its first commit in the manifests
+ * @param past the manifests of its first commit
  * @throws CastleError publish/port
  */
 export async function checkPastPorts(
   delivery: Delivery,
   live: LiveRelease,
-  { tag, digest, revision }: ReleaseName & { readonly revision: string },
+  { tag, digest }: ReleaseName,
+  { past, hint }: { readonly past: LiveRelease | undefined; readonly hint: string },
 ): Promise<void> {
-  const then = await readLiveRelease(delivery, { commit: revision }).catch(ignoreFailure);
-  const used = then === undefined ? [] : findUses(then).map(({ port }) => port);
+  const used = past === undefined ? [] : findUses(past).map(({ port }) => port);
   const changed = findUses(live).filter(({ port }) => !used.includes(port));
   if (changed.length === 0) return;
   const ports = [...new Set([...used, ...(await readExposedPorts(delivery, digest))])];
   const missing = changed.filter(({ port }) => !ports.includes(port));
   if (ports.length === 0 || missing.length === 0) return;
-  const hint = `restore the image and its ports together, in one commit of the GitOps repository: git show ${revision.slice(0, 12)}`;
   throw portError(describeMissing(tag || digest, ports, missing), hint);
 }
 

@@ -49,7 +49,10 @@ export async function readReleaseFacts(
 }
 
 /** Number of pages in the live release; undefined if castle did not build it. @throws CastleError image/registry-* */
-export async function readPageCount({ registry, image }: Delivery, { tag, digest = tag }: LiveRelease) {
+export async function readPageCount(
+  { registry, image }: Delivery,
+  { tag, digest = tag }: Pick<LiveRelease, "tag" | "digest">,
+) {
   if (digest === undefined) return undefined;
   const found = await registry.manifest(image.repository, digest).catch(ignoreCode("image/not-found"));
   return found && parsePageCount(annotationsOf(found.bytes));

@@ -48,6 +48,8 @@ export interface SiteContainer {
   /** Its workload, for people. */
   readonly user: string;
   readonly uses: readonly PortUse[];
+  /** The TCP ports of the pod's other containers. */
+  readonly taken: readonly PortUse[];
   /** From its manifest, and from each patch file. */
   readonly settings: readonly z.infer<typeof containerSettings>[];
 }
@@ -157,7 +159,12 @@ function listContainers(manifests: readonly Manifest[], image: string): readonly
         ),
       ),
     ];
-    return { user: describe(manifest), uses: uses.filter(isOwn), settings };
+    const taken = containers
+      .flatMap((one) => one.ports.map((port) => ({ ...port, user: one.name })))
+      .flatMap(({ user, protocol, containerPort: port }) =>
+        user !== name && protocol === "TCP" ? { user, port } : [],
+      );
+    return { user: describe(manifest), uses: uses.filter(isOwn), taken, settings };
   });
 }
 
