@@ -182,3 +182,19 @@ it.runIf(process.platform === "linux")("limits the memory of kustomize", async (
   expect(stdout).toContain("needs more than 1 GiB of memory");
   expect(exit).toBe(3);
 });
+
+const list = (...paths: string[]) => ({
+  "shop/kustomization.yaml": listResources("settings.yaml", ...paths),
+});
+
+it("does not count values that protect a claim if their Kustomization has not built since", async () => {
+  const annotations = "name: orders, annotations: {{ toJson .Values.annotations }}";
+  expect(
+    await diffEdits(
+      { ...chart(claim("shop/orders").replace("name: orders", `${annotations} `)), ...list("till.yaml") },
+      list("till.yaml", "typo.yaml"),
+      till("values: {annotations: {helm.sh/resource-policy: keep}}"),
+      { ...list(), "shop/till.yaml": undefined },
+    ),
+  ).toEqual({ exit: 3, stdout: expect.stringContaining("PersistentVolumeClaim shop/orders: deleted") });
+});

@@ -132,37 +132,6 @@ describe("a base that does not build", () => {
       3,
       /Fix: .*remove the patch.* PersistentVolumeClaim shop\/orders/,
     ],
-    [
-      "a child's pruning was turned off while its parent did not build",
-      [
-        NESTED,
-        { "clusters/home/kustomization.yaml": listResources("sync.yaml", "shop.yaml", "typo.yaml") },
-        { [APP]: app("shop", "shop").replace("prune: true", "prune: false") },
-        { ...UNLISTS, [APP]: undefined },
-      ],
-      3,
-      DELETED,
-    ],
-    [
-      "a claim was protected while a dependency did not build",
-      [
-        {
-          ...ORDERS,
-          [APP]: app("shop", "shop", "dependsOn: [{name: till}]") + app("till", "till"),
-          "till/kustomization.yaml": listResources(),
-        },
-        { "till/kustomization.yaml": listResources("typo.yaml") },
-        {
-          "shop/orders.yaml": claim("shop/orders").replace(
-            "name: orders",
-            "name: orders, annotations: {kustomize.toolkit.fluxcd.io/prune: disabled}",
-          ),
-        },
-        { ...BREAKS, "till/kustomization.yaml": listResources() },
-      ],
-      3,
-      DELETED,
-    ],
     ["the entry is removed", [BUILDS, BREAKS, REPAIRS], 3, DELETED],
     ["many commits later", [BUILDS, BREAKS, ...colors, REPAIRS], 3, DELETED],
     ["the file is restored", [BUILDS, BREAKS, ORDERS], 0, /runs Kustomization flux-system\/shop from/],

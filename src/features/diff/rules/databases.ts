@@ -37,7 +37,7 @@ export function findDatabaseUpgrades(change: ClusterChange): readonly Problem[] 
       .filter(({ after, owner }) => isSkipped(after, owner))
       .map(({ after }) => after),
   );
-  const list = (side: keyof ClusterChange) => [
+  const list = (side: "before" | "after") => [
     ...change[side]
       .flatMap(({ objects }) => objects)
       .flatMap((object) => [...readWorkload(object), ...readCustomResource(object)]),
