@@ -107,7 +107,12 @@ describe("a Flux repository", () => {
       remote("v1", ""),
       ["deleted photos"],
     ],
-    ["fixes a broken build", { ...flux, ...remote("v1", "claim.yaml, missing.yaml") }, remote("v1"), []],
+    [
+      "removes the entry of a missing file, and no commit builds",
+      { ...flux, ...remote("v1", "claim.yaml, missing.yaml") },
+      remote("v1"),
+      ["unrendered"],
+    ],
     [
       "fixes a broken build, and removes its remote base",
       { ...flux, ...remote("v1", "claim.yaml, missing.yaml") },

@@ -39,16 +39,19 @@ export function createRecovery(
   const { castle, signal } = run;
   const openCopies = createCopyReader(context, run.store);
   // The plan of a restore lists every claim of its backup, whatever this checkout excludes.
-  const selection = hasEffect(effects, "restore-etcd") ? undefined : castle.backup?.volumes;
+  const isRestore = hasEffect(effects, "restore-etcd");
+  const selection = isRestore ? undefined : castle.backup?.volumes;
   const decide = (candidates: readonly Candidate[]) => decideRestores(openCopies, selection, candidates);
   const errors = new Map<string, CastleError>();
   const placed: RecoveryHold[] = [];
   let deferred: readonly Effect[] = [];
 
+  const isOnlyChecked = (claim: string) =>
+    effects.some((one) => one.kind === "check-volume" && one.claim === claim);
   const planHolds = async (api: KubernetesApi, holds: readonly RecoveryHold[]) => {
     const candidates = await withApiRetry(run, () => listHeldCandidates(api, holds, signal));
     const isPlanned = ({ claim, recovery }: Candidate) =>
-      findRestore(effects, claim) !== undefined &&
+      (findRestore(effects, claim) !== undefined || (isRestore && isOnlyChecked(claim))) &&
       (recovery?.overwrites !== true || isOverwritten(effects, claim));
     const decisions = await decide(candidates.filter((one) => !isPlanned(one)));
     for (const { claim, error } of decisions) if (error !== undefined) errors.set(claim, error);
@@ -108,12 +111,7 @@ export function createRecovery(
 
   /** Places the holds of these effects before any node loses its disk. @throws CastleError kubernetes/… */
   const hold = async (added: readonly Effect[]) => {
-    if (
-      listEmptied(castle, added).length === 0 ||
-      hasEffect(effects, "restore-etcd") ||
-      startsEmptyEtcd(castle, effects)
-    )
-      return;
+    if (listEmptied(castle, added).length === 0 || isRestore || startsEmptyEtcd(castle, effects)) return;
     // The plan may have been made while the API did not respond, so `castle up` looks again.
     deferred = [...deferred, ...added];
     const responds = await queryRunningCluster(run, (api, brief) => listRecoveries(api, brief));

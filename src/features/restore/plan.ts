@@ -17,6 +17,7 @@ import { listUserPatches } from "../../spec/patch-translation.ts";
 import { omitRestored } from "./check-volumes.ts";
 import { assertEtcdClearable } from "./clear-etcd.ts";
 import { findEmptyClaims, formatEmptyClaims, listOrphanedClaims, type VolumeLayout } from "./empty-claims.ts";
+import { listHeld } from "./hold-claims.ts";
 import { findRunningNodes } from "./move/former-nodes.ts";
 import type { Move } from "./move/plan-move.ts";
 import type { VolumesToRestore } from "./restore-disks.ts";
@@ -162,6 +163,10 @@ function buildPlan(
 ): Omit<RestorePlan, "emptyClaims"> {
   const { taken } = contents.manifest;
   const kept = selectByState(nodes, "configured", "off", "unreachable");
+  // Their pods wait while their volumes move, but they get no data.
+  const checks = (contents.manifest.volumes?.foreign ?? []).flatMap(({ claim = "", excluded }): Effect[] =>
+    excluded === true && listHeld({ move, volumes }).includes(claim) ? [{ kind: "check-volume", claim }] : [],
+  );
   return {
     question: `restore cluster ${castle.name} to its state from ${taken}`,
     effects: [
@@ -173,6 +178,7 @@ function buildPlan(
       ...affectNodes("create-machine", selectByState(nodes, "missing")),
       ...affectNodes("join", selectByState(nodes, "missing", "empty")),
       ...move.effects,
+      ...checks,
       ...(volumes === undefined ? [] : [...listVolumeEffects(volumes, taken), ...volumes.earlier]),
     ],
     wipes,
