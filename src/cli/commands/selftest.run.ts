@@ -62,8 +62,6 @@ function createRunner(outer: Context): RunCommand {
       code = "command/unexpected",
       message = `castle ${words[0]} exited with ${process.exitCode}${warning}`,
     } = document;
-    // A command in a hint, such as castle down, would act on the real cluster.
-    const isSafe = document.hint !== undefined && !/\bcastle [a-z]/.test(document.hint);
-    throw new CastleError(code, { message, ...(isSafe && { hint: document.hint }) });
+    throw new CastleError(code, { message, ...(document.hint !== undefined && { hint: document.hint }) });
   };
 }

@@ -8,9 +8,11 @@ import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.t
 import { castleHome } from "../../cluster/infrastructure/home.ts";
 import { known } from "../../spec/known.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { exists } from "../../support/exists.ts";
 import { asSubsteps, runStep, type StepResult } from "../../support/journal/step.ts";
 import { readFailure, recordFailure, type ReportStep } from "../report/failure-record.ts";
 import { approveReportFile, writeReport } from "../report/write-report.ts";
+import { restrictAdvice } from "./restrict-advice.ts";
 import { listSteps, planUpgrade, type TestStep } from "./steps.ts";
 import { type RunCommand, TestCluster } from "./test-cluster.ts";
 import { formatTestSpec } from "./test-spec.ts";
@@ -54,8 +56,9 @@ class Results {
       add("passed", (await runStep<Partial<StepResult>>(report, { id, title: name }, work)).detail);
     } catch (cause) {
       const code = signal.aborted ? "command/interrupted" : "command/unexpected";
-      const error =
-        cause instanceof CastleError ? cause : new CastleError(code, { message: String(cause), cause });
+      const error = restrictAdvice(
+        cause instanceof CastleError ? cause : new CastleError(code, { message: String(cause), cause }),
+      );
       this.error ??= error;
       add("failed", error.message);
     }
@@ -68,7 +71,7 @@ export async function runSelfTest(host: HostContext, request: SelfTestRequest, r
   const file = request.report === undefined ? undefined : await approveReportFile(host, request.report);
   const folder = join((await castleHome(real.folder, real.castle.name)).folder, "selftest");
   const describe = (talos: string) =>
-    TestCluster.describe(host, folder, formatTestSpec(real.castle, request.address, talos));
+    TestCluster.describe(host, folder, formatTestSpec(real, request.address, talos));
   const upgrade = await planUpgrade(host, (await describe(real.castle.talos.version)).castle);
   const cluster = new TestCluster(await describe(upgrade.from), runCommand);
   const tools = request.installTools ? ["--install-tools"] : [];
@@ -76,48 +79,54 @@ export async function runSelfTest(host: HostContext, request: SelfTestRequest, r
   const steps = listSteps(upgrade, { tools, timeout });
   const results = new Results();
   const check = { name: "Check the hypervisor", run: (own: TestCluster) => own.check(tools) };
+  const cleanUp = { name: "Remove it, and check that nothing is left", run: (own: TestCluster) => own.remove() };
+  const removeFolder = () => rm(folder, { recursive: true, force: true });
+  const startAfresh = () => removeFolder().then(() => cluster.writeSpec());
+  let report: string | undefined;
   const saveReport = async () => {
     if (file === undefined || host.signal.aborted) return;
     const { error, steps: done } = results;
     if (error !== undefined && (await readFailure(cluster.context)) === undefined)
       await recordFailure(cluster.context, "castle.yaml", { error, events: [], requests: [] });
     await writeReport(cluster.context, file, done);
+    report = file.path;
   };
 
   await withLocalLock(`${folder}.lock`, "selftest", async () => {
-    await cluster.writeSpec();
-    // The check explains a hypervisor that does not respond.
-    const left = await cluster.listResources().catch(() => []);
-    // What an earlier run has left may have the address and the memory, so the check has to wait.
-    if (left.length === 0) await results.run(cluster, check);
+    let isFolderNeeded = await exists(folder);
     try {
-      await askForPlan(cluster, { ...request, steps, left, refusal: results.error });
-    } catch (error) {
+      await cluster.writeSpec();
+      // The check explains a hypervisor that does not respond, and fails as long as the list is unknown.
+      const left = await cluster.listResources().catch(() => undefined);
+      if (left !== undefined) isFolderNeeded = left.length > 0;
+      if (!isFolderNeeded) await startAfresh();
+      // What an earlier run has left may have the address and the memory, so the check has to wait.
+      const hasLeft = left !== undefined && left.length > 0;
+      if (!hasLeft) await results.run(cluster, check);
       if (results.error !== undefined) await saveReport();
-      if (left.length === 0) await rm(folder, { recursive: true, force: true });
-      throw error;
-    }
-    if (request.dryRun) return left.length === 0 ? rm(folder, { recursive: true, force: true }) : undefined;
-    if (left.length > 0) {
-      const run = (own: TestCluster) => own.remove().then(() => own.writeSpec());
-      for (const step of [{ name: "Remove an earlier test cluster", run }, check])
+      await askForPlan(cluster, { ...request, steps, left: left ?? [], refusal: results.error });
+      if (request.dryRun) return;
+      isFolderNeeded = true;
+      const run = (own: TestCluster) => own.remove().then(startAfresh);
+      for (const step of [...(hasLeft ? [{ name: "Remove an earlier test cluster", run }, check] : []), ...steps])
         await results.run(cluster, step);
+      // The report of a failure reads the machine's console. A further Ctrl-C still ends castle at once.
+      const hasFailed = results.error !== undefined;
+      await (hasFailed ? saveReport() : Promise.resolve()).finally(() =>
+        results.run(cluster.with({ signal: new AbortController().signal }), cleanUp, true),
+      );
+      isFolderNeeded = results.steps.at(-1)?.result !== "passed";
+      if (!hasFailed) await saveReport();
+      if (!isFolderNeeded) host.signal.throwIfAborted();
+    } finally {
+      if (!isFolderNeeded) await removeFolder();
     }
-    for (const step of steps) await results.run(cluster, step);
-    // The report reads the machine's console. A further Ctrl-C still ends castle at once.
-    const cleanUp = {
-      name: "Remove it, and check that nothing is left",
-      run: (own: TestCluster) => own.remove(),
-    };
-    await saveReport().finally(() =>
-      results.run(cluster.with({ signal: new AbortController().signal }), cleanUp, true),
-    );
   });
   return {
     castle: cluster.context.castle.name,
     steps: results.steps,
     error: results.error,
-    report: file?.path,
+    report,
   };
 }
 

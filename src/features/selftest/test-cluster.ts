@@ -1,4 +1,4 @@
-import { mkdir, rm } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { z } from "zod";
 import { type CastleContext, type HostContext, resolvePaths } from "../../cluster/context/context.ts";
 import { findInfrastructure } from "../../cluster/context/infrastructure.ts";
@@ -85,6 +85,7 @@ export class TestCluster {
     const infrastructure = await findInfrastructure(this.context);
     if (infrastructure === undefined) return;
     if (faults.length > 0) throw preflightError(faults);
+    await this.#assertNothingLeft();
     const { name, address, host, memory } = known(castle.nodes[0]);
     const taken = await findOccupants(infrastructure, [{ who: name, address }]);
     if (taken.length > 0) throw addressTakenError(taken, "give --address another one");
@@ -124,9 +125,9 @@ export class TestCluster {
     });
   }
 
-  /** Deletes the cluster with its folder, and checks that nothing is left. @throws CastleError */
+  /** Deletes the cluster, and checks that nothing is left. @throws CastleError */
   async remove(): Promise<void> {
-    const { castle, folder } = this.context;
+    const { castle } = this.context;
     if (getLab(castle) !== undefined) {
       if ((await this.listResources()).length > 0) await this.run("lab", "down", "--yes", "--delete-volumes");
     } else if ((await this.listResources()).length > 0) {
@@ -134,8 +135,12 @@ export class TestCluster {
       const provider = await known(await findInfrastructure(this.context)).provider();
       await provider.createNote?.(this.context).remove();
     }
+    await this.#assertNothingLeft();
+  }
+
+  async #assertNothingLeft(): Promise<void> {
     const left = await this.listResources();
-    if (left.length === 0) return rm(folder, { recursive: true, force: true });
+    if (left.length === 0) return;
     const message = `The test cluster has left ${left.join(", ")}`;
     throw new CastleError("infra/preflight", { message, hint: "delete that in Proxmox" });
   }

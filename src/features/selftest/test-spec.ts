@@ -1,8 +1,12 @@
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
+import type { SpecFile } from "../../cluster/context/context.ts";
+import { isUsable, parseAddress, parseCidr, parseRange } from "../../spec/address.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
+import { getAt } from "../../spec/config-tree.ts";
+import { listTakenAddresses } from "../../spec/edit/layout.ts";
 import { derivePoolVmId } from "../../spec/identity.ts";
+import { known } from "../../spec/known.ts";
 import { listVirtual } from "../../spec/metal.ts";
-import { poolAddresses } from "../../manifests/platform/pool.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { sha256 } from "../../support/sha256.ts";
 
@@ -14,7 +18,8 @@ const TUNING = /^(?:scsihw|scsi0|net0|balloon|cpuunits|cpulimit|numa|vga)$/;
  * what this one has left. It gets no patches, which may have addresses, secrets, and manifests of the real cluster.
  * @throws CastleError command/usage
  */
-export function formatTestSpec(castle: Castle, address: string | undefined, talos: string): string {
+export function formatTestSpec(real: SpecFile, address: string | undefined, talos: string): string {
+  const { castle } = real;
   const { hypervisor, network } = castle;
   const virtual = listVirtual(castle);
   const node = virtual.find(({ storage }) => storage !== undefined) ?? virtual[0];
@@ -30,7 +35,7 @@ export function formatTestSpec(castle: Castle, address: string | undefined, talo
     network: { cidr, gateway, dns, ntp: ntp.length > 0 ? ntp : undefined, vlan, mtu, vip: "off" },
     nodes: {
       controlPlanes: {
-        addresses: [chooseAddress(castle, address) ?? node.address],
+        addresses: [chooseAddress(real, address) ?? node.address],
         ...describeMachine(node),
       },
       workers: { count: 0 },
@@ -68,17 +73,26 @@ function describeMachine(node: CastleNode) {
 }
 
 /** A machine that is off does not respond, so the addresses in castle.yaml are refused without a probe. */
-function chooseAddress({ hypervisor, network, nodes, loadBalancer }: Castle, address: string | undefined) {
+function chooseAddress({ castle, text }: SpecFile, address: string | undefined) {
+  const { hypervisor, network, nodes, loadBalancer } = castle;
   // The test cluster has a lab of its own, and so its own network.
   if (hypervisor.kind === "lab") return address;
   const hint = `give --address a free address in ${network.cidr}, outside your router's DHCP range`;
   if (address === undefined)
     throw new CastleError("command/usage", { message: "The test cluster needs an address", hint });
+  const number = parseAddress(address);
+  if (number === undefined || !isUsable(known(parseCidr(network.cidr)), number))
+    throw new CastleError("command/usage", { message: `${address} is not an address for a node`, hint });
+  const isIn = (value: unknown) => {
+    const range = typeof value === "string" ? parseRange(value) : undefined;
+    return range !== undefined && range.first <= number && number <= range.last;
+  };
   const owner = [
-    ...nodes.map((node) => [node.address, node.name]),
-    [network.vip, "the VIP"],
-    ...poolAddresses(loadBalancer?.pool).map((one) => [one, "the load balancers"]),
-  ].find(([one]) => one === address)?.[1];
+    nodes.find((node) => node.address === address)?.name,
+    isIn(loadBalancer?.pool) && "loadBalancer.pool",
+    isIn(getAt(parse(text), "network.dhcp")) && "network.dhcp",
+    listTakenAddresses(castle).includes(address) && "the VIP, the gateway, or a server",
+  ].find(Boolean);
   if (owner === undefined) return address;
   const message = `${address} belongs to ${owner} in castle.yaml`;
   throw new CastleError("lifecycle/address-taken", { message, hint });
