@@ -10,6 +10,8 @@ import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 import type { SelfTestFlags } from "./selftest.ts";
 
+const LEFT = "The test cluster may still exist. Once the cause is corrected, castle selftest removes it first.";
+
 export const testCastle = createCommand(async (context, flags: SelfTestFlags) => {
   const { castle, steps, error, report } = await runSelfTest(context, flags, createRunner(context));
   const base = { kind: "SelfTest", isVerbatim: true } as const;
@@ -30,6 +32,7 @@ export const testCastle = createCommand(async (context, flags: SelfTestFlags) =>
     formatTable([["STEP", "RESULT", "TIME", "NOTE"], ...rows]),
     steps.flatMap(({ name, result, note }) => (result === "failed" ? `✗ ${name}: ${note}` : [])),
     failure?.hint === undefined ? [] : `  → ${failure.hint}`,
+    steps.at(-1)?.result === "failed" ? LEFT : [],
     failure === undefined ? [] : next,
     report === undefined ? [] : `Wrote ${report}. Nothing was sent. Read it before you share it.`,
   ];
