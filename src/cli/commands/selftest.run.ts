@@ -10,6 +10,8 @@ import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 import type { SelfTestFlags } from "./selftest.ts";
 
+const LEFT = "The test cluster may still exist. Once the cause is corrected, castle selftest removes it first.";
+
 export const testCastle = createCommand(async (context, flags: SelfTestFlags) => {
   const { castle, steps, error, report } = await runSelfTest(context, flags, createRunner(context));
   const base = { kind: "SelfTest", isVerbatim: true } as const;
@@ -30,6 +32,7 @@ export const testCastle = createCommand(async (context, flags: SelfTestFlags) =>
     formatTable([["STEP", "RESULT", "TIME", "NOTE"], ...rows]),
     steps.flatMap(({ name, result, note }) => (result === "failed" ? `✗ ${name}: ${note}` : [])),
     failure?.hint === undefined ? [] : `  → ${failure.hint}`,
+    steps.at(-1)?.result === "failed" ? LEFT : [],
     failure === undefined ? [] : next,
     report === undefined ? [] : `Wrote ${report}. Nothing was sent. Read it before you share it.`,
   ];
@@ -62,8 +65,6 @@ function createRunner(outer: Context): RunCommand {
       code = "command/unexpected",
       message = `castle ${words[0]} exited with ${process.exitCode}${warning}`,
     } = document;
-    // A command in a hint, such as castle down, would act on the real cluster.
-    const isSafe = document.hint !== undefined && !/\bcastle [a-z]/.test(document.hint);
-    throw new CastleError(code, { message, ...(isSafe && { hint: document.hint }) });
+    throw new CastleError(code, { message, ...(document.hint !== undefined && { hint: document.hint }) });
   };
 }
