@@ -8,6 +8,7 @@ import { askYesNo, canAsk } from "./confirm.ts";
 import type { CommandLine, Context } from "./context.ts";
 import type { API_VERSION, DocumentData, DocumentKind } from "./documents.ts";
 import type { OutputFormat } from "./flags.ts";
+import { offerReport } from "./offer-report.ts";
 import { createLiveProgress } from "./progress/live.ts";
 import { createPlainProgress } from "./progress/plain.ts";
 import { collectWarnings, type Warning } from "../support/journal/warnings.ts";
@@ -86,7 +87,6 @@ export function createCommand<Flags extends object, Args extends readonly unknow
     } catch (thrown) {
       progress.stop();
       const failed = { error: toCastleError(thrown, this.signal), events, requests: requests.list() };
-      const { offerReport } = await import("./offer-report.ts");
       const error = await offerReport(this, flags, failed);
       if (output === "text" && plan?.refusals[0]?.message === error.message) {
         const lines = formatShownPlan({ ...plan, refusals: plan.refusals.slice(1) });

@@ -1,8 +1,6 @@
 import { hostname } from "node:os";
 import { parseAllDocuments } from "yaml";
-import { readAllSecrets } from "../../clients/secrets/store.ts";
 import type { CastleContext } from "../../cluster/context/context.ts";
-import { openSecretStore } from "../../cluster/context/secret-store.ts";
 import { SECRET_NAME } from "../../support/quote.ts";
 import { Secret } from "../../support/secret.ts";
 import { tryCall } from "../../support/try-call.ts";
@@ -26,10 +24,11 @@ function listYamlStrings(text: Secret | undefined): readonly Entry[] {
   );
 }
 
-/** The secrets in the store, the environment, castle.yaml, and its encrypted files. @throws CastleError secrets/… */
-export async function listSecrets(context: CastleContext): Promise<readonly string[]> {
-  const { castle, env } = context;
-  const stored = Object.values(await readAllSecrets(openSecretStore(context)));
+/** The secrets in the store's values, the environment, castle.yaml, and its encrypted files. */
+export function listSecrets(
+  { castle, env }: CastleContext,
+  stored: readonly (Secret | undefined)[],
+): readonly string[] {
   const encrypted = [...(castle.files?.values() ?? [])].flatMap((file) => (file.encrypted ? file.text : []));
   const named = [...listStrings([castle, stored, encrypted]), ...stored.flatMap(listYamlStrings)];
   return [

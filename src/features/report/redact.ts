@@ -4,11 +4,10 @@ import { findRandom, findShapes } from "../adopt/credential-text.ts";
 
 /** Masks these values, and whatever has the form of a credential. */
 export function maskSecrets(text: string, secrets: readonly string[]): string {
-  const quoted = quoteLog(text, secrets, Infinity).join("\n");
-  const spans = [...findShapes(quoted), ...findRandom(quoted)];
-  const blank = (rest: string, [start, end]: readonly [number, number]) =>
-    rest.slice(0, start) + "\0".repeat(end - start) + rest.slice(end);
-  return spans.reduce(blank, quoted).replaceAll(/\0+/g, "***");
+  let masked = quoteLog(text, secrets, Infinity).join("\n");
+  for (const [start, end] of [...findShapes(masked), ...findRandom(masked)])
+    masked = masked.slice(0, start) + "\0".repeat(end - start) + masked.slice(end);
+  return masked.replaceAll(/\0+/g, "***");
 }
 
 const LOGIN = String.raw`(?<![\w.+*-])[\w.+*-]+@(?!sha\d)[\w-]+(?:\.[\w-]+)*(?:![\w.-]+)?`;
@@ -18,11 +17,11 @@ const IPV6 = String.raw`(?<!\w)(?:[\da-f]{1,4}:|:(?=:))(?:[\da-f]{0,4}:){1,6}(?:
 const DOTTED = String.raw`(?<![\w-])(?:[\w-]+\.)+[a-z]{2,}(?![a-z\d])`;
 /** Where a word without dots is the name of a host or a user. */
 const NAMED =
-  /(?:\/\/|\bUPID:|\blookup |\bnodes\/|\/(?:home|Users)\/|\b(?:user|hostname|node)"?:? ["'])([a-z][\w-]*)(?![\w-]|\.\w)/gi;
+  /(?::\/\/|\bUPID:|\blookup (?=\S+(?: on |: no such))|\bnodes\/(?=[\w-]+\/)|\/(?:home|Users)\/|\b(?:user|hostname|node)"?:? ["'])([a-z][\w-]*)(?![\w-]|\.\w)/gi;
 
 /** These identify nobody, and the report is hard to read without them. */
 const PUBLIC =
-  /^(?:root|admin|castle|git|pve|pam|lab|talos|kubernetes|system|default|localhost|127\.0\.0\.1|0\.0\.0\.0|::1?|node\.js|backup\.to|hypervisor\.proxmox\.ca|(?:github|gitlab)\.com|(?:[\w-]+\.)*(?:(?:k8s|kubernetes|fluxcd|cert-manager|metallb|cilium|ghcr|docker|quay)\.io|(?:talos|castle)\.dev))$/i;
+  /^(?:root|admin|castle|git|pve|pam|proxmox|vm|node|host|cluster|lab|talos|kubernetes|system|default|localhost|127\.0\.0\.1|0\.0\.0\.0|::1?|node\.js|backup\.to|hypervisor\.proxmox\.ca|(?:github|gitlab)\.com|(?:[\w-]+\.)*(?:(?:k8s|kubernetes|fluxcd|cert-manager|metallb|cilium|ghcr|docker|quay)\.io|(?:talos|castle)\.dev))$/i;
 const FILE =
   /\.(?:[jt]s|go|sh|[gx]z|md|tf|ya?ml|jsonl?|tfstate|hcl|age|pem|crt|key|conf|raw|iso|qcow2|tar|zst|log|lock|sock|tmp)$/;
 const DOMAIN = /\.(?:[a-z]{2}|com|net|org|lan|local|home|internal|arpa|dev|app|xyz|cloud|test|example)$/i;
@@ -44,14 +43,15 @@ export function replaceNames(text: string, known: readonly (readonly [string, st
   const NAME = String.raw`(?:(?<![a-z\d])|(?<=%[\da-f]{2}))(?:${names.join("|") || "(?!)"})(?![a-z\d])`;
   const placeholders = new Map<string, string>();
   const replace = (word: string, fallback: string) => {
+    if (PUBLIC.test(word)) return word;
     const [key, kind = fallback] = [word.toLowerCase(), kinds.get(word.toLowerCase())];
     const count = [...placeholders.values()].filter((other) => other.startsWith(`${kind}-`)).length;
     if (!placeholders.has(key)) placeholders.set(key, `${kind}-${count + 1}`);
-    return PUBLIC.test(word) ? word : (placeholders.get(key) ?? "");
+    return placeholders.get(key) ?? "";
   };
   const inside = (word: string) => word.replaceAll(new RegExp(NAME, "gi"), (name) => replace(name, "name"));
   const pattern = new RegExp(`(${LOGIN})|(${MAC})|(${IPV4})|(${IPV6})|(${DOTTED})|${NAME}`, "gi");
-  return text.replaceAll(pattern, (word, login?: string, mac?: string, v4?: string, v6?: string) => {
+  return text.replaceAll(pattern, (word, ...[login, mac, v4, v6]: unknown[]) => {
     if (login !== undefined) return replace(word, "user");
     if (mac !== undefined) return replace(word, "mac");
     if (v4 !== undefined || isIPv6(word)) return replace(word, "address");

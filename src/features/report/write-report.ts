@@ -5,6 +5,7 @@ import { versions } from "node:process";
 import { logLines } from "../../clients/talos/logs.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import { requireSecret } from "../../clients/secrets/require-secret.ts";
+import { readAllSecrets } from "../../clients/secrets/store.ts";
 import { type CastleContext, type HostContext, labFoldersFor } from "../../cluster/context/context.ts";
 import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { openSecretStore } from "../../cluster/context/secret-store.ts";
@@ -34,15 +35,17 @@ export interface ReportFile {
 /** Checks the file before any work is done, and asks if it exists. @throws CastleError command/usage */
 export async function approveReportFile({ cwd, ask }: HostContext, file: string): Promise<ReportFile> {
   const path = resolve(cwd, file);
-  const refuse = (message: string) =>
-    Promise.reject(new CastleError("command/usage", { message, hint: "give --report another file" }));
   await access(`${dirname(path)}/`, constants.W_OK).catch(() =>
     refuse(`Cannot create a file in ${dirname(path)}`),
   );
   const found = await lstat(path).catch(() => undefined);
   if (found !== undefined && !(found.isFile() && (await ask?.(`Overwrite ${file}?`)) === true))
-    return refuse(`${file} already exists and was not overwritten`);
+    refuse(`${file} already exists and was not overwritten`);
   return { path, exists: found !== undefined };
+}
+
+function refuse(message: string): never {
+  throw new CastleError("command/usage", { message, hint: "give --report another file" });
 }
 
 /**
@@ -62,23 +65,25 @@ export async function writeReport(context: CastleContext, file: ReportFile, step
   const query = () => ({ ...context, signal: abortAfter(context.signal, QUERY_TIMEOUT_MS) });
   const named = castle.nodes.filter(({ name }) => new RegExp(`${name}\\b`).test(failure?.summary ?? ""));
   const nodes = hasPassed ? [] : named.length > 0 ? named.slice(0, MAX_CONSOLES) : castle.nodes.slice(0, 1);
-  const [secrets, proxmox, consoles] = await Promise.all([
-    listSecrets(context).catch(explain),
+  const [stored, proxmox, consoles] = await Promise.all([
+    readAllSecrets(openSecretStore(context)).catch(explain),
     describeProxmox(query()).catch((error: unknown) => ({
       hosts: [],
       lines: [`Proxmox VE ${explain(error)}`],
     })),
     Promise.all(nodes.map((node) => readConsole(query(), node).catch(explain))),
   ]);
-  const mask = (text: string) => maskSecrets(text, typeof secrets === "string" ? [] : secrets);
+  const isIncomplete = typeof stored === "string";
+  const secrets = listSecrets(context, isIncomplete ? [] : Object.values(stored));
+  const mask = (text: string) => maskSecrets(text, secrets);
   const block = (text: string) => `\`\`\`text\n${mask(text).replaceAll("```", "'''")}\n\`\`\``;
   // Unlike castle's own messages, the output of other systems may have any secret.
   const foreign = (text: string) =>
-    block(typeof secrets === "string" ? `Left out: the secrets to mask are ${secrets}` : text);
+    block(isIncomplete ? `Left out: the secrets to mask are ${stored}` : text);
   const cell = (text = "") => mask(text).replaceAll("\n", " ").replaceAll(/[|<]/g, String.raw`\$&`);
   const rows = (steps ?? failure?.steps ?? []).map(
     ({ name, result, seconds, note }) =>
-      `| ${cell(name)} | ${result} | ${seconds.toFixed(1)} | ${cell(note)} |`,
+      `| ${cell(name)} | ${result} | ${seconds.toFixed(1)} | ${isIncomplete ? "" : cell(note)} |`,
   );
   const sections = [
     ["Environment", block([...describeCluster(context), ...proxmox.lines].join("\n"))],

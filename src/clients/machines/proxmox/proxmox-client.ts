@@ -4,7 +4,6 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { abortAfter } from "../../../support/abort-after.ts";
-import { noteFailedRequest } from "../../../support/failed-requests.ts";
 import { parseJson } from "../../../support/json.ts";
 import { poll } from "../../../support/poll.ts";
 import type { Secret } from "../../../support/secret.ts";
@@ -19,6 +18,7 @@ import {
   isSuccess,
   quoteTaskLog,
   responseFailure,
+  unexpectedResponse,
 } from "./proxmox-failure.ts";
 import {
   GuestsResponse,
@@ -216,7 +216,7 @@ export class ProxmoxClient {
   ): Promise<string> {
     const path = `nodes/${host}/${vmid === undefined ? "" : `qemu/${vmid}/`}${action}`;
     const response = await this.#send(path, signal, method, form);
-    if (!response.ok) throw await responseFailure(this.#connection, path, response, method, form);
+    if (!response.ok) throw await responseFailure(this.#connection, path, response, { method, form });
     const task = this.#parse(path, z.string().nullable(), await response.json());
     if (task?.startsWith("UPID:") !== true) return "OK";
     const look = async () => {
@@ -309,7 +309,7 @@ export class ProxmoxClient {
   /** Writes to a path of the API that starts no task. */
   async write(method: Change["method"], path: string, form?: Form, signal?: AbortSignal): Promise<void> {
     const response = await this.#send(path, signal, method, form);
-    if (!response.ok) throw await responseFailure(this.#connection, path, response, method, form);
+    if (!response.ok) throw await responseFailure(this.#connection, path, response, { method, form });
   }
 
   /** Whether no guest has this ID, including those that the token may not see. */
@@ -344,7 +344,7 @@ export class ProxmoxClient {
   async #change(path: string, { method, form, signal, already }: Change): Promise<"done" | "already"> {
     const response = await this.#send(path, signal, method, form);
     if (response.ok) return "done";
-    const failure = await responseFailure(this.#connection, path, response, method, form);
+    const failure = await responseFailure(this.#connection, path, response, { method, form });
     if (already.test(`${response.statusText} ${failure.message}`)) return "already";
     throw failure;
   }
@@ -367,18 +367,14 @@ export class ProxmoxClient {
       });
     } catch (error) {
       signal?.throwIfAborted();
-      const failure = connectionFailure(this.#connection.endpoint, error);
-      noteFailedRequest(`Proxmox: ${method} ${path}`, failure.message);
-      throw failure;
+      throw connectionFailure(this.#connection.endpoint, error, `${method} ${path}`);
     }
   }
 
   #parse<T>(path: string, answer: z.ZodType<T>, body: unknown): T {
     const parsed = z.object({ data: answer }).safeParse(body);
     if (parsed.success) return parsed.data.data;
-    noteFailedRequest(`Proxmox: ${path}`, z.prettifyError(parsed.error));
-    const message = `${this.#connection.endpoint} returned an unexpected response to ${path}`;
-    throw new CastleError("infra/api-failed", { message, cause: parsed.error });
+    throw unexpectedResponse(this.#connection.endpoint, path, parsed.error);
   }
 }
 

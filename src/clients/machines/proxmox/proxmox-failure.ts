@@ -2,6 +2,7 @@ import { platform } from "node:process";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { noteFailedRequest } from "../../../support/failed-requests.ts";
 import type { Response } from "undici";
+import { z } from "zod";
 import type { ProxmoxConnection } from "./connection.ts";
 import { formatGrant, pveumLines, readTokenId, ROLE_PRIVILEGES } from "./privileges.ts";
 
@@ -75,7 +76,8 @@ function certificateHint(why: string): string {
 }
 
 /** Translates what fetch threw; Node hides the reason in a chain of causes. */
-export function connectionFailure(endpoint: string, error: unknown): CastleError {
+export function connectionFailure(endpoint: string, error: unknown, request?: string): CastleError {
+  if (request !== undefined) noteFailedRequest(`Proxmox: ${request}`, String(chain(error).at(-1)));
   const codes = chain(error).map((link) => codeOf(link));
   const untrusted = chain(error).find((link) => CERTIFICATE_CODES.has(codeOf(link) ?? ""));
   if (untrusted instanceof Error) return certificateUntrusted(endpoint, untrusted.message, error);
@@ -111,6 +113,12 @@ export function quoteTaskLog(exitStatus: string, log: readonly { readonly t: str
   return lines.length === 0 ? exitStatus : `${exitStatus} (its log ends with: ${lines.slice(-3).join("; ")})`;
 }
 
+export function unexpectedResponse(endpoint: string, path: string, cause: z.ZodError): CastleError {
+  noteFailedRequest(`Proxmox: ${path}`, z.prettifyError(cause));
+  const message = `${endpoint} returned an unexpected response to ${path}`;
+  return new CastleError("infra/api-failed", { message, cause });
+}
+
 /** Credentials, and text that the user has written. */
 const PRIVATE_FIELD = /password|user|key|mail|description|comment|notes|args|smbios/;
 
@@ -119,8 +127,7 @@ export async function responseFailure(
   { endpoint, token, pool }: Pick<ProxmoxConnection, "endpoint" | "token" | "pool">,
   path: string,
   response: Response,
-  method = "GET",
-  form: ConstructorParameters<typeof URLSearchParams>[0] = {},
+  { method = "GET", form }: { method?: string; form?: ConstructorParameters<typeof URLSearchParams>[0] } = {},
 ): Promise<CastleError> {
   const text = (await response.text()).slice(0, 500);
   const fields = [...new URLSearchParams(form)].map(
