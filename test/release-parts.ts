@@ -80,6 +80,7 @@ export const releaseParts: readonly ReleasePart[] = [
           "dashboard",
           "diff",
           "doctor",
+          "report",
           "health",
           "maintenance",
           "publish",
