@@ -10,7 +10,8 @@ import { createCommand } from "../output.ts";
 import { formatTable } from "../table.ts";
 import type { SelfTestFlags } from "./selftest.ts";
 
-const LEFT = "The test cluster may still exist. Once the cause is corrected, castle selftest removes it first.";
+const LEFT =
+  "The test cluster may still exist. Once the cause is corrected, castle selftest removes it first.";
 
 export const testCastle = createCommand(async (context, flags: SelfTestFlags) => {
   const { castle, steps, error, report } = await runSelfTest(context, flags, createRunner(context));

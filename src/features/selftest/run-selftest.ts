@@ -79,7 +79,10 @@ export async function runSelfTest(host: HostContext, request: SelfTestRequest, r
   const steps = listSteps(upgrade, { tools, timeout });
   const results = new Results();
   const check = { name: "Check the hypervisor", run: (own: TestCluster) => own.check(tools) };
-  const cleanUp = { name: "Remove it, and check that nothing is left", run: (own: TestCluster) => own.remove() };
+  const cleanUp = {
+    name: "Remove it, and check that nothing is left",
+    run: (own: TestCluster) => own.remove(),
+  };
   const removeFolder = () => rm(folder, { recursive: true, force: true });
   const startAfresh = () => removeFolder().then(() => cluster.writeSpec());
   let report: string | undefined;
@@ -108,7 +111,10 @@ export async function runSelfTest(host: HostContext, request: SelfTestRequest, r
       if (request.dryRun) return;
       isFolderNeeded = true;
       const run = (own: TestCluster) => own.remove().then(startAfresh);
-      for (const step of [...(hasLeft ? [{ name: "Remove an earlier test cluster", run }, check] : []), ...steps])
+      for (const step of [
+        ...(hasLeft ? [{ name: "Remove an earlier test cluster", run }, check] : []),
+        ...steps,
+      ])
         await results.run(cluster, step);
       // The report of a failure reads the machine's console. A further Ctrl-C still ends castle at once.
       const hasFailed = results.error !== undefined;

@@ -114,10 +114,7 @@ export class TestCluster {
   async down(...flags: readonly string[]): Promise<void> {
     const { plan } = Plan.parse(await this.#runCommand(this.context, ["down", "--dry-run", ...flags]));
     const { name } = known(this.context.castle.nodes[0]);
-    // Proxmox lists a new machine without its name at first. `down` then recognizes only the node's own.
-    const foreign = plan?.effects.find(
-      ({ kind, node = "" }) => ![name, ""].includes(node) || kind === "delete-disk",
-    );
+    const foreign = plan?.effects.find(({ kind, node = name }) => node !== name || kind === "delete-disk");
     if (foreign === undefined) return this.run("down", "--yes", ...flags);
     throw new CastleError("lifecycle/unplanned", {
       message: `${foreign.node} ${foreign.node === name ? "has a disk" : "is a machine"} that the self-test did not create, so nothing was deleted`,

@@ -75,8 +75,13 @@ export async function sortTaggedMachines(
     return findCard(options, node?.mac ?? deriveMac(castle.name, name)) !== undefined;
   };
   const verdicts = await Promise.all(tagged.map(isOwn));
+  // Proxmox lists a machine without its name until its host has reported it.
+  const addName = (machine: Machine) => ({
+    ...machine,
+    name: machine.name || (castle.nodes.find(({ vmid }) => vmid === machine.vmid)?.name ?? ""),
+  });
   return {
-    own: tagged.filter((_, index) => verdicts[index]),
+    own: tagged.filter((_, index) => verdicts[index]).map(addName),
     copies: tagged.filter((_, index) => !verdicts[index]),
   };
 }
