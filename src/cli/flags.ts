@@ -20,6 +20,16 @@ export function parsedFlag<Value>(placeholder: string, brief: string, parse: (te
   return { kind: "parsed", parse, brief, placeholder, optional: true } as const;
 }
 
+/** A flag with a value, which is parsed from `fallback` if the flag is absent. */
+export function defaultFlag<Value>(
+  placeholder: string,
+  brief: string,
+  parse: (text: string) => Value,
+  fallback: string,
+) {
+  return { kind: "parsed", parse, brief, placeholder, default: fallback } as const;
+}
+
 /** An optional flag with any text. */
 export function textFlag(placeholder: string, brief: string) {
   return parsedFlag(placeholder, brief, String);
@@ -51,13 +61,7 @@ export const optionalText = { kind: "parsed", parse: String, optional: true } as
 
 /** Flags with the same meaning in every command. */
 export const fileFlag = {
-  file: {
-    kind: "parsed",
-    parse: String,
-    brief: "Cluster configuration file",
-    placeholder: "FILE",
-    default: "castle.yaml",
-  },
+  file: defaultFlag("FILE", "Cluster configuration file", String, "castle.yaml"),
 } as const;
 
 export type OutputFormat = "text" | "json";
@@ -107,13 +111,12 @@ export function parseWholeNumber(text: string): number {
 
 /** Seconds on the command line, milliseconds in the program. */
 export const timeoutFlag = {
-  timeout: {
-    kind: "parsed",
-    parse: parseMilliseconds,
-    brief: "Timeout for each wait, such as a node's boot; doubled for Kubernetes",
-    placeholder: "SECONDS",
-    default: "300",
-  },
+  timeout: defaultFlag(
+    "SECONDS",
+    "Timeout for each wait, such as a node's boot; doubled for Kubernetes",
+    parseMilliseconds,
+    "300",
+  ),
 } as const;
 
 const { default: defaultSeconds, ...withoutDefault } = timeoutFlag.timeout;

@@ -23,26 +23,21 @@ const KINDS = { kubeconfig: "Kubeconfig", talosconfig: "Talosconfig" } as const;
 export const printKubeconfig = createCommand(async (context, flags: AccessFlags<"reader" | "admin">) =>
   flags.role === undefined
     ? printAdmin(context, "kubeconfig", flags)
-    : printIssued(context, flags, {
-        file: "kubeconfig",
-        role: flags.role,
-        ...addDefaults(flags, flags.role),
-      }),
+    : printIssued(context, flags, { file: "kubeconfig", ...addDefaults(flags, flags.role) }),
 );
 
 export const printTalosconfig = createCommand(
   async (context, flags: AccessFlags<"reader" | "operator" | "admin">) =>
     flags.role === undefined
       ? printAdmin(context, "talosconfig", flags)
-      : printIssued(context, flags, {
-          file: "talosconfig",
-          role: flags.role,
-          ...addDefaults(flags, flags.role),
-        }),
+      : printIssued(context, flags, { file: "talosconfig", ...addDefaults(flags, flags.role) }),
 );
 
-function addDefaults({ user, ttl = DEFAULT_TTL_MS, lan }: AccessFlags<string>, role: string) {
-  return { user: user ?? role, ttl, lan };
+function addDefaults<Role extends string>(
+  { user, ttl = DEFAULT_TTL_MS, lan }: AccessFlags<Role>,
+  role: Role,
+) {
+  return { role, user: user ?? role, ttl, lan };
 }
 
 async function printAdmin(context: Context, file: keyof typeof KINDS, flags: AccessFlags<string>) {

@@ -1,12 +1,13 @@
 import { defineCommand } from "../define-command.ts";
 import {
   clusterFlags,
-  textFlag,
-  yesFlag,
+  defaultFlag,
   dryRunFlag,
   type FlagValues,
   installToolsFlag,
   switchFlag,
+  textFlag,
+  yesFlag,
 } from "../flags.ts";
 
 const adoptFlags = {
@@ -36,13 +37,7 @@ const leaveFlags = {
   ...clusterFlags,
   ...dryRunFlag,
   ...yesFlag,
-  to: {
-    kind: "parsed",
-    parse: String,
-    brief: "Folder to write to",
-    placeholder: "DIR",
-    default: "handover",
-  },
+  to: defaultFlag("DIR", "Folder to write to", String, "handover"),
 } as const;
 
 export type LeaveFlags = FlagValues<typeof leaveFlags>;

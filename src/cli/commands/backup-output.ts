@@ -18,32 +18,13 @@ export function toVerificationData(verification: Verification) {
   const excluded = claims.filter(({ state }) => state !== "backed-up").map(({ claim }) => claim);
   const common = { proved, level, volumes, excluded, applications };
   if (verification.level === "data") {
-    const { reason } = verification;
-    return {
-      ...common,
-      reason,
-      same: 0,
-      missing: [],
-      changed: [],
-      added: [],
-      kinds: 0,
-      refused: [],
-      unseen: [],
-    };
+    const difference = { same: 0, missing: [], changed: [], added: [] };
+    return { ...common, reason: verification.reason, ...difference, kinds: 0, refused: [], unseen: [] };
   }
+  const { versions } = verification;
   const { same, missing, changed, added } = verification.difference;
   const { kinds, refused, unseen } = verification.served;
-  return {
-    ...common,
-    same,
-    missing,
-    changed,
-    added,
-    kinds,
-    refused,
-    unseen,
-    versions: verification.versions,
-  };
+  return { ...common, same, missing, changed, added, kinds, refused, unseen, versions };
 }
 
 /** The limit for text output; -o json lists all differences. */

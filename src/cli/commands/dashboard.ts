@@ -1,15 +1,9 @@
 import { defineCommand } from "../define-command.ts";
-import { argument, clusterFlags, type FlagValues, parseWholeNumber } from "../flags.ts";
+import { argument, clusterFlags, defaultFlag, type FlagValues, parseWholeNumber } from "../flags.ts";
 
 const dashboardFlags = {
   ...clusterFlags,
-  port: {
-    kind: "parsed",
-    parse: parseWholeNumber,
-    brief: "Port on 127.0.0.1 (default: any free port)",
-    placeholder: "PORT",
-    default: "0",
-  },
+  port: defaultFlag("PORT", "Port on 127.0.0.1 (default: any free port)", parseWholeNumber, "0"),
   open: { kind: "boolean", brief: "Open the page in the browser", default: true },
 } as const;
 

@@ -1,16 +1,10 @@
 import { defineCommand } from "../define-command.ts";
-import { clusterFlags, type FlagValues, parseWholeNumber, switchFlag } from "../flags.ts";
+import { clusterFlags, defaultFlag, type FlagValues, parseWholeNumber, switchFlag } from "../flags.ts";
 
 const eventsFlags = {
   ...clusterFlags,
   follow: switchFlag("Print new events until interrupted"),
-  tail: {
-    kind: "parsed",
-    parse: parseWholeNumber,
-    brief: "Number of past events",
-    placeholder: "N",
-    default: "50",
-  },
+  tail: defaultFlag("N", "Number of past events", parseWholeNumber, "50"),
 } as const;
 
 export type EventsFlags = FlagValues<typeof eventsFlags>;

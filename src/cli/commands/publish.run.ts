@@ -65,12 +65,7 @@ export const showReleases = createCommand(async (context, flags: TargetFlags, na
   });
 });
 
-function formatLock({
-  site,
-  path,
-  lock,
-  same,
-}: Awaited<ReturnType<typeof lockSite>>): ResultOf<"SiteLocked"> {
+function formatLock({ site, path, lock, same }: Awaited<ReturnType<typeof lockSite>>) {
   return createResult({
     kind: "SiteLocked",
     data: { site: site.name, file: path, base: lock.base, changed: !same },
@@ -86,10 +81,7 @@ function describeBuild(build: SiteBuild): string {
   return `the build is ${JSON.stringify(build.command)}, and its output ${build.output} is published`;
 }
 
-function formatDockerFiles({
-  site,
-  files,
-}: Awaited<ReturnType<typeof writeDockerFiles>>): ResultOf<"DockerfileWritten"> {
+function formatDockerFiles({ site, files }: Awaited<ReturnType<typeof writeDockerFiles>>) {
   return createResult({
     kind: "DockerfileWritten",
     data: { site: site.name, files },

@@ -1,15 +1,9 @@
 import { defineCommand } from "../define-command.ts";
-import { clusterFlags, type FlagValues } from "../flags.ts";
+import { clusterFlags, defaultFlag, type FlagValues } from "../flags.ts";
 
 const renderFlags = {
   ...clusterFlags,
-  to: {
-    kind: "parsed",
-    parse: String,
-    brief: "Folder to write to",
-    placeholder: "DIR",
-    default: "rendered",
-  },
+  to: defaultFlag("DIR", "Folder to write to", String, "rendered"),
 } as const;
 
 export type RenderFlags = FlagValues<typeof renderFlags>;

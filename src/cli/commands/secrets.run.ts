@@ -7,6 +7,7 @@ import { formatTable } from "../table.ts";
 
 export const showSecrets = createClusterCommand(async (context) => {
   const { store, secrets, recipient, own, inCluster, unreachable } = await listSecrets(context);
+  const rows = inCluster.map(({ namespace, name, created }) => [namespace, name, created]);
   return createResult({
     kind: "CastleSecrets",
     data: {
@@ -27,14 +28,7 @@ export const showSecrets = createClusterCommand(async (context) => {
       ...own.map((key) => `Flux also decrypts with your key for ${key}`),
       "",
       unreachable === undefined ? "Secrets in the cluster:" : `The cluster was not queried: ${unreachable}`,
-      ...(inCluster.length === 0
-        ? []
-        : [
-            formatTable([
-              ["NAMESPACE", "SECRET", "CREATED"],
-              ...inCluster.map(({ namespace, name, created }) => [namespace, name, created]),
-            ]),
-          ]),
+      ...(rows.length === 0 ? [] : [formatTable([["NAMESPACE", "SECRET", "CREATED"], ...rows])]),
     ].join("\n"),
     exit: secrets.some(({ pending }) => pending) ? 3 : 0,
   });

@@ -32,15 +32,13 @@ export function formatUpResult(
       castle: name,
       vip: apiAddress({ network, nodes }),
       nodes: nodes.map((node) => node.name),
-      ...(platform === undefined
-        ? {}
-        : {
-            platform: {
-              revision: platform.revision,
-              ...(ingress === undefined ? {} : { ingress }),
-              sites: sites.map((site, index) => ({ name: site.name, host: site.host, url: urls[index] })),
-            },
-          }),
+      ...(platform && {
+        platform: {
+          revision: platform.revision,
+          ...(ingress === undefined ? {} : { ingress }),
+          sites: sites.map((site, index) => ({ name: site.name, host: site.host, url: urls[index] })),
+        },
+      }),
       warnings,
       ...(recovery.length > 0 && { recovery }),
       milliseconds: { ...milliseconds, ...(platform === undefined ? {} : { pages: platform.pages }) },

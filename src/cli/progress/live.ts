@@ -144,13 +144,7 @@ function layoutSteps(running: ReadonlyMap<string, Running>): readonly PlacedStep
     ]);
 }
 
-function progressFraction({
-  done,
-  total,
-}: {
-  readonly done?: number | undefined;
-  readonly total?: number | undefined;
-}): number | undefined {
+function progressFraction({ done, total }: Extract<StepEvent, { type: "progress" }>): number | undefined {
   return done === undefined || total === undefined || total <= 0 ? undefined : Math.min(done / total, 1);
 }
 

@@ -1,7 +1,7 @@
 import { open, stat } from "node:fs/promises";
 import { stripVTControlCharacters } from "node:util";
 import { type PowerAction, prepareExec, readConsole, setPower } from "../../../features/lab/machines.ts";
-import { poll } from "../../../support/poll.ts";
+import { tryPoll } from "../../../support/poll.ts";
 import type { Context } from "../../context.ts";
 import { createResult } from "../../create-result.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
@@ -24,24 +24,21 @@ export const printConsole = createCommand(
 async function followFile({ signal, process }: Context, path: string): Promise<void> {
   const sizeNow = async () => (await stat(path).catch(() => undefined))?.size ?? 0;
   let from = await sizeNow();
-  await poll(
-    async () => {
-      const size = await sizeNow();
-      if (size < from) from = 0;
-      if (size > from) {
-        const file = await open(path);
-        try {
-          const { buffer, bytesRead } = await file.read(Buffer.alloc(size - from), 0, size - from, from);
-          process.stdout.write(stripVTControlCharacters(buffer.toString("utf8", 0, bytesRead)));
-          from += bytesRead;
-        } finally {
-          await file.close();
-        }
+  const printNewBytes = async () => {
+    const size = await sizeNow();
+    if (size < from) from = 0;
+    if (size > from) {
+      const file = await open(path);
+      try {
+        const { buffer, bytesRead } = await file.read(Buffer.alloc(size - from), 0, size - from, from);
+        process.stdout.write(stripVTControlCharacters(buffer.toString("utf8", 0, bytesRead)));
+        from += bytesRead;
+      } finally {
+        await file.close();
       }
-      return undefined;
-    },
-    { interval: 200, timeout: Number.POSITIVE_INFINITY, signal, onTimeout: () => new Error("never") },
-  ).catch((error: unknown) => {
+    }
+  };
+  await tryPoll(printNewBytes, { interval: 200, timeout: Infinity, signal }).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });
 }
