@@ -140,10 +140,9 @@ export interface StorePair {
   readonly live: string | undefined;
 }
 
-export type NodeExamination = { readonly node: CastleNode } & (
-  | { readonly unreachable: string }
-  | ({ readonly unreachable?: never } & NodeState)
-);
+export type NodeExamination = ReachableNode | { readonly node: CastleNode; readonly unreachable: string };
+
+type ReachableNode = { readonly node: CastleNode; readonly unreachable?: never } & NodeState;
 
 /** The data of a node's machine API. If one query failed, its field is undefined. */
 export interface NodeState {
@@ -206,7 +205,6 @@ export interface PodState {
   readonly namespace: string;
   readonly name: string;
   readonly node: string | undefined;
-  readonly labels: Readonly<Record<string, string>>;
   readonly ready: boolean;
 }
 
@@ -222,15 +220,11 @@ export interface WorkloadState {
 }
 
 /** The nodes that answered. */
-export function reachableNodes({
-  nodes,
-}: Examination): readonly ({ readonly node: CastleNode } & NodeState)[] {
+export function reachableNodes({ nodes }: Examination): readonly ReachableNode[] {
   return nodes.flatMap((one) => (one.unreachable === undefined ? [one] : []));
 }
 
-export function reachableControlPlanes(
-  examination: Examination,
-): readonly ({ readonly node: CastleNode } & NodeState)[] {
+export function reachableControlPlanes(examination: Examination): readonly ReachableNode[] {
   return reachableNodes(examination).filter(({ node }) => node.role === "controlplane");
 }
 

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Finding } from "../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { mediaTypes } from "../../clients/registry/descriptor.ts";
 import { type ImageName, parseImageName, splitReference } from "../../clients/registry/image-name.ts";
@@ -53,12 +53,8 @@ export async function supplyImages(
 }
 
 function lostImageFinding(image: string): Finding {
-  return {
-    severity: "critical",
-    object: image,
-    message: "it is no longer in its registry, so a pod that moves to another node cannot start",
-    fix: "push it again, or use an image that exists",
-  };
+  const message = "it is no longer in its registry, so a pod that moves to another node cannot start";
+  return criticalFinding(image, message, "push it again, or use an image that exists");
 }
 
 async function supplyImage(

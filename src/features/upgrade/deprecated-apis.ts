@@ -1,4 +1,4 @@
-import type { Finding } from "../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
 import { ignoreFailure, isFailure } from "../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { groupPath, objectPath } from "../../clients/kubernetes/model/kind.ts";
@@ -50,7 +50,7 @@ export async function findRemovedApis(
   const kinds = new Map(requested.map((api) => [`${api.resource} of ${api.apiVersion}`, api]));
   return [
     ...answers.flatMap(({ unreachable }) =>
-      unreachable === undefined ? [] : [unreachableServerFinding(unreachable)],
+      unreachable === undefined ? [] : [unreachableServerFinding(unreachable.node, unreachable.reason)],
     ),
     ...[...kinds].map(([object, { apiVersion, resource }]) => {
       const same = requested.filter((one) => one.apiVersion === apiVersion && one.resource === resource);
@@ -159,25 +159,12 @@ function removedApiFinding(object: string, requested: readonly RequestedApi[]): 
   const users = [...new Set(requested.flatMap((one) => one.users))].slice(0, MAX_SHOWN_USERS);
   const servers = requested.map(({ node }) => node);
   const who = users.length === 0 ? "a client that wrote no object" : users.join(", ");
-  return {
-    severity: "critical",
-    object,
-    message: `Kubernetes 1.${requested[0]?.minor} no longer serves it, but it is still requested by ${who}`,
-    fix: `update that client or its manifests to a newer apiVersion, then restart the API server of ${servers.map(({ name }) => name).join(", ")}, which remembers old requests: castle talosctl -- -n ${servers.map(({ address }) => address).join(",")} containers -k, then restart -k with the container's id`,
-  };
+  const message = `Kubernetes 1.${requested[0]?.minor} no longer serves it, but it is still requested by ${who}`;
+  const fix = `update that client or its manifests to a newer apiVersion, then restart the API server of ${servers.map(({ name }) => name).join(", ")}, which remembers old requests: castle talosctl -- -n ${servers.map(({ address }) => address).join(",")} containers -k, then restart -k with the container's id`;
+  return criticalFinding(object, message, fix);
 }
 
-function unreachableServerFinding({
-  node,
-  reason,
-}: {
-  readonly node: CastleNode;
-  readonly reason: string;
-}): Finding {
-  return {
-    severity: "critical",
-    object: node.name,
-    message: `its API server does not report which removed APIs are in use: ${reason}`,
-    fix: "castle status",
-  };
+function unreachableServerFinding(node: CastleNode, reason: string): Finding {
+  const message = `its API server does not report which removed APIs are in use: ${reason}`;
+  return criticalFinding(node.name, message, "castle status");
 }

@@ -1,4 +1,4 @@
-import type { Finding } from "../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
 import { judgeHealth, splitByApplication } from "../doctor/health.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { tryPoll } from "../../support/poll.ts";
@@ -68,9 +68,7 @@ export function findRequiredProblems(failing: readonly CheckResult[]): readonly 
 
 function toFindings(checks: readonly CheckResult[]): readonly Finding[] {
   return checks.flatMap(({ title, findings, unknown }): readonly Finding[] =>
-    unknown === undefined
-      ? findings
-      : [{ severity: "critical", object: title, message: unknown, fix: "castle status" }],
+    unknown === undefined ? findings : [criticalFinding(title, unknown, "castle status")],
   );
 }
 

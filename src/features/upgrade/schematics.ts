@@ -16,12 +16,6 @@ export interface SchematicContext {
   readonly clients: Pick<NodeClients, "trusted">;
 }
 
-/** The schematics of a node's system and of the image that it would install, where they differ. */
-interface SchematicChange {
-  readonly running: string;
-  readonly wanted: string;
-}
-
 /** A system that is not from the Image Factory counts as one without extensions. */
 export async function readRunningSchematic(
   { run: { signal }, clients }: SchematicContext,
@@ -30,11 +24,8 @@ export async function readRunningSchematic(
   return (await readSchematic(await clients.trusted(node), { signal })) ?? schematicId([]);
 }
 
-async function findChange(
-  context: SchematicContext,
-  node: CastleNode,
-  image: string,
-): Promise<SchematicChange | undefined> {
+/** The schematics of a node's system and of the image that it would install, where they differ. */
+async function findChange(context: SchematicContext, node: CastleNode, image: string) {
   const wanted = schematicOfImage(image);
   if (wanted === undefined) return undefined;
   const running = await readRunningSchematic(context, node);

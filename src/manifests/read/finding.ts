@@ -9,3 +9,11 @@ export type Verdict = readonly Finding[] | { readonly unknown: string };
 
 /** A finding with the evidence for its cause. */
 export type RuleFinding = Infer<typeof ruleFinding>;
+
+export function criticalFinding(object: string, message: string, fix: string): Finding {
+  return { severity: "critical", object, message, fix };
+}
+
+export function warningFinding(object: string, message: string, fix: string): Finding {
+  return { severity: "warning", object, message, fix };
+}

@@ -1,4 +1,4 @@
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
 import { Nodes, PodDisruptionBudgets } from "../../../clients/kubernetes/model/core.ts";
 import type { ObjectOf } from "../../../clients/kubernetes/model/kind.ts";
 import { formatId, isTerminating, matchesSelector } from "../../../clients/kubernetes/model/meta.ts";
@@ -39,33 +39,25 @@ export async function findBlockingBudgets(
       const remedy = lost.every(fitsSpare)
         ? "castle upgrade --surge adds a temporary worker"
         : "give another node the labels of the pods' nodeSelector";
-      return {
-        severity: "critical",
-        object: `PodDisruptionBudget ${id}`,
-        message: `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node can run the ${lost.length} on ${node}`,
-        fix: `${remedy}; --ignore-budgets ${id} accepts the downtime`,
-      };
+      const message = `it requires ${desiredHealthy} of its ${expectedPods} pods, and no other node can run the ${lost.length} on ${node}`;
+      const fix = `${remedy}; --ignore-budgets ${id} accepts the downtime`;
+      return criticalFinding(`PodDisruptionBudget ${id}`, message, fix);
     }
     return [];
   });
 }
 
 /** A budget that covers pods of a node. */
-export interface BudgetSummary {
-  /** NAMESPACE/NAME, like the pods. */
-  readonly id: string;
-  readonly pods: readonly string[];
-  readonly state: string;
-  /** It belongs to a storage system, whose pods serve the volumes of other pods. */
-  readonly isStorage: boolean;
-}
+export type BudgetSummary = ReturnType<typeof summarizeBudget>;
 
-export function summarizeBudget(budget: Budget, pods: readonly Pod[]): BudgetSummary {
+export function summarizeBudget(budget: Budget, pods: readonly Pod[]) {
   const { currentHealthy, desiredHealthy } = budget.status;
   return {
+    /** NAMESPACE/NAME, like the pods. */
     id: formatId(budget),
     pods: pods.map(formatId),
     state: `${currentHealthy} healthy, ${desiredHealthy} required`,
+    /** It belongs to a storage system, whose pods serve the volumes of other pods. */
     isStorage: isStorage(budget),
   };
 }

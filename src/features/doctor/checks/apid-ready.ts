@@ -1,3 +1,4 @@
+import { criticalFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 
 export const apidReady: Check = {
@@ -6,13 +7,10 @@ export const apidReady: Check = {
   judge: ({ nodes }) =>
     nodes.flatMap(({ node, unreachable }) => {
       if (unreachable === undefined) return [];
-      return {
-        severity: "critical" as const,
-        object: node.name,
-        message: `its machine API does not respond: ${unreachable}`,
-        fix: node.metal
-          ? "switch the machine on, or check its screen and its network cable"
-          : "castle status shows whether its machine is on",
-      };
+      const message = `its machine API does not respond: ${unreachable}`;
+      const fix = node.metal
+        ? "switch the machine on, or check its screen and its network cable"
+        : "castle status shows whether its machine is on";
+      return criticalFinding(node.name, message, fix);
     }),
 };

@@ -4,7 +4,7 @@ import { conditions, findCondition } from "../../../clients/kubernetes/model/met
 import { listComponents } from "../../../manifests/platform/components.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import type { Check } from "../check.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { endpointsOf } from "../../../manifests/read/objects/endpoints.ts";
 import { selectString, selectStrings, selectValues } from "../../../manifests/read/objects/fields.ts";
 import { fluxObjects, keepsFlux } from "../../../manifests/read/objects/flux-objects.ts";
@@ -64,18 +64,15 @@ function checkCertificate(manifest: Manifest, at: Date): Finding | undefined {
   const ready = manifest.kind === "Certificate" ? findFalseCondition(manifest, "Ready") : undefined;
   if (ready === undefined || measureUnready(manifest, at) < ORDER_TIMEOUT_MS) return undefined;
   const message = `it is not issued: ${quoteMessage(ready.message ?? "")}`;
-  return { severity: "warning", object: objectName(manifest), message, fix: "castle certs" };
+  return warningFinding(objectName(manifest), message, "castle certs");
 }
 
 function checkApiService(manifest: Manifest): Finding | undefined {
   const available = manifest.kind === "APIService" ? findFalseCondition(manifest, "Available") : undefined;
   if (available === undefined) return undefined;
-  return {
-    severity: "critical",
-    object: `APIService ${manifest.name}`,
-    message: `it is not available, so Kubernetes cannot finish deleting any namespace: ${quoteMessage(available.message ?? "")}`,
-    fix: `repair its pods, or remove the application and run: castle kubectl -- delete apiservice ${manifest.name}`,
-  };
+  const message = `it is not available, so Kubernetes cannot finish deleting any namespace: ${quoteMessage(available.message ?? "")}`;
+  const fix = `repair its pods, or remove the application and run: castle kubectl -- delete apiservice ${manifest.name}`;
+  return criticalFinding(`APIService ${manifest.name}`, message, fix);
 }
 
 function checkWebhooks({ kind, name, body }: Manifest, all: readonly Manifest[]): Finding | undefined {
@@ -92,12 +89,9 @@ function checkWebhooks({ kind, name, body }: Manifest, all: readonly Manifest[])
       (service) => service.type === "ExternalName" || endpointsOf(service, all).some(({ ready }) => ready),
     );
     if (isServed) continue;
-    return {
-      severity: "critical",
-      object: `${kind} ${name}`,
-      message: `${wanted} has no ready pod, so Kubernetes rejects every change that the webhook ${read("name")} checks (${resources})`,
-      fix: `repair its pods, or remove the application and run: castle kubectl -- delete ${kind.toLowerCase()} ${name}`,
-    };
+    const message = `${wanted} has no ready pod, so Kubernetes rejects every change that the webhook ${read("name")} checks (${resources})`;
+    const fix = `repair its pods, or remove the application and run: castle kubectl -- delete ${kind.toLowerCase()} ${name}`;
+    return criticalFinding(`${kind} ${name}`, message, fix);
   }
   return undefined;
 }

@@ -1,7 +1,8 @@
 import { type Drill, describeDrill } from "../../../cluster/backup/files/stored-backups.ts";
 import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
-import { HOUR_MS } from "../../../support/units.ts";
+import { DAY_MS, HOUR_MS } from "../../../support/units.ts";
+import { criticalFinding, warningFinding } from "../../../manifests/read/finding.ts";
 
 const MAX_PROOF_DAYS = 90;
 const VERIFY = "castle backup verify";
@@ -35,34 +36,24 @@ export const backupAge: Check = {
     const { place, newest, lacks = [], proved, drill } = backups;
     const { maxAgeHours } = castle.backup;
     const fix = "castle backup verify --new";
-    if (newest === undefined) {
-      return [{ severity: "critical", object: place, message: "has no backup of this cluster", fix }];
-    }
+    if (newest === undefined) return [criticalFinding(place, "has no backup of this cluster", fix)];
     const hours = Math.floor((at.getTime() - newest.getTime()) / HOUR_MS);
     if (hours >= maxAgeHours) {
       const message = `the newest backup is ${hours} hours old; the limit is ${maxAgeHours}`;
-      return [{ severity: "warning", object: place, message, fix }];
+      return [warningFinding(place, message, fix)];
     }
-    if (lacks.length > 0)
-      return [
-        { severity: "warning", object: place, message: `the newest backup lacks ${lacks.join(", ")}`, fix },
-      ];
+    if (lacks.length > 0) return [warningFinding(place, `the newest backup lacks ${lacks.join(", ")}`, fix)];
     if (drill?.passed === false)
-      return [
-        { severity: "warning", object: drill.backup, message: "it failed a drill", fix: `${VERIFY} --apps` },
-      ];
+      return [warningFinding(drill.backup, "it failed a drill", `${VERIFY} --apps`)];
     if (proved) return [];
-    return [{ severity: "warning", object: place, message: "no backup has been verified", fix: VERIFY }];
+    return [warningFinding(place, "no backup has been verified", VERIFY)];
   },
 };
 
 /** A reminder, which does not make the cluster unhealthy. */
-export function findOldVerification({
-  at,
-  backups,
-}: Examination): readonly { readonly message: string; readonly hint: string }[] {
+export function findOldVerification({ at, backups }: Examination) {
   if (backups === undefined || "unreachable" in backups || backups.provedAt === undefined) return [];
-  const days = Math.floor((at.getTime() - backups.provedAt.getTime()) / (24 * HOUR_MS));
+  const days = Math.floor((at.getTime() - backups.provedAt.getTime()) / DAY_MS);
   return days > MAX_PROOF_DAYS
     ? [{ message: `No backup has been verified for ${days} days`, hint: VERIFY }]
     : [];

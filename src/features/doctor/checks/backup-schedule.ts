@@ -3,7 +3,7 @@ import { findScheduleChange, SCHEDULE_NAME } from "../../../cluster/backup/volum
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import type { Check } from "../check.ts";
 import { type Examination, reachableNodes } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { HOUR_MS } from "../../../support/units.ts";
 
 const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
@@ -33,7 +33,7 @@ export const backupSchedule: Check = {
 };
 
 function warn(message: string, fix: string): readonly Finding[] {
-  return [{ severity: "warning", object: `CronJob ${STORAGE_NAMESPACE}/${SCHEDULE_NAME}`, message, fix }];
+  return [warningFinding(`CronJob ${STORAGE_NAMESPACE}/${SCHEDULE_NAME}`, message, fix)];
 }
 
 /** A reminder that etcd has outgrown the request, which does not make the cluster unhealthy. */

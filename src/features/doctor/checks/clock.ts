@@ -1,6 +1,6 @@
 import type { Check } from "../check.ts";
-import { reachableNodes } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { type Examination, reachableNodes } from "../examination.ts";
+import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { describeSkew } from "../clock-skew.ts";
 
 /** Kubelets renew their leases every ten seconds, so a clock that is ahead shows up in the lease. */
@@ -12,25 +12,19 @@ export const clock: Check = {
   title: "Node clocks are synchronized",
   requires: "nodes",
   judge: (examination) => [
-    ...reachableNodes(examination).flatMap(({ node, clock: state }): Finding | [] => {
-      if (state !== "not synchronized") return [];
-      return {
-        severity: "warning",
-        object: node.name,
-        message: "its clock is not synchronized",
-        fix: FIX,
-      };
-    }),
+    ...reachableNodes(examination).flatMap(({ node, clock: state }) =>
+      state === "not synchronized" ? warningFinding(node.name, "its clock is not synchronized", FIX) : [],
+    ),
     ...reachableNodes(examination).flatMap(({ node, skew }): Finding[] => {
       const message = describeSkew(skew);
-      return message === undefined ? [] : [{ severity: "critical", object: node.name, message, fix: FIX }];
+      return message === undefined ? [] : [criticalFinding(node.name, message, FIX)];
     }),
     ...findClocksAhead(examination),
   ],
 };
 
 /** Uses leases to check the nodes that did not report their clock. */
-function findClocksAhead(examination: Parameters<Check["judge"]>[0]): Finding[] {
+function findClocksAhead(examination: Examination): Finding[] {
   const { cluster, at } = examination;
   if (cluster.unreachable !== undefined) return [];
   const reported = new Set(
@@ -40,11 +34,6 @@ function findClocksAhead(examination: Parameters<Check["judge"]>[0]): Finding[] 
     if (reported.has(name)) return [];
     const skew = (renewed?.getTime() ?? 0) - at.getTime();
     if (skew <= MAX_SKEW_MS) return [];
-    return {
-      severity: "critical",
-      object: name,
-      message: `its clock is ${Math.round(skew / 1000)} s ahead of this machine's`,
-      fix: FIX,
-    };
+    return criticalFinding(name, `its clock is ${Math.round(skew / 1000)} s ahead of this machine's`, FIX);
   });
 }

@@ -3,7 +3,7 @@ import { listStorageNodes } from "../../../spec/workload-nodes.ts";
 import { formatBytes } from "../../../support/format.ts";
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
 
 export const dataDisks: Check = {
   id: "data-disks",
@@ -15,7 +15,7 @@ export const dataDisks: Check = {
     const findings = nodes.flatMap(({ node: { name: object }, dataDisk }): Finding | [] => {
       if (dataDisk === undefined) return [];
       if (dataDisk === "not mounted") {
-        return { severity: "critical", object, message: "its data disk is not mounted", fix: "castle up" };
+        return criticalFinding(object, "its data disk is not mounted", "castle up");
       }
       const { size, free } = dataDisk;
       const used = 1 - free / size;

@@ -1,3 +1,4 @@
+import { warningFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 
@@ -12,11 +13,7 @@ export const disk: Check = {
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, disk: found }) => {
       if (found === undefined || found >= MIN_DISK_MIB) return [];
-      return {
-        severity: "warning" as const,
-        object: node.name,
-        message: `its EPHEMERAL volume has ${found} MiB, but Talos requires ${MIN_DISK_MIB}`,
-        fix: "give it a larger disk in castle.yaml, then: castle up",
-      };
+      const message = `its EPHEMERAL volume has ${found} MiB, but Talos requires ${MIN_DISK_MIB}`;
+      return warningFinding(node.name, message, "give it a larger disk in castle.yaml, then: castle up");
     }),
 };

@@ -2,7 +2,9 @@ import type { Check } from "../check.ts";
 import { describeWrongTarget } from "../rules/site-name.ts";
 import { CLUSTER_DNS_SERVICE, findClusterDns, listReadyDnsPods, findWrongAnswers } from "../cluster-dns.ts";
 import type { Examination } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
+
+const FIX = "castle doctor";
 
 export const dns: Check = {
   id: "dns",
@@ -13,7 +15,7 @@ export const dns: Check = {
     const findings = [
       ...outside.flatMap((name): Finding[] => {
         const wrong = name.failed === undefined ? describeWrongTarget(castle, name) : undefined;
-        return wrong === undefined ? [] : [criticalFinding(name.host, wrong)];
+        return wrong === undefined ? [] : [criticalFinding(name.host, wrong, FIX)];
       }),
       ...checkClusterDns(examination),
     ];
@@ -34,20 +36,13 @@ function checkClusterDns({ castle, objects, nameServers }: Examination): readonl
   // The user's own name server may have another Service.
   if (!castle.network.coreDns && findClusterDns(objects.objects) === undefined) return [];
   if (listReadyDnsPods(objects.objects).length === 0) {
-    return [
-      criticalFinding(
-        CLUSTER_DNS_SERVICE,
-        findClusterDns(objects.objects) === undefined
-          ? "it does not exist"
-          : "no CoreDNS pod is ready, so pods cannot resolve names",
-      ),
-    ];
+    const message =
+      findClusterDns(objects.objects) === undefined
+        ? "it does not exist"
+        : "no CoreDNS pod is ready, so pods cannot resolve names";
+    return [criticalFinding(CLUSTER_DNS_SERVICE, message, FIX)];
   }
   return findWrongAnswers(objects.objects, nameServers).map(({ server, message }) =>
-    criticalFinding(server, message),
+    criticalFinding(server, message, FIX),
   );
-}
-
-function criticalFinding(object: string, message: string): Finding {
-  return { severity: "critical", object, message, fix: "castle doctor" };
 }

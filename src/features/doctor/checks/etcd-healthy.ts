@@ -1,4 +1,5 @@
 import { canVote } from "../../../clients/talos/etcd-alarm.ts";
+import { criticalFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 import { reachableControlPlanes } from "../examination.ts";
 
@@ -17,8 +18,6 @@ export const etcdHealthy: Check = {
         ...(well && etcd?.status.leader === undefined ? ["it has no leader"] : []),
         ...(etcd?.alarms ?? []).map((alarm) => `it has raised the alarm ${alarm}`),
       ];
-      return [
-        { severity: "critical" as const, object: node.name, message: words.join("; "), fix: "castle ghosts" },
-      ];
+      return [criticalFinding(node.name, words.join("; "), "castle ghosts")];
     }),
 };

@@ -1,7 +1,8 @@
 import { controlPlanes } from "../../../spec/control-planes.ts";
+import type { EtcdMember } from "../../../clients/talos/etcd.ts";
 import type { Check } from "../check.ts";
 import { type Examination, reachableControlPlanes } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
 
 /** Unlike `talosctl health`, this also detects an unknown member that has a control plane's address. */
 export const etcdMembers: Check = {
@@ -18,12 +19,7 @@ export const etcdMembers: Check = {
 
 interface MemberList {
   readonly reporter: string;
-  readonly members: readonly {
-    readonly id: string;
-    readonly name: string;
-    readonly learner: boolean;
-    readonly peerUrls: readonly string[];
-  }[];
+  readonly members: readonly EtcdMember[];
 }
 
 function collectMemberLists(examination: Examination): readonly MemberList[] {
@@ -41,12 +37,9 @@ function findDisagreement(lists: readonly MemberList[]): Finding[] {
       .join(" "),
   }));
   if (new Set(texts.map(({ text }) => text)).size <= 1) return [];
-  return texts.map(({ reporter, text }) => ({
-    severity: "critical",
-    object: reporter,
-    message: `its etcd member list differs from the others: ${text}`,
-    fix: "castle ghosts",
-  }));
+  return texts.map(({ reporter, text }) =>
+    criticalFinding(reporter, `its etcd member list differs from the others: ${text}`, "castle ghosts"),
+  );
 }
 
 function compareWithSpec({ castle }: Examination, { members }: MemberList): Finding[] {
@@ -56,17 +49,13 @@ function compareWithSpec({ castle }: Examination, { members }: MemberList): Find
   );
   const strange = members.filter(({ name }) => !expected.some((node) => node.name === name));
   return [
-    ...missing.map(({ name }) => ({
-      severity: "critical" as const,
-      object: name,
-      message: "it is not a voting etcd member",
-      fix: "castle ghosts",
-    })),
-    ...strange.map(({ id, name, peerUrls }) => ({
-      severity: "critical" as const,
-      object: name === "" ? id : name,
-      message: `etcd has a member that is not in castle.yaml: ${id}, peer ${peerUrls.join(", ")}`,
-      fix: "castle ghosts --cure",
-    })),
+    ...missing.map(({ name }) => criticalFinding(name, "it is not a voting etcd member", "castle ghosts")),
+    ...strange.map(({ id, name, peerUrls }) =>
+      criticalFinding(
+        name === "" ? id : name,
+        `etcd has a member that is not in castle.yaml: ${id}, peer ${peerUrls.join(", ")}`,
+        "castle ghosts --cure",
+      ),
+    ),
   ];
 }

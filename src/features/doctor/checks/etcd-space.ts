@@ -1,6 +1,7 @@
+import { MIB } from "../../../support/units.ts";
 import type { Check } from "../check.ts";
 import { reachableControlPlanes } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { ETCD_QUOTA_BYTES, isNearlyFull } from "../etcd-quota.ts";
 
 export const etcdSpace: Check = {
@@ -11,27 +12,15 @@ export const etcdSpace: Check = {
     reachableControlPlanes(examination).flatMap(({ node, etcd }): Finding[] => {
       if (etcd === undefined) return [];
       const { alarms, status } = etcd;
-      const mebibytes = Math.round(status.size / 1024 ** 2);
+      const usage = `the etcd database uses ${Math.round(status.size / MIB)} MiB of its ${ETCD_QUOTA_BYTES / MIB} MiB quota`;
+      const defragment = `castle talosctl -- -n ${node.address} etcd defrag`;
       return [
-        ...alarms.map((alarm) => ({
-          severity: "critical" as const,
-          object: node.name,
-          message: `etcd has raised the alarm ${alarm}`,
-          fix:
-            alarm === "CORRUPT"
-              ? `castle replace ${node.name}`
-              : `castle talosctl -- -n ${node.address} etcd defrag, then: etcd alarm disarm`,
-        })),
-        ...(isNearlyFull(status.size)
-          ? [
-              {
-                severity: "warning" as const,
-                object: node.name,
-                message: `the etcd database uses ${mebibytes} MiB of its ${ETCD_QUOTA_BYTES / 1024 ** 2} MiB quota`,
-                fix: `castle talosctl -- -n ${node.address} etcd defrag`,
-              },
-            ]
-          : []),
+        ...alarms.map((alarm) => {
+          const fix =
+            alarm === "CORRUPT" ? `castle replace ${node.name}` : `${defragment}, then: etcd alarm disarm`;
+          return criticalFinding(node.name, `etcd has raised the alarm ${alarm}`, fix);
+        }),
+        ...(isNearlyFull(status.size) ? [warningFinding(node.name, usage, defragment)] : []),
       ];
     }),
 };

@@ -1,7 +1,8 @@
+import { groupBy } from "../../../support/group-by.ts";
 import { listExpectedComponents } from "../../../manifests/platform/components.ts";
 import { FLUX_NAMESPACE } from "../../../manifests/platform/flux-controller.ts";
 import type { Check } from "../check.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { type FluxObject, fluxObjects } from "../../../manifests/read/objects/flux-objects.ts";
 import type { Manifest } from "../../../manifests/read/objects/manifest.ts";
 
@@ -41,9 +42,7 @@ export const flux: Check = {
 
 /** All sources track one repository, so a fetch error is reported once. */
 function oncePerMessage(findings: readonly Finding[]): readonly Finding[] {
-  const messages = [...new Set(findings.map(({ message }) => message))];
-  return messages.flatMap((message) => {
-    const [first, ...more] = findings.filter((one) => one.message === message);
+  return [...groupBy(findings, ({ message }) => message)].flatMap(([message, [first, ...more]]) => {
     if (first === undefined) return [];
     return [more.length === 0 ? first : { ...first, message: `${message} (and ${more.length} more)` }];
   });
@@ -61,7 +60,7 @@ function checkSource(
   source: FluxObject | undefined,
   { wanted, fetched }: GitState,
 ): readonly Finding[] {
-  if (source === undefined) return [missingFinding(object)];
+  if (source === undefined) return [criticalFinding(object, "it does not exist", "castle up")];
   const { verdict, revision, suspended } = source;
   if (verdict.kind === "false") return [notReadyFinding(object, verdict.words)];
   // A release refreshes only one source. The others catch up at their next interval.
@@ -76,28 +75,20 @@ function checkKustomization(
   kustomization: FluxObject | undefined,
   source: FluxObject | undefined,
 ): readonly Finding[] {
-  if (kustomization === undefined) return [missingFinding(object)];
+  if (kustomization === undefined) return [criticalFinding(object, "it does not exist", "castle up")];
   if (kustomization.verdict.kind === "false") return [notReadyFinding(object, kustomization.verdict.words)];
   return kustomization.revision === source?.revision
     ? []
     : [outdatedFinding(object, kustomization.revision, source?.revision)];
 }
 
-function missingFinding(object: string): Finding {
-  return { severity: "critical", object, message: "it does not exist", fix: "castle up" };
-}
-
 function notReadyFinding(object: string, words: string): Finding {
-  return { severity: "critical", object, message: `it is not Ready: ${words}`, fix: "castle doctor" };
+  return criticalFinding(object, `it is not Ready: ${words}`, "castle doctor");
 }
 
 function outdatedFinding(object: string, has: string | undefined, wanted: string | undefined): Finding {
-  return {
-    severity: "warning",
-    object,
-    message: `its revision is ${has ?? "none"}, expected ${wanted ?? "none"}`,
-    fix: "castle reconcile",
-  };
+  const message = `its revision is ${has ?? "none"}, expected ${wanted ?? "none"}`;
+  return warningFinding(object, message, "castle reconcile");
 }
 
 function indexByName(

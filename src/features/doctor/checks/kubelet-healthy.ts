@@ -1,3 +1,4 @@
+import { criticalFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 
@@ -9,14 +10,10 @@ export const kubeletHealthy: Check = {
     reachableNodes(examination).flatMap(({ node, services }) => {
       const kubelet = services.find(({ id }) => id === "kubelet");
       if (kubelet?.state === "Running" && kubelet.health === "healthy") return [];
-      return {
-        severity: "critical" as const,
-        object: node.name,
-        message:
-          kubelet === undefined
-            ? "its kubelet was never started"
-            : `its kubelet is ${kubelet.state}, ${kubelet.health}: ${kubelet.message}`,
-        fix: `castle talosctl -- -n ${node.address} logs kubelet`,
-      };
+      const message =
+        kubelet === undefined
+          ? "its kubelet was never started"
+          : `its kubelet is ${kubelet.state}, ${kubelet.health}: ${kubelet.message}`;
+      return criticalFinding(node.name, message, `castle talosctl -- -n ${node.address} logs kubelet`);
     }),
 };

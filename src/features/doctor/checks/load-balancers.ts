@@ -1,12 +1,13 @@
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../../manifests/platform/traefik.ts";
 import type { Check } from "../check.ts";
 import type { ExposedPort } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
 import { services } from "../../../manifests/read/objects/services.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
 import { markApplication } from "./application-name.ts";
 
 export const NO_ADDRESS = "it has no address";
+const FIX = "castle doctor";
 const INGRESS = `Service ${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
 
 /** Follows a request hop by hop, and stops at the first failure. */
@@ -22,7 +23,7 @@ export const loadBalancers: Check = {
     const findings = [
       ...pending
         .filter(({ type, addresses }) => type === "LoadBalancer" && addresses.length === 0)
-        .map(({ manifest }) => mark(criticalFinding(objectName(manifest), NO_ADDRESS))),
+        .map(({ manifest }) => mark(criticalFinding(objectName(manifest), NO_ADDRESS, FIX))),
       ...exposedPorts.flatMap((port) => {
         const answers = holders?.get(port.address)?.length ?? 1;
         // No machine answers ARP for an address that is routed, as with BGP.
@@ -30,7 +31,9 @@ export const loadBalancers: Check = {
         const isFirst = port === exposedPorts.find(({ address }) => address === port.address);
         const answer = machines === 0 ? "no machine responds" : `${machines} machines respond`;
         return [
-          ...(isFirst && machines !== 1 ? [criticalFinding(port.address, `${answer} to ARP for it`)] : []),
+          ...(isFirst && machines !== 1
+            ? [criticalFinding(port.address, `${answer} to ARP for it`, FIX)]
+            : []),
           ...(machines === 0 ? [] : checkPort(port)),
         ].map((finding) => mark(finding, `Service ${port.service}`));
       }),
@@ -43,16 +46,12 @@ export const loadBalancers: Check = {
 
 function checkPort({ address, port, service, refused, pages }: ExposedPort): readonly Finding[] {
   if (refused !== undefined)
-    return [criticalFinding(`${address}:${port}`, `Service ${service} does not respond: ${refused}`)];
+    return [criticalFinding(`${address}:${port}`, `Service ${service} does not respond: ${refused}`, FIX)];
   return pages.flatMap(({ host, status, failed }) => {
     const object = `https://${host}/`;
-    if (failed !== undefined) return [criticalFinding(object, failed)];
+    if (failed !== undefined) return [criticalFinding(object, failed, FIX)];
     return status === undefined || status >= 400
-      ? [criticalFinding(object, `it returns ${status ?? "no status"}`)]
+      ? [criticalFinding(object, `it returns ${status ?? "no status"}`, FIX)]
       : [];
   });
-}
-
-function criticalFinding(object: string, message: string): Finding {
-  return { severity: "critical", object, message, fix: "castle doctor" };
 }

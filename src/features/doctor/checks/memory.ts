@@ -1,3 +1,4 @@
+import { warningFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 
@@ -11,11 +12,7 @@ export const memory: Check = {
   judge: (examination) =>
     reachableNodes(examination).flatMap(({ node, memory: found }) => {
       if (found === undefined || found >= MIN_MEMORY_MIB[node.role]) return [];
-      return {
-        severity: "warning" as const,
-        object: node.name,
-        message: `it has ${found} MiB of memory, but Talos requires ${MIN_MEMORY_MIB[node.role]}`,
-        fix: "give it more memory in castle.yaml, then: castle up",
-      };
+      const message = `it has ${found} MiB of memory, but Talos requires ${MIN_MEMORY_MIB[node.role]}`;
+      return warningFinding(node.name, message, "give it more memory in castle.yaml, then: castle up");
     }),
 };

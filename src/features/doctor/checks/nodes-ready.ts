@@ -1,5 +1,5 @@
 import type { Check } from "../check.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 
 export const nodesReady: Check = {
   id: "nodes-ready",
@@ -9,33 +9,18 @@ export const nodesReady: Check = {
     return castle.nodes.flatMap(({ name }): Finding[] => {
       const node = cluster.nodes.find((one) => one.name === name);
       if (node === undefined) {
-        return [
-          {
-            severity: "critical",
-            object: name,
-            message: "it is not registered with Kubernetes",
-            fix: "castle up",
-          },
-        ];
+        return [criticalFinding(name, "it is not registered with Kubernetes", "castle up")];
       }
-      return [
-        ...node.badConditions.map(({ type, message }) => ({
-          severity: type === "Ready" ? ("critical" as const) : ("warning" as const),
-          object: name,
-          message: `${type}: ${message}`,
-          fix: `castle kubectl -- describe node ${name}`,
-        })),
-        ...(node.unschedulable
-          ? [
-              {
-                severity: "warning" as const,
-                object: name,
-                message: "it is cordoned and accepts no new pods",
-                fix: `castle kubectl -- uncordon ${name}`,
-              },
-            ]
-          : []),
-      ];
+      const findings: Finding[] = node.badConditions.map(({ type, message }) => ({
+        severity: type === "Ready" ? "critical" : "warning",
+        object: name,
+        message: `${type}: ${message}`,
+        fix: `castle kubectl -- describe node ${name}`,
+      }));
+      const uncordon = `castle kubectl -- uncordon ${name}`;
+      if (node.unschedulable)
+        findings.push(warningFinding(name, "it is cordoned and accepts no new pods", uncordon));
+      return findings;
     });
   },
 };

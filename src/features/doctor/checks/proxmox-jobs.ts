@@ -1,4 +1,5 @@
 import { getLab } from "../../../spec/lab.ts";
+import { warningFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 
 export const proxmoxJobs: Check = {
@@ -9,10 +10,5 @@ export const proxmoxJobs: Check = {
   judge: ({ machineProblems = [] }) =>
     machineProblems === "unknown"
       ? []
-      : machineProblems.map(({ node, message, hint }) => ({
-          severity: "warning",
-          object: node,
-          message,
-          fix: hint,
-        })),
+      : machineProblems.map(({ node, message, hint }) => warningFinding(node, message, hint)),
 };

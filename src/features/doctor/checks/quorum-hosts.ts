@@ -1,6 +1,7 @@
 import { majority } from "../../../cluster/infrastructure/quorum/quorum-status.ts";
 import type { CastleNode } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
+import { warningFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 
 /** A placement that castle.yaml itself asks for is no finding: `castle validate` warns about that. */
@@ -23,14 +24,8 @@ export const quorumHosts: Check = {
     const moves = planes
       .filter((node) => locate(node) !== node.host)
       .map((node) => `VM ${node.vmid} to ${node.host}`);
-    return [
-      {
-        severity: "warning",
-        object: host,
-        message: `it runs ${there.map(({ name }) => name).join(", ")}, so etcd loses its quorum if this host fails`,
-        fix: `in Proxmox, migrate ${moves.join(", and ")}`,
-      },
-    ];
+    const message = `it runs ${there.map(({ name }) => name).join(", ")}, so etcd loses its quorum if this host fails`;
+    return [warningFinding(host, message, `in Proxmox, migrate ${moves.join(", and ")}`)];
   },
 };
 

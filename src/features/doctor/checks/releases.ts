@@ -2,10 +2,12 @@ import { hasLabels, isTerminating } from "../../../clients/kubernetes/model/meta
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { SITE, siteNamespace } from "../../../manifests/platform/site-names.ts";
 import type { Check } from "../check.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 import { selectObjects } from "../../../manifests/read/objects/live-objects.ts";
 import { podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
+
+const FIX = "castle reconcile";
 
 export const releases: Check = {
   id: "releases",
@@ -26,26 +28,18 @@ export const releases: Check = {
       const namespace = siteNamespace(name);
       const deployment = `Deployment ${namespace}/${SITE}`;
       const template = templates.find(({ manifest }) => objectName(manifest) === deployment);
-      if (template === undefined) return [wrongReleaseFinding(deployment, "it does not exist")];
+      if (template === undefined) return [warningFinding(deployment, "it does not exist", FIX)];
       const own = pods.filter(
         ({ manifest }) => manifest.namespace === namespace && hasLabels(manifest.labels, template.labels),
       );
       const findWrongRelease = ({ manifest, spec }: typeof template | (typeof pods)[number]) => {
         const runs = spec.containers.find((one) => one.name === SITE)?.image;
         if (runs === wanted) return [];
-        return [
-          wrongReleaseFinding(
-            objectName(manifest),
-            `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`,
-          ),
-        ];
+        const message = `it runs ${runs ?? "nothing"}, but Git specifies ${wanted}`;
+        return [warningFinding(objectName(manifest), message, FIX)];
       };
       const findings = findWrongRelease(template);
       return findings.length > 0 ? findings : own.flatMap(findWrongRelease);
     });
   },
 };
-
-function wrongReleaseFinding(object: string, message: string): Finding {
-  return { severity: "warning", object, message, fix: "castle reconcile" };
-}

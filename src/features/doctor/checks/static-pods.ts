@@ -1,3 +1,4 @@
+import { criticalFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 import { CONTROL_PLANE_COMPONENTS, staticPodName } from "../control-plane-pods.ts";
 import { reachableControlPlanes } from "../examination.ts";
@@ -13,12 +14,8 @@ export const staticPods: Check = {
         const hangs = component === "kube-apiserver" && examination.hangingApiServers.includes(node.name);
         const message = describeFailure(pod, hangs);
         if (message === undefined) return [];
-        return {
-          severity: "critical" as const,
-          object: staticPodName(node, component),
-          message,
-          fix: `castle talosctl -- -n ${node.address} containers -k`,
-        };
+        const fix = `castle talosctl -- -n ${node.address} containers -k`;
+        return criticalFinding(staticPodName(node, component), message, fix);
       }),
     ),
 };

@@ -1,7 +1,7 @@
 import type { Network } from "../../../spec/castle.ts";
 import type { Check } from "../check.ts";
 import type { ClusterExamination } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
 import {
   describeReadiness,
   findSystemWorkload,
@@ -40,9 +40,7 @@ export const systemWorkloads: Check = {
   judge: ({ castle: { network }, cluster }) => {
     if (cluster.unreachable !== undefined) return { unknown: cluster.unreachable };
     if (lacksNetwork(network, cluster)) {
-      return [
-        { severity: "critical", object: POD_NETWORK, message: "no CNI is running", fix: INSTALL_NETWORK },
-      ];
+      return [criticalFinding(POD_NETWORK, "no CNI is running", INSTALL_NETWORK)];
     }
     return listSystemWorkloads(network, cluster).flatMap((workload): Finding | [] => {
       const { kind, namespace, name, ready, wanted } = workload;

@@ -1,6 +1,7 @@
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
 import { apiAddress } from "../../../spec/control-planes.ts";
+import { criticalFinding } from "../../../manifests/read/finding.ts";
 
 export const vipHolder: Check = {
   id: "vip-holder",
@@ -19,22 +20,12 @@ export const vipHolder: Check = {
         .filter((name) => !["stopped", "missing"].includes(examination.powers?.get(name) ?? "unknown"));
       if (candidates.length > 0)
         return { unknown: `${candidates.join(", ")} did not respond, and may hold it` };
-      return [
-        {
-          severity: "critical",
-          object: `VIP ${vip}`,
-          message: "no node holds it; Talos takes up to 60 s to move it after a crash",
-          fix: "castle kubeconfig --lan provides direct access to every control plane",
-        },
-      ];
+      const message = "no node holds it; Talos takes up to 60 s to move it after a crash";
+      const fix = "castle kubeconfig --lan provides direct access to every control plane";
+      return [criticalFinding(`VIP ${vip}`, message, fix)];
     }
-    return [
-      {
-        severity: "critical",
-        object: `VIP ${vip}`,
-        message: `${holders.length} nodes hold it: ${holders.join(", ")}`,
-        fix: "castle doctor shows which machine responds to it on the LAN",
-      },
-    ];
+    const message = `${holders.length} nodes hold it: ${holders.join(", ")}`;
+    const fix = "castle doctor shows which machine responds to it on the LAN";
+    return [criticalFinding(`VIP ${vip}`, message, fix)];
   },
 };

@@ -3,7 +3,7 @@ import type { Hold } from "../../../cluster/backup/volumes/holds.ts";
 import { formatClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
-import type { Finding } from "../../../manifests/read/finding.ts";
+import { criticalFinding, type Finding, warningFinding } from "../../../manifests/read/finding.ts";
 
 const UNREAD = { unreachable: "the claims were not read" };
 
@@ -47,23 +47,14 @@ export const volumeBackups: Check = {
     if ("unreachable" in volumes) return { unknown: volumes.unreachable };
     const unprotected = volumes.claims
       .filter(({ protection }) => protection === "unprotected" && explainSkip(examination) === false)
-      .map(
-        (state): Finding => ({
-          severity: "warning",
-          object: `Volume ${state.claim}`,
-          message: describeProtection(state, at),
-          fix: SELECTION_HINT,
-        }),
-      );
+      .map((state) => warningFinding(`Volume ${state.claim}`, describeProtection(state, at), SELECTION_HINT));
     return [...listLosses(examination), ...unprotected];
   },
 };
 
 function listLosses({ volumes = UNREAD }: Examination): readonly Finding[] {
   return ("unreachable" in volumes ? [] : volumes.claims).flatMap(({ claim, finding }) =>
-    finding === undefined
-      ? []
-      : { severity: "critical", object: `Volume ${claim}`, message: finding.message, fix: finding.hint },
+    finding === undefined ? [] : criticalFinding(`Volume ${claim}`, finding.message, finding.hint),
   );
 }
 

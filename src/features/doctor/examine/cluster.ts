@@ -59,8 +59,8 @@ function nodeState(node: Node, renewed: string | undefined): ClusterNodeState {
 }
 
 function podState(pod: Pod): PodState {
-  const { namespace, name, labels } = pod.metadata;
-  return { namespace, name, labels, node: pod.spec.nodeName, ready: isReady(pod) };
+  const { namespace, name } = pod.metadata;
+  return { namespace, name, node: pod.spec.nodeName, ready: isReady(pod) };
 }
 
 function workloadState(workload: Workload, nodes: number): WorkloadState {

@@ -5,11 +5,6 @@ import { abortAfter } from "../../../support/abort-after.ts";
 import type { CertificateLifetime, PageResponse } from "../examination.ts";
 import type { LanAccess } from "./probes.ts";
 
-/** Limits one whole probe, for example from connecting to reading the status line. */
-export function withTimeout({ timeout }: Pick<LanAccess, "timeout">, signal: AbortSignal): AbortSignal {
-  return abortAfter(signal, timeout);
-}
-
 /** Opens and closes a connection, and returns the reason if that fails. */
 export async function tryConnect(
   lan: LanAccess,
@@ -17,7 +12,7 @@ export async function tryConnect(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {
-    (await lan.dial(address, port, withTimeout(lan, signal))).destroy();
+    (await lan.dial(address, port, abortAfter(signal, lan.timeout))).destroy();
     return undefined;
   } catch (error) {
     if (signal.aborted) throw error;
@@ -39,7 +34,7 @@ export async function requestPage(
   { address, port, host, secure }: PageRequest,
   signal: AbortSignal,
 ): Promise<PageResponse> {
-  const deadline = withTimeout(lan, signal);
+  const deadline = abortAfter(signal, lan.timeout);
   let certificate: CertificateLifetime | undefined;
   let connection: Socket | undefined;
   try {
@@ -78,10 +73,10 @@ export async function probeTlsServer(
   { address, port, object }: { readonly address: string; readonly port: number; readonly object: string },
   { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
 ): Promise<TlsAnswer> {
-  const deadline = withTimeout({ timeout }, signal);
+  const deadline = abortAfter(signal, timeout);
   let connection: Socket | undefined;
   try {
-    connection = await lan.dial(address, port, withTimeout(lan, deadline));
+    connection = await lan.dial(address, port, abortAfter(deadline, lan.timeout));
     return {
       certificate: readPeerCertificate(await handshake(connection, address, deadline, undefined), object),
     };

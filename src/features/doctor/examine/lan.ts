@@ -1,3 +1,4 @@
+import { abortAfter } from "../../../support/abort-after.ts";
 import { MAX_PROBED_ADDRESSES, ingressAddress, poolAddresses } from "../../../manifests/platform/pool.ts";
 import { plain, secure } from "../../../manifests/platform/entry-points.ts";
 import { TRAEFIK_NAMESPACE, TRAEFIK_SERVICE } from "../../../manifests/platform/traefik.ts";
@@ -7,7 +8,7 @@ import type { Examination, ExposedPort, LanExamination, NameAnswer } from "../ex
 import type { ClusterObjects } from "../../../manifests/read/objects/cluster-objects.ts";
 import { services } from "../../../manifests/read/objects/services.ts";
 import type { Probes, LanAccess } from "./probes.ts";
-import { errorText, tryConnect, probeTlsServer, requestPage, withTimeout } from "./http-probe.ts";
+import { errorText, probeTlsServer, requestPage, tryConnect } from "./http-probe.ts";
 import { queryName } from "./name-query.ts";
 
 const DNS_PORT = 53;
@@ -82,12 +83,8 @@ export async function examineServers(
       Object.entries(TLS_PORTS)
         .filter(([server]) => server === "kubelet" || planes.has(name))
         .map(async ([server, port]) => {
-          const object = `${server} on ${name}`;
-          return {
-            name,
-            port,
-            ...(await probeTlsServer(lan, { address, port, object }, { signal, timeout })),
-          };
+          const target = { address, port, object: `${server} on ${name}` };
+          return { name, port, ...(await probeTlsServer(lan, target, { signal, timeout })) };
         }),
     ),
   );
@@ -110,13 +107,13 @@ async function probeArp(
 ): Promise<Pick<LanExamination, "holders" | "arpError">> {
   if (addresses.length === 0) return { holders: new Map() };
   try {
-    const first = await lan.holders(addresses, withTimeout(lan, until));
+    const first = await lan.holders(addresses, abortAfter(until, lan.timeout));
     if (first === undefined) return { holders: undefined };
     const holders = new Map(first);
     for (let time = 0; time < PROBE_RETRIES; time += 1) {
       const unreachable = held.filter((address) => holders.get(address)?.length === 0);
       const found =
-        unreachable.length === 0 ? undefined : await lan.holders(unreachable, withTimeout(lan, until));
+        unreachable.length === 0 ? undefined : await lan.holders(unreachable, abortAfter(until, lan.timeout));
       if (found === undefined) break;
       for (const [address, macs] of found) holders.set(address, macs);
     }
@@ -190,7 +187,7 @@ async function resolveHost(
 ): Promise<NameAnswer> {
   const server = castle.network.dns[0] ?? castle.network.gateway;
   try {
-    const connection = await lan.dial(server, DNS_PORT, withTimeout(lan, signal));
+    const connection = await lan.dial(server, DNS_PORT, abortAfter(signal, lan.timeout));
     connection.setTimeout(lan.timeout, () => connection.destroy(new Error("timed out")));
     return { host, server, addresses: await queryName(connection, host), failed: undefined };
   } catch (error) {

@@ -18,7 +18,6 @@ const pod = (ready: boolean): PodState => ({
   namespace: "kube-system",
   name: SCHEDULER,
   node: "fortress-cp-1",
-  labels: {},
   ready,
 });
 

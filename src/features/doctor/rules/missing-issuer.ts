@@ -9,13 +9,6 @@ import { isTypo } from "../../../manifests/read/schema/suggest.ts";
 const GROUP = "cert-manager.io";
 const KINDS = ["ClusterIssuer", "Issuer"];
 
-interface IssuerUse {
-  readonly field: string;
-  readonly name: string | undefined;
-  readonly kind: string | undefined;
-  readonly group: string | undefined;
-}
-
 export const missingIssuer: Rule = {
   id: "missing-issuer",
   title: "A certificate refers to an issuer that is not defined",
@@ -43,7 +36,7 @@ export const missingIssuer: Rule = {
   ),
 };
 
-function listIssuerUses(manifest: Manifest): readonly IssuerUse[] {
+function listIssuerUses(manifest: Manifest) {
   if (manifest.apiVersion.startsWith(`${GROUP}/`)) {
     const [name, kind, group] = ["name", "kind", "group"].map((key) =>
       selectString(manifest.body, `spec.issuerRef.${key}`),
