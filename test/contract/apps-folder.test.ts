@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { renderOverrides } from "../../src/manifests/platform/overrides.ts";
 import type { KeptFlux } from "../../src/manifests/platform/platform-context.ts";
-import { renderPlatform } from "../../src/manifests/platform/render.ts";
+import { renderPlatform } from "../fixtures/render-platform.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
 import { run } from "../../src/support/run.ts";
 import { installCondaPackage } from "../fixtures/conda.ts";

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { applyObjects } from "../../src/clients/kubernetes/apply.ts";
 import { waitForCondition } from "../../src/clients/kubernetes/conditions.ts";
 import { renderOverrides } from "../../src/manifests/platform/overrides.ts";
-import { renderPlatform } from "../../src/manifests/platform/render.ts";
+import { renderPlatform } from "../fixtures/render-platform.ts";
 import { parseSpec } from "../../src/spec/parse.ts";
 import { run } from "../../src/support/run.ts";
 import { type ApiServer, openApiServer } from "../fixtures/api-server.ts";

@@ -1,4 +1,4 @@
-import type { Castle } from "../../spec/castle.ts";
+import type { GitopsSettings } from "../../spec/castle.ts";
 import { generatedFolder, overridesFolder } from "./flux-sync.ts";
 
 /**
@@ -8,7 +8,7 @@ import { generatedFolder, overridesFolder } from "./flux-sync.ts";
  * @param appFolders each with a slash at its end
  */
 export function isAffected(
-  gitops: NonNullable<Castle["gitops"]>,
+  gitops: GitopsSettings,
   component: string,
   paths: readonly string[],
   appFolders: readonly string[],

@@ -1,6 +1,7 @@
 import type { Castle, GitopsSettings } from "../../spec/castle.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { buildPolicy } from "../../clients/kubernetes/model/admission.ts";
 import { APPS, appsFolder, hasAppsFolder, listTrees } from "./app-names.ts";
 import { appsChart, FOLDERS_FILE } from "./apps-chart.ts";
 import type { Descriptor } from "./component.ts";
@@ -114,7 +115,6 @@ function renderTree(path: string, controllers: readonly string[]): Manifest {
  */
 function renderOwnershipPolicy({ kubernetes }: Castle, root: string): readonly Manifest[] {
   if (minorOf(kubernetes.version) < 30) return [];
-  const apiVersion = "admissionregistration.k8s.io/v1";
   const metadata = { name: "castle-ownership", labels: labels(APPS, APPS) };
   const spec = {
     failurePolicy: "Ignore",
@@ -146,13 +146,5 @@ function renderOwnershipPolicy({ kubernetes }: Castle, root: string): readonly M
       },
     ],
   };
-  return [
-    { apiVersion, kind: "ValidatingAdmissionPolicy", metadata, spec },
-    {
-      apiVersion,
-      kind: "ValidatingAdmissionPolicyBinding",
-      metadata,
-      spec: { policyName: metadata.name, validationActions: ["Deny"] },
-    },
-  ];
+  return buildPolicy(metadata, spec);
 }

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { smallSources } from "../../../test/fixtures/platform-sources.ts";
 import { parseCastle, PROXMOX_SPEC } from "../../../test/fixtures/proxmox-spec.ts";
-import { renderPlatform } from "./render.ts";
+import { renderPlatform } from "../../../test/fixtures/render-platform.ts";
 
 const CLOUDFLARE = "dns: { provider: cloudflare }";
 const DOH = { recursiveNameservers: ["https://1.1.1.1/dns-query"], recursiveNameserversOnly: true };

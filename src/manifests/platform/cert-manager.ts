@@ -134,6 +134,7 @@ function workload(wanted: Workload): readonly Manifest[] {
   const metadata = { name, namespace, labels: labels(NAME, name) };
   const text = stringify(config, { lineWidth: 0 });
   const matchLabels = selector(NAME, name);
+  const httpGet = probe && { path: probe.path, port: probe.port.name };
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata },
     { apiVersion: "v1", kind: "ConfigMap", metadata, data: { "config.yaml": text } },
@@ -169,21 +170,15 @@ function workload(wanted: Workload): readonly Manifest[] {
                   ...ports,
                   ...(probe === undefined ? [] : [{ ...probe.port, protocol: "TCP" }]),
                 ],
-                ...(probe === undefined
-                  ? {}
-                  : {
-                      livenessProbe: {
-                        failureThreshold: 8,
-                        httpGet: { path: probe.path, port: probe.port.name },
-                        initialDelaySeconds: 10,
-                        timeoutSeconds: 15,
-                      },
-                      readinessProbe: {
-                        httpGet: { path: probe.path, port: probe.port.name },
-                        periodSeconds: 2,
-                        timeoutSeconds: 5,
-                      },
-                    }),
+                ...(httpGet && {
+                  livenessProbe: {
+                    failureThreshold: 8,
+                    httpGet,
+                    initialDelaySeconds: 10,
+                    timeoutSeconds: 15,
+                  },
+                  readinessProbe: { httpGet, periodSeconds: 2, timeoutSeconds: 5 },
+                }),
                 resources: { limits: { memory }, requests: { cpu: "10m", memory: "32Mi" } },
                 securityContext: restrictedContainer,
                 volumeMounts: [{ name: "config", mountPath: CONFIG_FOLDER, readOnly: true }],
@@ -216,11 +211,7 @@ function controllerRole(upstream: Manifest): readonly Manifest[] {
 /** @param role in the namespace if it names one, else in the whole cluster */
 function granted(account: string, role: Manifest): readonly Manifest[] {
   const { name, namespace: where } = role.metadata;
-  const metadata = {
-    name,
-    ...(where === undefined ? {} : { namespace: where }),
-    labels: labels(NAME, account),
-  };
+  const metadata = { name, ...(where !== undefined && { namespace: where }), labels: labels(NAME, account) };
   return [role, renderBinding(metadata, { kind: role.kind, name }, { name: account, namespace })];
 }
 

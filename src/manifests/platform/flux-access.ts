@@ -22,19 +22,13 @@ export function grantRole(
   controller: string,
   metadata: Manifest["metadata"] = { name: `flux-${controller}` },
 ): Manifest[] {
-  return [{ ...role, metadata }, bindRole({ kind: role.kind, name: metadata.name }, controller, metadata)];
+  const account = { name: controller, namespace: FLUX_NAMESPACE };
+  return [{ ...role, metadata }, renderBinding(metadata, { kind: role.kind, name: metadata.name }, account)];
 }
 
 /** For controllers that apply roles: Kubernetes lets no account grant rights that it lacks. */
 export function bindClusterAdmin(name: string, component: string, controller: string): Manifest {
   const metadata = { name, labels: labels(component, controller) };
-  return bindRole({ kind: "ClusterRole", name: "cluster-admin" }, controller, metadata);
-}
-
-function bindRole(
-  role: { readonly kind: string; readonly name: string },
-  controller: string,
-  metadata: Manifest["metadata"],
-): Manifest {
-  return renderBinding(metadata, role, { name: controller, namespace: FLUX_NAMESPACE });
+  const account = { name: controller, namespace: FLUX_NAMESPACE };
+  return renderBinding(metadata, { kind: "ClusterRole", name: "cluster-admin" }, account);
 }

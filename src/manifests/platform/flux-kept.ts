@@ -2,6 +2,7 @@ import type { ComponentFiles } from "./component.ts";
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
 import type { Manifest } from "./manifest.ts";
 import type { PlatformContext } from "./platform-context.ts";
+import { annotate } from "./upstream.ts";
 
 const APPLY_POLICY = "kustomize.toolkit.fluxcd.io/ssa";
 const ONLY_CREATE = "IfNotPresent";
@@ -41,13 +42,8 @@ export function renderControllers(
     const hasSameName = kept === `${FLUX_NAMESPACE}/${name}`;
     files[`${name}.yaml`] = objects
       .filter(({ kind }) => hasSameName || kind === "CustomResourceDefinition")
-      .map(toFallback);
+      .map((object) => annotate(object, APPLY_POLICY, ONLY_CREATE));
     extraFiles[keptFile(name)] = `${kept}\n`;
   }
   return { files, extraFiles };
-}
-
-function toFallback(object: Manifest): Manifest {
-  const annotations = { ...object.metadata.annotations, [APPLY_POLICY]: ONLY_CREATE };
-  return { ...object, metadata: { ...object.metadata, annotations } };
 }

@@ -1,12 +1,10 @@
-import type { Castle } from "../../spec/castle.ts";
+import type { GitopsSettings } from "../../spec/castle.ts";
 import { APPS } from "./app-names.ts";
 import type { Component } from "./component.ts";
 import { FLUX_NAMESPACE } from "./flux-controller.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
 import type { PlatformContext } from "./platform-context.ts";
-
-type Gitops = NonNullable<Castle["gitops"]>;
 
 /** Holds the age identity that decrypts secrets in Git, under a key that ends in .agekey. */
 export const SOPS_SECRET = "sops-age";
@@ -27,12 +25,12 @@ export function nameRoot(isFluxKept: boolean) {
 }
 
 /** castle's folder in the repository, without a slash at its ends. */
-export function generatedFolder({ path }: Gitops): string {
+export function generatedFolder({ path }: GitopsSettings): string {
   return `${path}/castle`;
 }
 
 /** The folder of the user's overrides, with one subfolder per component and no leading or trailing slash. */
-export function overridesFolder({ path }: Gitops): string {
+export function overridesFolder({ path }: GitopsSettings): string {
   return `${path}/overrides`;
 }
 
@@ -59,7 +57,7 @@ const HAS_BEEN_APPLIED = "has(dep.status) && has(dep.status.lastAppliedRevision)
  * make Flux fetch only the one whose folder changed, and the others add no load on the API servers.
  */
 export function renderFluxSync(
-  gitops: Gitops,
+  gitops: GitopsSettings,
   repository: PlatformContext["repository"],
   components: readonly Component[],
 ): Readonly<Record<string, readonly Manifest[]>> {
@@ -81,7 +79,7 @@ export function renderFluxSync(
 
 /** The root of the user's tree, as `flux bootstrap` creates it. It is the user's, so it has none of castle's labels. */
 export function renderUserRoot(
-  gitops: Gitops,
+  gitops: GitopsSettings,
   repository: PlatformContext["repository"],
   path: string,
 ): readonly Manifest[] {
@@ -117,7 +115,7 @@ function healthChecks(objects: readonly Manifest[], optional: readonly string[] 
 }
 
 function gitRepository(
-  { branch }: Gitops,
+  { branch }: GitopsSettings,
   { url, secret }: PlatformContext["repository"],
   name: string,
 ): Manifest {
@@ -135,7 +133,7 @@ function gitRepository(
   };
 }
 
-function kustomization(gitops: Gitops, name: string, spec: object): Manifest {
+function kustomization(gitops: GitopsSettings, name: string, spec: object): Manifest {
   return {
     apiVersion: "kustomize.toolkit.fluxcd.io/v1",
     kind: "Kustomization",

@@ -93,10 +93,9 @@ function listFiles(controller: string, kinds: readonly string[], more: readonly 
 }
 
 function render({ castle, sources, images, context }: RenderInput<typeof IMAGES>): ComponentFiles {
-  const definitions = [
-    ...sources.definitions("source.toolkit.fluxcd.io", FLUX_MANIFESTS),
-    ...sources.definitions("kustomize.toolkit.fluxcd.io", FLUX_MANIFESTS),
-  ];
+  const definitions = ["source.toolkit.fluxcd.io", "kustomize.toolkit.fluxcd.io"].flatMap((group) =>
+    sources.definitions(group, FLUX_MANIFESTS),
+  );
   return {
     files: {
       "namespace.yaml": [keepOnRemoval(renderNamespace(FLUX_NAMESPACE, labels(NAME, "flux"), "restricted"))],

@@ -16,6 +16,11 @@ export function renderNamespace(
   };
 }
 
+/** A rule of a role. @param group empty for the core API */
+export function allow(group: string, resources: readonly string[], verbs: readonly string[]) {
+  return { apiGroups: [group], resources, verbs };
+}
+
 /** Grants a Role or a ClusterRole to service accounts. */
 export function renderBinding(
   metadata: Manifest["metadata"],
@@ -40,4 +45,10 @@ export function renderService(
 ): Manifest {
   const ports = [{ name, port, protocol: "TCP", targetPort: name }];
   return { apiVersion: "v1", kind: "Service", metadata, spec: { ports, selector } };
+}
+
+/** Lets a drain stop one of the pods at a time. */
+export function renderBudget(metadata: Manifest["metadata"], matchLabels: object): Manifest {
+  const spec = { maxUnavailable: 1, selector: { matchLabels } };
+  return { apiVersion: "policy/v1", kind: "PodDisruptionBudget", metadata, spec };
 }

@@ -7,7 +7,7 @@ import { parseSpec } from "../../spec/parse.ts";
 import type { Manifest } from "./manifest.ts";
 import { WEBHOOK_SECRET, webhookSecret } from "./monitoring/alertmanager.ts";
 import { renderOverrides } from "./overrides.ts";
-import { renderPlatform } from "./render.ts";
+import { renderPlatform } from "../../../test/fixtures/render-platform.ts";
 import type { PlatformContext } from "./platform-context.ts";
 
 const SPEC = `castle: fortress

@@ -1,22 +1,5 @@
-import type { Castle } from "../../spec/castle.ts";
 import type { Component } from "./component.ts";
-import { platformComponents } from "./components.ts";
 import { manifestText } from "./manifest-text.ts";
-import { SourceObjects, type Sources } from "./sources.ts";
-import type { PlatformContext } from "./platform-context.ts";
-
-/**
- * Every file of castle's generated folder. The same input gives the same bytes.
- * @param sources the components' upstream manifests: PART/path → text
- * @returns path in the generated folder → text, sorted by path; empty without gitops
- */
-export function renderPlatform(
-  castle: Castle,
-  sources: Sources,
-  context: PlatformContext,
-): ReadonlyMap<string, string> {
-  return renderComponents(platformComponents(castle, new SourceObjects(sources), context));
-}
 
 /** @returns path in the generated folder → text, sorted by path */
 export function renderComponents(components: readonly Component[]): ReadonlyMap<string, string> {

@@ -1,15 +1,13 @@
-import type { Castle } from "../../spec/castle.ts";
+import type { Castle, Site } from "../../spec/castle.ts";
 import { findClusterDns } from "../../spec/patch-facts.ts";
 import { type Descriptor, OWN_REGISTRY, type RenderInput } from "./component.ts";
 import { plain, secure } from "./entry-points.ts";
 import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { renderNamespace, renderService } from "./objects.ts";
+import { renderBudget, renderNamespace, renderService } from "./objects.ts";
 import { deadNodeTolerations, restrictedContainer, restrictedPod, spread, countReplicas } from "./pod.ts";
 import { SITE, SITE_CERTIFICATE, siteNamespace } from "./site-names.ts";
-
-type Site = NonNullable<Castle["sites"]>[number];
 
 const COMPONENT = "sites";
 const PEERS = `${SITE}-peers`;
@@ -41,12 +39,7 @@ function siteObjects(site: Site, { castle, images, context }: RenderInput<typeof
   return [
     renderNamespace(namespace, metadata.labels, "restricted"),
     deployment(castle, { image, metadata, matchLabels }),
-    {
-      apiVersion: "policy/v1",
-      kind: "PodDisruptionBudget",
-      metadata,
-      spec: { maxUnavailable: 1, selector: { matchLabels } },
-    },
+    renderBudget(metadata, matchLabels),
     renderService(metadata, HTTP.name, 80, matchLabels),
     ...peers(castle, namespace, matchLabels),
     ...(castle.ingress === undefined ? [] : route(metadata, site, castle.ingress.tls !== undefined)),

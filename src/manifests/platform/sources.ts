@@ -34,12 +34,9 @@ export class SourceObjects {
 
   /** @param project text that the path holds, such as kustomize-controller */
   one(project: string, kind: string, name: string): Manifest {
-    const found = this.#objects.find(
-      ({ path, manifest }) =>
-        path.includes(project) && manifest.kind === kind && manifest.metadata.name === name,
-    );
+    const found = this.all(project, kind).find(({ metadata }) => metadata.name === name);
     if (found === undefined) throw new Error(`the sources of ${project} contain no ${kind} ${name}`);
-    return found.manifest;
+    return found;
   }
 }
 

@@ -3,7 +3,7 @@ import { slimDefinition } from "./definition.ts";
 import { gatewayObjects } from "./gateway.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { renderBinding, renderNamespace } from "./objects.ts";
+import { renderBinding, renderBudget, renderNamespace } from "./objects.ts";
 import type { SourceObjects } from "./sources.ts";
 import { readinessRoute, RETRY, traefikDeployment } from "./traefik-deployment.ts";
 import { relabel } from "./upstream.ts";
@@ -127,16 +127,11 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
   return {
     files: {
       "namespace.yaml": [renderNamespace(namespace, metadata.labels, "restricted")],
-      "rbac.yaml": rbac(sources),
+      "rbac.yaml": [{ apiVersion: "v1", kind: "ServiceAccount", metadata }, ...renderRoles(sources)],
       "deployment.yaml": [
         traefikDeployment(castle, namespace, images.traefik),
         readinessRoute(namespace),
-        {
-          apiVersion: "policy/v1",
-          kind: "PodDisruptionBudget",
-          metadata,
-          spec: { maxUnavailable: 1, selector: { matchLabels: selector(NAME, NAME) } },
-        },
+        renderBudget(metadata, selector(NAME, NAME)),
       ],
       "service.yaml": [renderIngressService(castle, metadata)],
       "gateway.yaml": gatewayObjects(castle, NAME),
@@ -164,20 +159,13 @@ function render({ castle, sources, images }: RenderInput<typeof IMAGES>): Compon
   };
 }
 
-function rbac(sources: SourceObjects): Manifest[] {
-  return [
-    {
-      apiVersion: "v1",
-      kind: "ServiceAccount",
-      metadata: { name: NAME, namespace, labels: labels(NAME, NAME) },
-    },
-    ...Object.entries(ROLES).flatMap(([role, name]) => {
-      const upstream = relabel(sources.one(NAME, "ClusterRole", role), NAME, NAME);
-      const metadata = { name, labels: labels(NAME, NAME) };
-      return [
-        { ...upstream, metadata: { ...upstream.metadata, name } },
-        renderBinding(metadata, { kind: "ClusterRole", name }, { name: NAME, namespace }),
-      ];
-    }),
-  ];
+function renderRoles(sources: SourceObjects): Manifest[] {
+  return Object.entries(ROLES).flatMap(([role, name]) => {
+    const upstream = relabel(sources.one(NAME, "ClusterRole", role), NAME, NAME);
+    const metadata = { name, labels: labels(NAME, NAME) };
+    return [
+      { ...upstream, metadata: { ...upstream.metadata, name } },
+      renderBinding(metadata, { kind: "ClusterRole", name }, { name: NAME, namespace }),
+    ];
+  });
 }

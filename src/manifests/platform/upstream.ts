@@ -12,6 +12,10 @@ export function relabel(upstream: Manifest, component: string, name: string): Ma
 
 /** Disables pruning, because accidentally removing a CRD from Git would delete all objects of its kind. */
 export function keepOnRemoval(manifest: Manifest): Manifest {
-  const annotations = { ...manifest.metadata.annotations, "kustomize.toolkit.fluxcd.io/prune": "disabled" };
+  return annotate(manifest, "kustomize.toolkit.fluxcd.io/prune", "disabled");
+}
+
+export function annotate(manifest: Manifest, key: string, value: string): Manifest {
+  const annotations = { ...manifest.metadata.annotations, [key]: value };
   return { ...manifest, metadata: { ...manifest.metadata, annotations } };
 }

@@ -63,7 +63,7 @@ function template(options: Workload) {
   return {
     metadata: {
       annotations: {
-        ...(restartsOn === undefined ? {} : { "castle.dev/config": digest(restartsOn) }),
+        ...(restartsOn === undefined ? {} : { "castle.dev/config": sha256(restartsOn).slice(0, 16) }),
         "prometheus.io/port": String(port),
         "prometheus.io/scrape": String(options.isScraped ?? true),
       },
@@ -94,8 +94,4 @@ function template(options: Workload) {
       volumes: Object.values(volumes).map((source, index) => ({ name: `volume-${index}`, ...source })),
     },
   };
-}
-
-function digest(text: string): string {
-  return sha256(text).slice(0, 16);
 }

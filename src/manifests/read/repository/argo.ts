@@ -141,15 +141,7 @@ function readKustomizeOptions(options: Fields): Fields {
 
 function isIncluded(
   path: string,
-  {
-    recurse,
-    include,
-    exclude,
-  }: {
-    recurse?: boolean | null | undefined;
-    include?: string | null | undefined;
-    exclude?: string | null | undefined;
-  },
+  { recurse, include, exclude }: NonNullable<z.infer<typeof Source>["directory"]>,
 ): boolean {
   if (path.includes("/") && recurse !== true) return false;
   if (!/\.(?:ya?ml|json)$/.test(path)) return false;

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { platformCastle } from "../../../../test/fixtures/examination/platform.ts";
 import { smallSources } from "../../../../test/fixtures/platform-sources.ts";
 import { renderOverrides } from "../../platform/overrides.ts";
-import { renderPlatform } from "../../platform/render.ts";
+import { renderPlatform } from "../../../../test/fixtures/render-platform.ts";
 import { diagnose } from "../../../features/doctor/diagnose.ts";
 import { readPath } from "./read.ts";
 

@@ -1,5 +1,6 @@
 import type { KubernetesObject } from "../../../../clients/kubernetes/object.ts";
 import type { Castle } from "../../../../spec/castle.ts";
+import { allow } from "../../../../manifests/platform/objects.ts";
 import { type Agent, UNPRIVILEGED } from "../../../volumes/agent-bundle.ts";
 import { backsUpVolumes } from "../claims/copies.ts";
 import { STORAGE_NAMESPACE } from "../../../../manifests/platform/storage/layout.ts";
@@ -12,32 +13,24 @@ import { MEMORY_ANNOTATION, METRICS_PORT, SCHEDULE_NAME, SECTION_ANNOTATION } fr
 const DEADLINE_SECONDS = 24 * 60 * 60;
 
 const RULES = [
-  { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
-  {
-    apiGroups: [""],
-    resources: ["persistentvolumes", "persistentvolumeclaims", "services"],
-    verbs: ["list"],
-  },
+  allow("", ["nodes"], ["get"]),
+  allow("", ["persistentvolumes", "persistentvolumeclaims", "services"], ["list"]),
 ];
 /** For the movers, and to mount claims, run hooks and stop pods in any namespace. */
 const VOLUME_RULES = [
-  { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "create", "delete"] },
-  {
-    apiGroups: [""],
-    resources: ["events", "namespaces", "nodes", "persistentvolumes"],
-    verbs: ["get", "list"],
-  },
-  { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get", "patch"] },
-  { apiGroups: ["apps"], resources: ["daemonsets", "replicasets", "statefulsets"], verbs: ["list", "patch"] },
-  {
-    apiGroups: ["admissionregistration.k8s.io"],
-    resources: ["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
-    verbs: ["list", "create", "patch", "delete"],
-  },
-  { apiGroups: [""], resources: ["pods/exec"], verbs: ["get", "create"] },
+  allow("", ["pods"], ["get", "list", "create", "delete"]),
+  allow("", ["events", "namespaces", "nodes", "persistentvolumes"], ["get", "list"]),
+  allow("", ["persistentvolumeclaims"], ["get", "patch"]),
+  allow("apps", ["daemonsets", "replicasets", "statefulsets"], ["list", "patch"]),
+  allow(
+    "admissionregistration.k8s.io",
+    ["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
+    ["list", "create", "patch", "delete"],
+  ),
+  allow("", ["pods/exec"], ["get", "create"]),
   // A backup records each database's WAL archive.
-  { apiGroups: ["postgresql.cnpg.io"], resources: ["clusters", "backups"], verbs: ["list"] },
-  { apiGroups: ["barmancloud.cnpg.io"], resources: ["objectstores"], verbs: ["list"] },
+  allow("postgresql.cnpg.io", ["clusters", "backups"], ["list"]),
+  allow("barmancloud.cnpg.io", ["objectstores"], ["list"]),
 ];
 
 /** The CronJob and what it needs, except for its Secret. */
@@ -96,12 +89,8 @@ export function buildSchedule(
   const account = buildAccount(SCHEDULE_NAME, {
     cluster: backsUpVolumes(castle) ? [...RULES, ...VOLUME_RULES] : RULES,
     local: [
-      { apiGroups: [""], resources: ["pods"], verbs: ["list", "delete"] },
-      {
-        apiGroups: ["coordination.k8s.io"],
-        resources: ["leases"],
-        verbs: ["get", "create", "patch", "delete"],
-      },
+      allow("", ["pods"], ["list", "delete"]),
+      allow("coordination.k8s.io", ["leases"], ["get", "create", "patch", "delete"]),
     ],
   });
   return [...account, agent.configMap, cronJob];
@@ -128,10 +117,7 @@ export function buildMetrics(agent: Agent): readonly KubernetesObject[] {
     metadata: { name, namespace: STORAGE_NAMESPACE },
     spec: { selector: { matchLabels: labels }, template: { metadata: { labels, annotations }, spec: pod } },
   };
-  const local = [
-    { apiGroups: ["batch"], resources: ["cronjobs", "jobs"], verbs: ["get", "list"] },
-    { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
-  ];
+  const local = [allow("batch", ["cronjobs", "jobs"], ["get", "list"]), allow("", ["pods"], ["list"])];
   const account = buildAccount(name, { cluster: [], local }).filter(
     ({ kind }) => !kind.startsWith("Cluster"),
   );
