@@ -6,6 +6,7 @@ import { imageBase, nginxBase, nodeBase, vmInstallerBase, vmKernelBase, vmNodeBa
 import { type Part, runsOnHost } from "./part.ts";
 import { LAB_KERNEL_ARGS } from "./vm-catalogue.ts";
 import type { HostPlatform } from "../support/architecture.ts";
+import { memoize } from "../support/memoize.ts";
 import { sha256 } from "../support/sha256.ts";
 
 /** Increment this when a change to the assembly code changes its output. */
@@ -42,10 +43,8 @@ export async function recipeKeys(inputs: RecipeInputs): Promise<ReadonlyMap<stri
     let sources = "";
     if (folder !== undefined) {
       const release = "release" in part.source ? part.source.release : undefined;
-      const id = `${folder}@${release}`;
-      const known = folders.get(id) ?? folderHash(join(inputs.modules, folder), release ?? "go");
-      folders.set(id, known);
-      sources = await known;
+      const hash = () => folderHash(join(inputs.modules, folder), release ?? "go");
+      sources = await memoize(folders, `${folder}@${release}`, hash);
     }
     const { name, version, source } = part;
     const recipe = [

@@ -80,11 +80,7 @@ type Tls = NonNullable<NonNullable<Spec["ingress"]>["tls"]>;
 function certificates({ issuers, certManager, recursiveNameservers, recursiveNameserversOnly, ...own }: Tls) {
   return {
     ...issuer(own),
-    ...(issuers === undefined
-      ? {}
-      : {
-          issuers: mapValues(issuers, (settings) => issuer(settings)),
-        }),
+    ...(issuers && { issuers: mapValues(issuers, (settings) => issuer(settings)) }),
     ...(certManager === undefined ? {} : { certManager }),
     ...(recursiveNameservers && {
       recursiveNameservers: recursiveNameservers.map((server) =>

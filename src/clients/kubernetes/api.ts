@@ -286,12 +286,10 @@ export class KubernetesApi {
         headers: {
           accept: accept ?? "application/json",
           ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
-          ...(text === undefined
-            ? {}
-            : {
-                "content-type": contentType ?? "application/json",
-                "content-length": Buffer.byteLength(text),
-              }),
+          ...(text !== undefined && {
+            "content-type": contentType ?? "application/json",
+            "content-length": Buffer.byteLength(text),
+          }),
         },
       });
       outgoing.on("socket", () => {

@@ -20,24 +20,13 @@ const entriesShape = z.object({
 const alternativesShape = z.object({ servers: z.array(z.url()) });
 
 /** The API address and the client and server credentials of a kubeconfig's current context. */
-export interface ApiCredentials {
-  readonly server: URL;
-  /** Other addresses of the same API. */
-  readonly alternatives: readonly URL[];
-  readonly token: string | undefined;
-  readonly tls: {
-    readonly ca?: Buffer;
-    readonly cert?: Buffer;
-    readonly key?: Buffer;
-    readonly servername?: string;
-  };
-}
+export type ApiCredentials = ReturnType<typeof readCredentials>;
 
 /**
  * Reads credentials from a self-contained kubeconfig.
  * @throws CastleError kubernetes/kubeconfig
  */
-export function readCredentials(kubeconfig: Secret): ApiCredentials {
+export function readCredentials(kubeconfig: Secret) {
   const found = entriesShape.safeParse(currentEntries(kubeconfig)).data;
   if (found === undefined) {
     throw new CastleError("kubernetes/kubeconfig", {
@@ -53,6 +42,7 @@ export function readCredentials(kubeconfig: Secret): ApiCredentials {
   const servername = cluster["tls-server-name"];
   return {
     server: new URL(cluster.server),
+    /** Other addresses of the same API. */
     alternatives: (alternativesShape.safeParse(others).data?.servers ?? []).map((server) => new URL(server)),
     token: user.token,
     tls: {

@@ -4,7 +4,7 @@ import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promis
 import { dirname, join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
-import { parseJson } from "../../support/json.ts";
+import { tryReadJson } from "../../support/json.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { ImageReference } from "./image-reference.ts";
@@ -25,8 +25,7 @@ export class ImageStore {
   }
 
   async readManifest(image: ImageReference): Promise<RegistryManifest | undefined> {
-    const text = await readFile(this.#nameFile(image), "utf8").catch(() => "");
-    const descriptor = descriptorShape.safeParse(parseJson(text)).data;
+    const descriptor = descriptorShape.safeParse(await tryReadJson(this.#nameFile(image))).data;
     if (descriptor === undefined) return undefined;
     const bytes = await readFile(blobFile(this.#folder, descriptor.digest)).catch(() => Buffer.alloc(0));
     return `sha256:${sha256(bytes)}` === descriptor.digest ? { descriptor, bytes } : undefined;

@@ -16,10 +16,8 @@ export function parseRegistryChallenge(header: string): RegistryChallenge | unde
   if (scheme === "basic") return { scheme };
   if (scheme !== "bearer") return undefined;
   const values = new Map<string, string>();
-  for (const match of header.matchAll(/(\w+)\s*=\s*(?:"([^"]*)"|([^\s,]+))/g)) {
-    const key = match[1];
-    if (key !== undefined) values.set(key.toLowerCase(), match[2] ?? match[3] ?? "");
-  }
+  for (const [, key = "", quoted, bare] of header.matchAll(/(\w+)\s*=\s*(?:"([^"]*)"|([^\s,]+))/g))
+    values.set(key.toLowerCase(), quoted ?? bare ?? "");
   const realm = values.get("realm");
   if (realm === undefined) return undefined;
   const isInsufficient = values.get("error") === "insufficient_scope" || undefined;

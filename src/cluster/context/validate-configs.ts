@@ -11,7 +11,7 @@ import { explainPlaceholder } from "../../spec/patch-leftovers.ts";
 import { findStrayCharacter } from "../../spec/stray-characters.ts";
 import { placePatch } from "../../spec/user-patches.ts";
 import type { SpecWarning } from "../../spec/warnings.ts";
-import { openScratch } from "../../support/scratch-folder.ts";
+import { withScratch } from "../../support/scratch-folder.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import {
@@ -143,13 +143,10 @@ export function validateBackupLocation(context: CastleContext): readonly SpecWar
 
 async function runValidator(context: CastleContext, talosctl: string): Promise<void> {
   const { castle, signal } = context;
-  const scratch = await openScratch("validate");
-  const tool = { path: talosctl, folder: scratch.path, signal };
-  try {
+  await withScratch("validate", async (folder) => {
+    const tool = { path: talosctl, folder, signal };
     assertNoFaults(context, await findConfigProblems(tool, castle, predictEnvironment(castle)));
-  } finally {
-    await scratch.remove();
-  }
+  });
 }
 
 function assertNoFaults(context: CastleContext, found: readonly ConfigProblem[]): void {

@@ -36,3 +36,9 @@ export class NodeClients {
     this.#clients.clear();
   }
 }
+
+/** The arguments of `queryOwnership` for one node. */
+export async function prepareOwnershipQuery(clients: NodeClients, node: NodeAddress, signal: AbortSignal) {
+  const endpoint = await clients.endpoint(node);
+  return { endpoint, name: node.name, credentials: clients.credentials, signal };
+}

@@ -11,7 +11,7 @@ import { drainAndRestart } from "./drain/take-down.ts";
 import { withApiRetry } from "../infrastructure/cluster-access.ts";
 import { assertInterruptible } from "../infrastructure/etcd/quorum-guard.ts";
 import { assertMachineRestartable } from "../infrastructure/machines.ts";
-import type { NodeClients } from "../infrastructure/node-clients.ts";
+import { type NodeClients, prepareOwnershipQuery } from "../infrastructure/node-clients.ts";
 import { openApiWithout, withDirectApi } from "../infrastructure/direct-api.ts";
 import { compareConfigs } from "./config-diff.ts";
 import type { NodeChange } from "./node-change.ts";
@@ -210,7 +210,7 @@ async function tryConfig(
   const { name } = node;
   const { signal } = run;
   const client = await clients.trusted(node);
-  const query = { endpoint: await clients.endpoint(node), name, credentials: clients.credentials, signal };
+  const query = await prepareOwnershipQuery(clients, node, signal);
   const respond = async () => (await queryOwnership(query)).kind === "ours" || undefined;
   // apid restarts after some changes.
   const confirm = async () =>

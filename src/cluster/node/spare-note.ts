@@ -1,7 +1,7 @@
-import { readFile, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { parseJson } from "../../support/json.ts";
+import { tryReadJson } from "../../support/json.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import type { CastleHome } from "../infrastructure/home.ts";
 import type { SpecEdit } from "./spec-edit.ts";
@@ -21,8 +21,7 @@ export const spareNoteFile = ({ folder }: Pick<CastleHome, "folder">) => join(fo
 
 /** Undefined: there is none. */
 export async function readSpare(home: Pick<CastleHome, "folder">): Promise<SpareWorker | undefined> {
-  const text = await readFile(spareNoteFile(home), "utf8").catch(() => "");
-  return noteShape.safeParse(parseJson(text)).data;
+  return noteShape.safeParse(await tryReadJson(spareNoteFile(home))).data;
 }
 
 /** Called when the user removes the spare, so that an upgrade does not delete a later node with the same name. */

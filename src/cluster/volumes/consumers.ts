@@ -1,6 +1,6 @@
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { objectPath } from "../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { isTerminating } from "../../clients/kubernetes/model/meta.ts";
 import { listClaimNames, listClaims, Pods, UNFINISHED } from "../../clients/kubernetes/model/pod.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
@@ -72,12 +72,6 @@ export async function wakeControllers(
 async function touch(api: KubernetesApi, path: string, signal: AbortSignal): Promise<void> {
   for (const value of ["true", null]) {
     const body = { metadata: { annotations: { "castle.dev/wake": value } } };
-    await changeIfExists(api, {
-      method: "PATCH",
-      contentType: "application/merge-patch+json",
-      path,
-      body,
-      signal,
-    });
+    await changeIfExists(api, mergePatch(path, body, signal));
   }
 }

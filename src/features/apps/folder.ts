@@ -62,12 +62,9 @@ interface Folder {
   readonly folder: string;
 }
 
-export interface FolderState {
-  readonly tip: Tip;
-  readonly files: Files;
-}
+export type FolderState = Awaited<ReturnType<typeof readFolder>>;
 
-export async function readFolder({ repository, folder }: Folder, at?: Tip): Promise<FolderState> {
+export async function readFolder({ repository, folder }: Folder, at?: Tip) {
   const tip = at ?? (await repository.fetchTip());
   const entries = await repository.entries(tip, folder);
   const contents = await repository.contents(entries.map(({ id }) => id));

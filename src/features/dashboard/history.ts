@@ -1,7 +1,7 @@
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { z } from "zod";
-import { parseJson } from "../../support/json.ts";
+import { tryReadJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { type Fact, factShape, findNewFacts, mergeFacts } from "./facts.ts";
 import { isRecent, minuteOf, type Samples } from "./samples.ts";
@@ -41,8 +41,7 @@ export class History {
 
   /** Loads the history recorded earlier or by other dashboards. */
   async load(): Promise<void> {
-    const text = await readFile(this.#file, "utf8").catch(() => "");
-    const { data } = fileShape.safeParse(parseJson(text));
+    const { data } = fileShape.safeParse(await tryReadJson(this.#file));
     if (data === undefined) return;
     this.#facts = mergeFacts(data.facts, this.#facts, this.#now());
     for (const [index, minute] of data.minutes.entries()) {

@@ -19,10 +19,7 @@ interface ServerOptions {
   readonly onAddress: (address: string) => void;
 }
 
-export interface DashboardServer {
-  readonly port: number;
-  close(): Promise<void>;
-}
+export type DashboardServer = Awaited<ReturnType<typeof serveDashboard>>;
 
 const HOST = "127.0.0.1";
 const POLICY = [
@@ -41,12 +38,7 @@ const POLICY = [
  * can neither reach this server through their own host name nor send its cookie.
  * @throws Error with the code EADDRINUSE
  */
-export async function serveDashboard({
-  port,
-  watchers,
-  files,
-  onAddress,
-}: ServerOptions): Promise<DashboardServer> {
+export async function serveDashboard({ port, watchers, files, onAddress }: ServerOptions) {
   const session = randomBytes(32).toString("base64url");
   let token = "";
   const streams = new Set<ServerResponse>();

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { parseEtcdFindings, parseTalosFindings } from "./classify/log-findings.ts";
-import type { Affiliate, LogFinding, EtcdService, NodeReport } from "./classify/membership-report.ts";
+import type { Affiliate, LogFinding, NodeReport } from "./classify/membership-report.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import type { TalosClient } from "../../clients/talos/client.ts";
 import {
@@ -100,12 +100,7 @@ async function readAffiliates(client: TalosClient, budget: TimeBudget): Promise<
   }));
 }
 
-interface EtcdAnswers {
-  readonly service: EtcdService;
-  readonly members: readonly EtcdMember[] | undefined;
-}
-
-async function queryEtcd(client: TalosClient, budget: TimeBudget): Promise<EtcdAnswers | undefined> {
+async function queryEtcd(client: TalosClient, budget: TimeBudget) {
   const settings = budget.settings();
   const [history, now] = await Promise.all([
     budget.waitFor(getServiceHistory(client, "etcd", settings)),

@@ -18,7 +18,7 @@ export async function readConsole(context: HostContext, file: string, node: stri
   assertRoot(context);
   const folders = await resolveLabFolders(context, file);
   const vmid = await findVmId(context, folders, { file, node });
-  const { console } = machineNames({ lab: folders.lab, state: folders.state }, vmid);
+  const { console } = machineNames(folders, vmid);
   // Firmware and boot loaders clear the screen.
   const text = stripVTControlCharacters(await consoleSinceBoot(console)).replaceAll("\r", "");
   return { lab: folders.lab, path: console, text };
@@ -79,10 +79,7 @@ export async function prepareExec(
       hint: `castle lab power on ${machine.name}`,
     });
   }
-  const { container, namespace, cgroup } = machineNames(
-    { lab: folders.lab, state: folders.state },
-    machine.vmid,
-  );
+  const { container, namespace, cgroup } = machineNames(folders, machine.vmid);
   if (network) return ["nsenter", `--net=/run/netns/${namespace}`, "--", ...command];
   const settings = await readSettings(folders);
   if (settings === undefined) throw new Error(`lab ${folders.lab} runs without settings`);

@@ -12,7 +12,7 @@ import { type NodeOwnership, queryOwnership } from "../../clients/talos/node-own
 import { listResources } from "../../clients/talos/resources.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { describeConsole } from "../../cluster/infrastructure/console-hint.ts";
-import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { type NodeClients, prepareOwnershipQuery } from "../../cluster/infrastructure/node-clients.ts";
 import { explainForeign } from "../../cluster/infrastructure/physical/installer.ts";
 import type { PowerControl } from "../../cluster/infrastructure/power-control.ts";
 import { type BootWatch, withBootWatchdog } from "../../cluster/infrastructure/boot-watchdog.ts";
@@ -44,7 +44,7 @@ export async function waitForNode(
   node: CastleNode,
 ): Promise<NodeContent> {
   const { timeout, signal } = run;
-  const endpoint = await clients.endpoint(node);
+  const query = await prepareOwnershipQuery(clients, node, signal);
   let last = "not queried yet";
   return poll(
     async () => {
@@ -52,12 +52,7 @@ export async function waitForNode(
       const state = await power.state(node);
       if (state === "missing") return "no machine" as const;
       if (state === "stopped") await power.on(node);
-      const found = await queryOwnership({
-        endpoint,
-        name: node.name,
-        credentials: clients.credentials,
-        signal,
-      });
+      const found = await queryOwnership(query);
       switch (found.kind) {
         case "new":
           return "empty" as const;

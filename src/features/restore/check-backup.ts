@@ -14,7 +14,8 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { assertBackupCni } from "../../cluster/platform/pod-network/guard.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { getVersion } from "../../clients/talos/machine.ts";
-import { type DataLoss, findDataLoss } from "./data-loss.ts";
+import { findDataLoss } from "./data-loss.ts";
+import type { DataLoss } from "./documents.ts";
 import { openNodeClients } from "./restore-secrets.ts";
 import { readStorageObjects, type StorageSource } from "./storage/check-storage.ts";
 

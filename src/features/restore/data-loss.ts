@@ -6,19 +6,7 @@ import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
-
-/** What a restore loses, object by object if the cluster's etcd can still be read. */
-export type DataLoss =
-  | {
-      readonly kind: "counted";
-      /** Created since the backup; the restore deletes them. */
-      readonly made: readonly string[];
-      /** Changed since the backup; the restore reverts them. */
-      readonly changed: readonly string[];
-      /** Deleted since the backup; the restore recreates them. */
-      readonly deleted: readonly string[];
-    }
-  | { readonly kind: "unknown"; readonly reason: string };
+import type { DataLoss } from "./documents.ts";
 
 /** Milliseconds for reading the etcd of a cluster that may be dead. */
 const READ_TIMEOUT_MS = 20_000;

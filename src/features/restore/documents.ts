@@ -61,3 +61,6 @@ export const restoreDocuments = {
 
 /** A workload that a restore did not bring back. */
 export type MissingWorkload = NonNullable<Infer<typeof restoreDocuments.CastleRestored>["workloads"]>[number];
+
+/** What a restore loses, object by object if the cluster's etcd can still be read. */
+export type DataLoss = Infer<typeof loss>;

@@ -3,7 +3,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { machineNames } from "../../lab/machine/names.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { describeConsole } from "../../cluster/infrastructure/console-hint.ts";
-import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { type NodeClients, prepareOwnershipQuery } from "../../cluster/infrastructure/node-clients.ts";
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
@@ -45,12 +45,7 @@ export function surveyNodes(
   const power = new PowerControl(run);
   const survey = async (node: CastleNode): Promise<SurveyedNode> => {
     const hasSwitch = (await run.infrastructure.provider(node)).power !== undefined;
-    const query = {
-      endpoint: await clients.endpoint(node),
-      name: node.name,
-      credentials: clients.credentials,
-      signal,
-    };
+    const query = await prepareOwnershipQuery(clients, node, signal);
     let reason = "it is shutting down";
     const check = async () => {
       const machine = await power.state(node);

@@ -37,13 +37,9 @@ async function readClusterSecrets(
     };
   } catch (error) {
     // The list of the store is still useful if the kubeconfig cannot be read.
-    if (
-      error instanceof CastleError &&
-      (UNREACHABLE_CODES.has(error.code) || error.code.startsWith("secrets/"))
-    ) {
-      return { inCluster: [], unreachable: error.message };
-    }
-    throw error;
+    if (!(error instanceof CastleError)) throw error;
+    if (!UNREACHABLE_CODES.has(error.code) && !error.code.startsWith("secrets/")) throw error;
+    return { inCluster: [], unreachable: error.message };
   }
 }
 

@@ -4,7 +4,6 @@ import { type Node, Nodes } from "../../clients/kubernetes/model/core.ts";
 import { mergePatch, objectPath } from "../../clients/kubernetes/model/kind.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
 import { unexpectedResponseError } from "../../clients/kubernetes/read-resource.ts";
-import type { ValueChange } from "../../clients/machines/plan.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { canTalosSetLabel } from "../../spec/node-labels.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
@@ -16,12 +15,7 @@ const OWNED_TAINTS = "castle.dev/taints";
 
 type Taint = Pick<Node["spec"]["taints"][number], "key" | "value" | "effect">;
 
-interface NodeUpdate {
-  readonly name: string;
-  /** Empty if only the annotations change. */
-  readonly changes: readonly ValueChange[];
-  readonly patch: object;
-}
+type NodeUpdate = NonNullable<ReturnType<typeof planUpdate>>;
 
 /** Sets the labels and taints that a node may not set on itself: Kubernetes accepts them only from an administrator. */
 export async function applyLabelsAndTaints(
@@ -58,7 +52,7 @@ export async function planLabelsAndTaints(
   });
 }
 
-function planUpdate(node: CastleNode, { metadata, spec }: Node): NodeUpdate | undefined {
+function planUpdate(node: CastleNode, { metadata, spec }: Node) {
   const labels = compareEntries(
     new Map(Object.entries(metadata.labels)),
     new Map(Object.entries(node.labels).filter(([key]) => !canTalosSetLabel(node, key))),
@@ -73,6 +67,7 @@ function planUpdate(node: CastleNode, { metadata, spec }: Node): NodeUpdate | un
   const isChanged = (taint: Taint) => taints.changes.some(({ key }) => key === identifyTaint(taint));
   return {
     name: node.name,
+    /** Empty if only the annotations change. */
     changes: Object.entries({ label: labels, taint: taints }).flatMap(([kind, { changes }]) =>
       changes.map(({ key, from, to }) => ({
         name: `${kind} ${key}`,

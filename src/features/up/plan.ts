@@ -19,7 +19,7 @@ import {
 } from "../../cluster/infrastructure/ledger/unlisted-machines.ts";
 import { planMachineChange, planMachines } from "../../cluster/infrastructure/machines.ts";
 import { explainMaintenance, findMaintenance } from "../../cluster/infrastructure/maintenance.ts";
-import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { NodeClients, prepareOwnershipQuery } from "../../cluster/infrastructure/node-clients.ts";
 import { resolveZones } from "../../cluster/infrastructure/zones.ts";
 import { planNewPlatform, planPlatform } from "../../cluster/platform/gitops/plan.ts";
 import { listRestartedComponents } from "../../cluster/node/config-diff.ts";
@@ -210,8 +210,7 @@ async function planNode(
 ): Promise<ExaminedNode> {
   const { castle, signal } = run;
   const { name } = node;
-  const endpoint = await clients.endpoint(node);
-  const query = { endpoint, name, credentials: clients.credentials, signal };
+  const query = await prepareOwnershipQuery(clients, node, signal);
   const found = await (timeout === 0 ? queryOwnership(query) : queryOwnershipWithRetry(query, timeout));
   switch (found.kind) {
     case "new": {

@@ -1,3 +1,4 @@
+import type { Warning } from "../../support/journal/warnings.ts";
 import type { PersistentVolumeClaim } from "../../clients/kubernetes/model/storage.ts";
 import type { StoredCopy } from "../../cluster/backup/files/copies.ts";
 import { MIN_BYTES } from "../../cluster/backup/files/data-loss.ts";
@@ -21,11 +22,6 @@ import type { VolumeSelection } from "../../spec/castle.ts";
 import { describeHold } from "../doctor/checks/volumes.ts";
 import type { ClaimState } from "../../cluster/volumes/documents.ts";
 import type { VolumeRow } from "./documents.ts";
-
-interface Warning {
-  readonly message: string;
-  readonly hint?: string;
-}
 
 interface Sources {
   readonly overview: Overview;

@@ -1,5 +1,4 @@
-import { readFile } from "node:fs/promises";
-import { parseJson } from "../../support/json.ts";
+import { tryReadJson } from "../../support/json.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { descriptorShape, type LabDescriptor } from "../descriptor.ts";
 import type { LabFolders } from "../folders.ts";
@@ -9,9 +8,7 @@ import type { LabFolders } from "../folders.ts";
  * as missing, and the next daemon rewrites it.
  */
 export async function readDescriptor(folders: LabFolders): Promise<LabDescriptor | undefined> {
-  const text = await readFile(folders.descriptor, "utf8").catch(() => undefined);
-  if (text === undefined) return undefined;
-  return descriptorShape.safeParse(parseJson(text)).data;
+  return descriptorShape.safeParse(await tryReadJson(folders.descriptor)).data;
 }
 
 export async function writeDescriptor(folders: LabFolders, descriptor: LabDescriptor): Promise<void> {

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Exit, MachineDriver } from "../machine/machine.ts";
-import { BootSlots } from "./boot-slots.ts";
+import { BootSlots, type BootSlotsOptions } from "./boot-slots.ts";
 import { assertVolumesExist } from "./config/disk-change.ts";
 import { linkUp, machineConfig } from "./config/machine-config.ts";
 import { nextOptions } from "./config/pending.ts";
@@ -11,11 +11,8 @@ import type { VmRecord } from "./inventory/record.ts";
 import type { StateFile } from "./inventory/state-file.ts";
 import type { HypervisorSettings } from "./settings.ts";
 
-export interface PowerOptions {
-  readonly driver: MachineDriver;
-  readonly file: StateFile;
+export interface PowerOptions extends BootSlotsOptions {
   readonly settings: Pick<HypervisorSettings, "diskImages">;
-  readonly log: (line: string) => void;
 }
 
 /**

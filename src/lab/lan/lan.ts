@@ -74,18 +74,8 @@ export class Lan {
     this.forwards = forwards;
     this.relays = new Relays(options, this.#closed.signal);
     const { namespace, socket } = endpointsOf(options);
-    const { gateway: host, state, run, agent, report } = options;
-    this.#onDemand = new OnDemandServices({
-      host,
-      namespace,
-      socket,
-      state,
-      run,
-      agent,
-      report,
-      processes,
-      forwards,
-    });
+    const { gateway: host, state } = options;
+    this.#onDemand = new OnDemandServices({ ...options, host, namespace, socket, processes, forwards });
     this.siteProxy = new SiteProxy({
       socket,
       file: join(state, "site-door.json"),

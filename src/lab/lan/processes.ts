@@ -27,7 +27,7 @@ export class Processes {
   /** Starts the program, after stopping any instance that an earlier daemon left. */
   async start(program: Program): Promise<SupervisedProcess> {
     await this.#running.get(program.name)?.stop();
-    const pidFile = pidFileOf(this.#options.run, program.name);
+    const pidFile = join(this.#options.run, `${program.name}.pid`);
     await endRecorded(pidFile);
     const supervised = await SupervisedProcess.start(program, {
       pidFile,
@@ -55,10 +55,6 @@ export async function endRecordedProcesses(run: string): Promise<void> {
   await Promise.all(
     files.filter((file) => file.endsWith(".pid")).map((file) => endRecorded(join(run, file))),
   );
-}
-
-function pidFileOf(run: string, name: string): string {
-  return join(run, `${name}.pid`);
 }
 
 async function endRecorded(pidFile: string): Promise<void> {

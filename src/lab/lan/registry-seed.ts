@@ -130,7 +130,7 @@ async function addBlob(descriptor: Descriptor, { root, image }: SeedTarget): Pro
       `the blob ${descriptor.digest} has ${found.size} bytes instead of ${descriptor.size}`,
     );
   }
-  const hex = hexOf(descriptor);
+  const hex = descriptor.digest.slice("sha256:".length);
   const target = join(root, "blobs/sha256", hex.slice(0, 2), hex, "data");
   const existing = await stat(target).catch(() => undefined);
   if (existing?.size === descriptor.size) return;
@@ -191,10 +191,6 @@ function blobOf(image: SeedImage, descriptor: Descriptor): string {
 /** sha256/HEX */
 function path(descriptor: Descriptor): string {
   return descriptor.digest.replace(":", "/");
-}
-
-function hexOf(descriptor: Descriptor): string {
-  return descriptor.digest.slice("sha256:".length);
 }
 
 function brokenImageError(image: SeedImage, what: string): CastleError {

@@ -125,12 +125,8 @@ async function bootId(root: string): Promise<string> {
 async function readRecord(folder: string, boot: string): Promise<SysctlRecord | undefined> {
   const text = await readFile(recordPath(folder), "utf8").catch(() => undefined);
   if (text === undefined) return undefined;
-  const record = parseRecord(text);
+  const record = recordShape.safeParse(parseJson(text)).data;
   return record?.boot === boot ? record : undefined;
-}
-
-function parseRecord(text: string): SysctlRecord | undefined {
-  return recordShape.safeParse(parseJson(text)).data;
 }
 
 async function writeRecord(folder: string, record: SysctlRecord): Promise<void> {

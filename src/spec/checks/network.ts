@@ -75,7 +75,6 @@ function overlapsText(cidr: Cidr, text: string): boolean {
 
 interface Outsider {
   readonly path: Path;
-  readonly name: string;
   readonly message: string;
 }
 
@@ -85,6 +84,7 @@ function checkOutside(draft: Draft): void {
   const { cidr } = castle;
   if (cidr === undefined) return;
   const network = `${formatAddress(cidr.base)}/${cidr.prefix}`;
+  const hint = `usable addresses: ${formatAddress(cidr.base + 1)} to ${formatAddress(cidr.last - 1)}`;
   const named = [
     ...single("network.gateway", ["network", "gateway"], castle.gateway),
     ...single("network.vip", ["network", "vip"], castle.vip),
@@ -96,17 +96,13 @@ function checkOutside(draft: Draft): void {
   if (outside.length * 2 > named.length && outside.length > 1) {
     const names = outside.map(({ name }) => name).join(", ");
     const message = `network.cidr is ${network}, which does not contain ${names}`;
-    draft.problem(CIDR, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
+    draft.problem(CIDR, { message, hint });
     return;
   }
   for (const outsider of outside.flatMap((one) => describe(one, cidr))) {
     const message = `${outsider.message}, expected a host address in ${network}`;
-    draft.problem(outsider.path, { message, hint: `usable addresses: ${formatUsableRange(cidr)}` });
+    draft.problem(outsider.path, { message, hint });
   }
-}
-
-function formatUsableRange(cidr: Cidr): string {
-  return `${formatAddress(cidr.base + 1)} to ${formatAddress(cidr.last - 1)}`;
 }
 
 interface Named {
@@ -138,8 +134,7 @@ function describe({ addresses, placeOf }: Named, cidr: Cidr): Outsider[] {
     const path = placeOf(index);
     const name = formatPath(path);
     const verb = index > 0 && name === formatPath(placeOf(0)) ? "reaches" : "is";
-    if (!found.has(name))
-      found.set(name, { path, name, message: `${name} ${verb} ${formatAddress(address)}` });
+    if (!found.has(name)) found.set(name, { path, message: `${name} ${verb} ${formatAddress(address)}` });
   }
   return [...found.values()];
 }

@@ -42,22 +42,13 @@ export function checkNodes(draft: Draft): void {
 
 function checkTotals(draft: Draft): void {
   const hint = "split them into several clusters";
-  const pools = draft.keys(POOLS).length;
-  if (pools > MAX_POOLS) {
-    draft.problem(POOLS, {
-      message: `nodes.pools has ${pools} pools, expected at most ${MAX_POOLS}`,
-      hint,
-      part: "key",
-    });
-  }
-  const nodes = listMembers(draft).length;
-  if (nodes > MAX_NODES) {
-    draft.problem(POOLS, {
-      message: `the cluster has ${nodes} nodes, expected at most ${MAX_NODES}`,
-      hint,
-      part: "key",
-    });
-  }
+  const limit = (found: string, count: number, most: number) => {
+    if (count > most)
+      draft.problem(POOLS, { message: `${found}, expected at most ${most}`, hint, part: "key" });
+  };
+  const [pools, nodes] = [draft.keys(POOLS).length, listMembers(draft).length];
+  limit(`nodes.pools has ${pools} pools`, pools, MAX_POOLS);
+  limit(`the cluster has ${nodes} nodes`, nodes, MAX_NODES);
 }
 
 function checkHosts(draft: Draft, section: Path): void {

@@ -66,7 +66,7 @@ export function smallestEdit(
   const describe = ({ castle }: EditedSpec) =>
     castle.nodes.map((node) => (existing.has(node.name) ? node : node.name));
   for (const base of former) {
-    const edit = tryEdit(() => editLayout(base, file, wanted, files));
+    const edit = tryOrIgnore(() => editLayout(base, file, wanted, files));
     if (edit === undefined || !isDeepStrictEqual(describe(edit), describe(direct))) continue;
     const length = lineDifference(base, edit.text).length;
     if (length < lines) [smallest, lines] = [edit, length];
@@ -78,10 +78,6 @@ export function smallestEdit(
 export function turnStorageOff({ text, castle }: EditedSpec, file: string, node: string): EditedSpec {
   const edited = editYaml(text, [{ path: ["nodes", "overrides", node, "storage"], value: "off" }]);
   return { text: edited, castle: parseOrThrow(edited, file, castle.files).castle };
-}
-
-function tryEdit(edit: () => EditedSpec): EditedSpec | undefined {
-  return tryOrIgnore(edit);
 }
 
 /** @throws CastleError spec/invalid */

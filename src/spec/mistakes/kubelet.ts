@@ -4,7 +4,7 @@ import { isContainer } from "../driver.ts";
 import { nearest } from "../nearest.ts";
 import { kubernetesOfTalos, minorOf } from "../versions.ts";
 import { findLifetime, findSourceRelease, listKubeletFields } from "./kubernetes-settings.ts";
-import type { Component, Mistake } from "./mistake.ts";
+import type { Component, FieldProblem, Mistake } from "./mistake.ts";
 
 const DURATION = /^[-+]?(?:0|(?:(?:\d+\.?\d*|\.\d+)(?:[nuµμm]?s|m|h))+)$/;
 const QUANTITY = /^\+?(?:\d+\.?\d*|\.\d+)(?:[KMGTPE]i|[numkMGTPE]|[eE][-+]?\d+)?$/;
@@ -36,13 +36,6 @@ const CHOICES = {
   hairpinMode: ["none", "hairpin-veth", "promiscuous-bridge"],
 };
 
-interface Problem {
-  readonly keys: readonly string[];
-  /** The rest of a sentence that begins with the field. It quotes no value. */
-  readonly text: string;
-  readonly hint?: string | undefined;
-}
-
 /** The Talos validator does not look into extraConfig. The node decodes it strictly, and the kubelet checks the values. */
 export function checkKubeletConfig(kubelet: Component): readonly Mistake[] {
   const settings = getMapping(kubelet.config.v1alpha1, "machine.kubelet.extraConfig");
@@ -61,8 +54,8 @@ export function checkKubeletConfig(kubelet: Component): readonly Mistake[] {
   return errors.length > 0 ? errors : findIgnoredFields(settings, kubelet);
 }
 
-function checkFields(settings: MachinePatch, fields: ReadonlyMap<string, string>): readonly Problem[] {
-  const check = (value: unknown, path: string, keys: readonly string[]): readonly Problem[] => {
+function checkFields(settings: MachinePatch, fields: ReadonlyMap<string, string>): readonly FieldProblem[] {
+  const check = (value: unknown, path: string, keys: readonly string[]): readonly FieldProblem[] => {
     const type = path === "" ? "object" : fields.get(path);
     if (type === undefined) return [explainUnknown(path, keys, fields)];
     const [expected, fits] = TYPES[type] ?? [];
@@ -78,7 +71,11 @@ function checkFields(settings: MachinePatch, fields: ReadonlyMap<string, string>
   return check(others, "", []);
 }
 
-function explainUnknown(path: string, keys: readonly string[], fields: ReadonlyMap<string, string>): Problem {
+function explainUnknown(
+  path: string,
+  keys: readonly string[],
+  fields: ReadonlyMap<string, string>,
+): FieldProblem {
   const added = findLifetime("kubelet", path)?.added;
   if (added !== undefined) {
     const hint = "remove it, and add it again after castle upgrade";
@@ -102,7 +99,7 @@ function findIgnoredFields(settings: MachinePatch, { version }: Component): read
   });
 }
 
-function checkValues(settings: MachinePatch, kubelet: Component): readonly Problem[] {
+function checkValues(settings: MachinePatch, kubelet: Component): readonly FieldProblem[] {
   const flags = [...kubelet.flags.keys()].map((flag) => flag.replaceAll("-", ""));
   const choices = Object.entries(CHOICES)
     .filter(([field, words]) => !["", ...words].some((word) => word === (settings[field] ?? "")))
@@ -114,7 +111,7 @@ function checkValues(settings: MachinePatch, kubelet: Component): readonly Probl
   );
 }
 
-function checkAmounts(settings: MachinePatch): readonly Problem[] {
+function checkAmounts(settings: MachinePatch): readonly FieldProblem[] {
   const listEntries = (...fields: readonly string[]) =>
     fields.flatMap((field) =>
       Object.entries(getMapping(settings, field)).map(([key, value]) => ({ field, key, value })),
@@ -137,13 +134,13 @@ function checkAmounts(settings: MachinePatch): readonly Problem[] {
   ];
 }
 
-function checkQuantity(keys: readonly string[], value: unknown): readonly Problem[] {
+function checkQuantity(keys: readonly string[], value: unknown): readonly FieldProblem[] {
   if (typeof value !== "string" || QUANTITY.test(value)) return [];
   return [{ keys, text: "must be a quantity, such as 500m, 512Mi or 2Gi" }];
 }
 
 /** Fields whose limit is another field, of which users often set only one. */
-function checkPairs(settings: MachinePatch, { castle, node, flags }: Component): readonly Problem[] {
+function checkPairs(settings: MachinePatch, { castle, node, flags }: Component): readonly FieldProblem[] {
   const usualHigh = isContainer(castle, node) ? 100 : 85;
   const {
     imageGCHighThresholdPercent: high = usualHigh,

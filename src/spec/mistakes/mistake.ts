@@ -18,6 +18,14 @@ export interface Mistake {
   readonly paths?: readonly Path[];
 }
 
+/** What is wrong with one field of a configuration. */
+export interface FieldProblem {
+  readonly keys: readonly string[];
+  /** The rest of a sentence that begins with the field. It quotes no value. */
+  readonly text: string;
+  readonly hint?: string | undefined;
+}
+
 export interface Subject {
   readonly castle: Castle;
   readonly node: CastleNode;

@@ -4,11 +4,7 @@ import { identifyDocument } from "../patch-translation.ts";
 import { isJsonPatch } from "../user-patches.ts";
 
 /** What the user's patches add up to on one node. */
-export interface NodeConfig {
-  /** With the settings of the newer documents that replace its sections. */
-  readonly v1alpha1: MachinePatch;
-  readonly documents: readonly MachinePatch[];
-}
+export type NodeConfig = ReturnType<typeof mergePatches>;
 
 /** The lists that a later patch replaces. Talos appends to the others. */
 const REPLACED_LISTS = new Set(["podSubnets", "serviceSubnets", "ingress", "ports", "feature-gates"]);
@@ -18,7 +14,7 @@ const REPLACED_LISTS = new Set(["podSubnets", "serviceSubnets", "ingress", "port
  * @param patches from `translatePatches`
  * @param cards the number of network cards that castle configures, which JSON patches count
  */
-export function mergePatches(patches: readonly UserPatch["content"][], cards = 0): NodeConfig {
+export function mergePatches(patches: readonly UserPatch["content"][], cards = 0) {
   const interfaces = Array.from({ length: cards }, () => ({}));
   const documents = new Map<string, unknown>([["", nestAt("machine.network.interfaces", interfaces)]]);
   for (const patch of patches) {
@@ -29,6 +25,7 @@ export function mergePatches(patches: readonly UserPatch["content"][], cards = 0
   const v1alpha1 = documents.get("");
   documents.delete("");
   return {
+    /** With the settings of the newer documents that replace its sections. */
     v1alpha1: isMapping(v1alpha1) ? v1alpha1 : {},
     documents: [...documents.values()].filter(isMapping),
   };

@@ -2,7 +2,7 @@ import { getAt, getList, getMapping, isMapping, mergeTrees } from "../config-tre
 import { nearest } from "../nearest.ts";
 import { listUserPatches } from "../patch-translation.ts";
 import { isJsonPatch } from "../user-patches.ts";
-import type { Mistake, Subject } from "./mistake.ts";
+import type { FieldProblem, Mistake, Subject } from "./mistake.ts";
 import { readFlags } from "./node-config.ts";
 
 type Rule = readonly [expected: string, pattern: RegExp];
@@ -20,13 +20,6 @@ const EXEMPTIONS: Readonly<Record<string, Rule>> = {
   runtimeClasses: ["a list of names of runtime classes", /^[a-z\d](?:[a-z\d.-]*[a-z\d])?$/],
   usernames: ["a list of user names", /./s],
 };
-
-interface Problem {
-  readonly keys: readonly string[];
-  /** The rest of a sentence that begins with the field. It quotes no value. */
-  readonly text: string;
-  readonly hint?: string;
-}
 
 /** The Talos validator does not look into an admission plugin's configuration. The API server decodes it strictly. */
 export function checkPodSecurity({ castle, node, config }: Subject): readonly Mistake[] {
@@ -62,7 +55,7 @@ function checkSection(
   settings: unknown,
   section: string,
   rules: Readonly<Record<string, Rule>>,
-): readonly Problem[] {
+): readonly FieldProblem[] {
   const fields = getAt(settings, section) ?? {};
   if (!isMapping(fields)) return [{ keys: [section], text: "must be a mapping" }];
   const invalid = Object.entries(rules).flatMap(([key, [expected, pattern]]) => {
@@ -80,7 +73,7 @@ function findUnknownKeys(
   fields: object,
   path: readonly string[],
   known: readonly string[],
-): readonly Problem[] {
+): readonly FieldProblem[] {
   return Object.keys(fields)
     .filter((key) => !known.includes(key))
     .map((key) => {

@@ -12,7 +12,7 @@ import {
 } from "yaml";
 import type { ImagePlace, PlaceRule, Span } from "./image-place.ts";
 import { aliasedAnchors, anchorOf, documentRule, valueOf, type YamlText } from "./yaml-text.ts";
-import { splitReference } from "../../registry/image-name.ts";
+import { type ReferenceParts, splitReference } from "../../registry/image-name.ts";
 
 /**
  * Every place of a file that names an image: a field `image` of whatever object, the entries `images` of a
@@ -173,10 +173,7 @@ function shownParts(tag: Scalar | undefined, digest: Scalar | undefined): Pick<I
   };
 }
 
-interface ScalarPlace {
-  readonly name: string;
-  readonly tag?: string;
-  readonly digest?: string;
+interface ScalarPlace extends ReferenceParts {
   readonly scalars: readonly (readonly [Span["holds"], Scalar])[];
   readonly rule: PlaceRule | undefined;
 }

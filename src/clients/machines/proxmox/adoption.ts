@@ -7,19 +7,12 @@ import type { Machine } from "../provider.ts";
 import type { ProxmoxConnection } from "./connection.ts";
 import { guestsAtRest } from "./guests-at-rest.ts";
 import { imageVolumes, listImages } from "./image.ts";
-import { describeCopy, sortTaggedMachines } from "./ownership.ts";
-import type { ProxmoxClient } from "./proxmox-client.ts";
+import { describeCopy, type OwnershipQuery, sortTaggedMachines } from "./ownership.ts";
 import { sortedJson } from "./sorted-json.ts";
 import { prepareState, type StateMachine, type StateResource } from "./state-file.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 
 const FILE = "imports.tf.json";
-
-export interface StateQuery {
-  readonly client: ProxmoxClient;
-  readonly state: readonly StateResource[];
-  readonly signal?: AbortSignal | undefined;
-}
 
 /** A resource that is marked as the cluster's but is missing from the Terraform state. */
 export interface Orphan {
@@ -38,7 +31,7 @@ export interface Orphan {
 export async function findOrphans(
   castle: Castle,
   connection: ProxmoxConnection,
-  { client, state, signal }: StateQuery,
+  { client, state, signal }: OwnershipQuery,
 ): Promise<readonly Orphan[]> {
   const known = new Set(state.map((resource) => resource.address));
   const unknown = listImages(castle).filter(({ address }) => !known.has(address));
@@ -86,7 +79,7 @@ export async function findOrphans(
 export async function findSupersededImages(
   castle: Castle,
   { imageDatastore }: ProxmoxConnection,
-  { client, state, signal }: StateQuery,
+  { client, state, signal }: OwnershipQuery,
 ): Promise<readonly StateResource[]> {
   const wanted = listImages(castle).map((image) => ({
     ...image,

@@ -1,17 +1,12 @@
 import type { Secret } from "../../../support/secret.ts";
+import type { ProxmoxHypervisor } from "../../../spec/hypervisor.ts";
 
 /** The connection and placement settings for a Proxmox VE API, real or in a lab. */
-export interface ProxmoxConnection {
-  /** https://host:8006, without a path. */
-  readonly endpoint: string;
+export interface ProxmoxConnection
+  extends Pick<ProxmoxHypervisor, "endpoint" | "hosts" | "datastore" | "imageDatastore" | "bridge"> {
   /** user@realm!id=secret */
   readonly token: Secret;
   readonly trust: EndpointTrust;
-  readonly hosts: readonly string[];
-  readonly datastore: string;
-  /** Where the Talos image is downloaded to; its content types must include `import`. */
-  readonly imageDatastore: string;
-  readonly bridge: string;
   /** The resource pool of the machines and the lock, to which the token may be limited. */
   readonly pool?: string | undefined;
   /** New machines get their tags after their creation. Those in a pool always do. */

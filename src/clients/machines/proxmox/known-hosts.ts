@@ -1,8 +1,7 @@
-import { readFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { z } from "zod";
 import { ignoreInGit } from "../../../support/git-ignore.ts";
-import { parseJson } from "../../../support/json.ts";
+import { tryReadJson } from "../../../support/json.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import type { ProxmoxConnection } from "./connection.ts";
@@ -25,7 +24,7 @@ const HostsFile = z.object({ source: z.string(), hosts: z.array(KnownHost) });
 /** The file is a cache: one that is missing or damaged has no hosts. */
 export async function readKnownHosts(access: EndpointAccess): Promise<readonly KnownHost[]> {
   if (access.hostsFile === undefined) return [];
-  const { data } = HostsFile.safeParse(parseJson(await readFile(access.hostsFile, "utf8").catch(() => "")));
+  const { data } = HostsFile.safeParse(await tryReadJson(access.hostsFile));
   return data?.source === hashSource(access) ? data.hosts : [];
 }
 

@@ -1,7 +1,7 @@
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import { isMachine, machineAddress, titleOf } from "../address.ts";
 import type { PlanSummary, ResourceChange } from "../plan.ts";
-import type { StateQuery } from "./adoption.ts";
+import type { OwnershipQuery } from "./ownership.ts";
 import { findDataDisks, hasAdoptedDisks } from "./disk-settings.ts";
 import { listForeignDevices } from "./foreign-devices.ts";
 import { compareMachine, type LiveMachine, readMachine } from "./machine-changes.ts";
@@ -13,7 +13,7 @@ import type { StateMachine } from "./state-file.ts";
 import { DATA_SERIAL } from "./virtual-machine.ts";
 import type { Holder } from "./adopted-disks/inventory.ts";
 
-interface PlanContext extends StateQuery {
+interface PlanContext extends OwnershipQuery {
   readonly holders: readonly Holder[];
 }
 

@@ -11,6 +11,15 @@ export function ownershipTag(castle: string): string {
   return `castle-${castle}`;
 }
 
+/** The machine with the node's ID, if it has the cluster's tag. */
+export function findOwnMachine<Found extends Machine>(
+  machines: readonly Found[],
+  castle: Pick<Castle, "name">,
+  node: Pick<CastleNode, "vmid">,
+) {
+  return machines.find(({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)));
+}
+
 /** Marks a machine that castle did not create. */
 export const ADOPTED_TAG = "castle.adopted";
 
@@ -28,15 +37,7 @@ export function parseTags(tags: string | undefined): readonly string[] {
 }
 
 /** @throws CastleError infra/foreign-machine */
-export function assertOwned(
-  castle: string,
-  {
-    vmid,
-    name,
-    host,
-    tags,
-  }: Pick<CastleNode, "vmid" | "name" | "host"> & { readonly tags: readonly string[] },
-): void {
+export function assertOwned(castle: string, { vmid, name, host, tags }: Machine): void {
   const tag = ownershipTag(castle);
   if (tags.includes(tag)) return;
   throw new CastleError("infra/foreign-machine", {
@@ -46,7 +47,7 @@ export function assertOwned(
   });
 }
 
-interface OwnershipQuery {
+export interface OwnershipQuery {
   readonly client: ProxmoxClient;
   readonly state: readonly StateResource[];
   readonly signal?: AbortSignal | undefined;

@@ -1,7 +1,7 @@
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { runStep, type Report } from "../../../support/journal/step.ts";
-import { parseJson } from "../../../support/json.ts";
+import { tryReadJson } from "../../../support/json.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { translateTerraformError } from "./terraform-errors.ts";
 import { clearEarlierRun, clearRunRecord, recordRun } from "./earlier-run.ts";
@@ -34,10 +34,7 @@ export async function prefetchProvider(install: ProviderInstall, signal?: AbortS
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await clearEarlierRun(directory);
   const file = join(directory, "main.tf.json");
-  const earlier = z
-    .looseObject({})
-    .catch({})
-    .parse(parseJson(await readFile(file, "utf8").catch(() => "")));
+  const earlier = z.looseObject({}).safeParse(await tryReadJson(file)).data ?? {};
   // The full configuration replaces this file once the hypervisor is known.
   await writeFileAtomic(file, sortedJson({ ...earlier, terraform: REQUIREMENTS }));
   await installProvider(install, signal);

@@ -18,11 +18,10 @@ const CERTIFICATE_CODES = new Set([
   "ERR_TLS_CERT_ALTNAME_INVALID",
 ]);
 
-export function tokenRejected(endpoint: string, cause?: unknown): CastleError {
+export function tokenRejected(endpoint: string): CastleError {
   return new CastleError("infra/token-rejected", {
     message: `${endpoint} rejected the API token`,
     hint: "set PROXMOX_VE_API_TOKEN to user@realm!name=secret; `pveum user token list USER` lists the tokens",
-    cause,
   });
 }
 

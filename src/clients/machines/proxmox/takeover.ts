@@ -17,15 +17,7 @@ const FILE = "takeover.tf.json";
 const PREFIX = "taken-";
 
 /** Resources to add to the state before a destroy, which ignores import blocks and anything not in the state. */
-export interface Takeover {
-  readonly resource: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
-  /** Images. */
-  readonly imports: readonly { readonly to: string; readonly id: string }[];
-  /** Machines, which go straight into the state. */
-  readonly inserted: readonly { readonly address: string; readonly machine: Machine }[];
-  /** About machines that stay: copies, and those whose hosts are off. */
-  readonly warnings: readonly { readonly message: string; readonly hint: string }[];
-}
+type Takeover = Awaited<ReturnType<typeof findTakeover>>;
 
 /**
  * The cluster's machines and images that are missing from the state, including those no longer
@@ -35,7 +27,7 @@ export async function findTakeover(
   castle: Castle,
   connection: ProxmoxConnection,
   { client, state, signal }: { client: ProxmoxClient; state: readonly StateResource[]; signal?: AbortSignal },
-): Promise<Takeover> {
+) {
   const known = new Set(state.map((resource) => resource.id));
   const tag = ownershipTag(castle.name);
   const hosts = await client.hosts(signal);
@@ -77,6 +69,7 @@ export async function findTakeover(
     machine,
   }));
   return {
+    /** About machines that stay: copies, and those whose hosts are off. */
     warnings: [
       ...ours
         .filter((machine) => !isOnline(machine))
@@ -89,7 +82,9 @@ export async function findTakeover(
         hint: "if it is a clone or a restored backup, remove that tag in Proxmox",
       })),
     ],
+    /** Machines, which go straight into the state. */
     inserted,
+    /** Images. */
     imports: imageRows.map(({ key, id }) => ({ to: `${IMAGE_TYPE}.${key}`, id })),
     resource: { [IMAGE_TYPE]: Object.fromEntries(imageRows.map(({ key, body }) => [key, body])) },
   };

@@ -1,13 +1,10 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
+import type { Environment } from "../../../support/http.ts";
 import { Secret } from "../../../support/secret.ts";
 import { OWN_TOKEN_LINES, OWN_USER_LINES } from "./privileges.ts";
 
 /** @throws CastleError infra/token-missing, infra/token-rejected */
-export function readProxmoxToken({
-  env,
-}: {
-  readonly env: Readonly<Record<string, string | undefined>>;
-}): Secret {
+export function readProxmoxToken({ env }: { readonly env: Environment }): Secret {
   // People paste it with quotes, a line ending, or the prefix of the HTTP header.
   const token = env["PROXMOX_VE_API_TOKEN"]?.trim().replaceAll(/^["']|["']$/g, "");
   if (token === undefined || token === "") {

@@ -73,11 +73,7 @@ export function findFullerCopy(
   );
 }
 
-export interface DataLoss {
-  readonly claim: string;
-  readonly message: string;
-  readonly hint: string;
-}
+export type DataLoss = NonNullable<ReturnType<typeof findLoss>>;
 
 /** The entry in `awaitedBy` for a claim that has moved to other hosts without the copy's data. */
 export function nameMoved(copy: HeldVolume, { hypervisor }: Origin): string {
@@ -105,7 +101,7 @@ export function findLostCopy(copies: readonly StoredCopy[], newest: StoredCopy) 
 }
 
 /** `findLostCopy` as a finding, with a hint for the running claim. */
-export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy): DataLoss | undefined {
+export function findLoss(copies: readonly StoredCopy[], newest: StoredCopy) {
   const { claim } = newest;
   const found = findLostCopy(copies, newest);
   return (

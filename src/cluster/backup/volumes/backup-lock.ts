@@ -9,15 +9,7 @@ import { tryPoll } from "../../../support/poll.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import { assertSucceeded, openInMover, runInMover } from "../../volumes/mover.ts";
 
-export interface LockedDisks {
-  readonly disks: readonly {
-    readonly node: string;
-    readonly disk: string;
-    readonly restored: readonly string[];
-  }[];
-  readonly unreachable: readonly { readonly node: string; readonly reason: string }[];
-  release(): void;
-}
+export type LockedDisks = Awaited<ReturnType<typeof lockDisks>>;
 
 const LOCK = { namespace: STORAGE_NAMESPACE, name: "backup" };
 
@@ -55,11 +47,7 @@ export async function waitForMovers(
  * Excludes other backups, whose hooks and pruning would interfere. A lock ends with its connection.
  * @throws CastleError backup/locked
  */
-export async function lockDisks(
-  api: KubernetesApi,
-  nodes: readonly string[],
-  signal: AbortSignal,
-): Promise<LockedDisks> {
+export async function lockDisks(api: KubernetesApi, nodes: readonly string[], signal: AbortSignal) {
   const held: Exec[] = [];
   const release = () => held.forEach((exec) => exec.close());
   const disks = [];

@@ -1,4 +1,3 @@
-import type { VotingMembers } from "../quorum/quorum-status.ts";
 import type { CastleNode, Castle } from "../../../spec/castle.ts";
 import { controlPlanes } from "../../../spec/control-planes.ts";
 import {
@@ -19,18 +18,12 @@ import type { NodeClients } from "../node-clients.ts";
 const ANSWER_TIMEOUT_MS = 3_000;
 
 /** The members that the cluster agrees on, and which of them are healthy according to their own nodes. */
-export interface EtcdMembership {
-  readonly electorate: VotingMembers;
-  readonly members: readonly EtcdMember[];
-}
+export type EtcdMembership = NonNullable<Awaited<ReturnType<typeof readEtcdMembership>>>;
 
 export type MembershipRun = Pick<CastleRun, "castle" | "signal">;
 
 /** @returns undefined if no control plane reports its members: there is no etcd, or it has no quorum */
-export async function readEtcdMembership(
-  run: MembershipRun,
-  clients: NodeClients,
-): Promise<EtcdMembership | undefined> {
+export async function readEtcdMembership(run: MembershipRun, clients: NodeClients) {
   const members = await readMembers(run, clients);
   if (members === undefined) return undefined;
   const healthyIds = await Promise.all([

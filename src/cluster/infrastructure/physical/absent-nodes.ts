@@ -4,7 +4,7 @@ import type { CastleNode } from "../../../spec/castle.ts";
 import { listWorkloadNodes } from "../../../spec/workload-nodes.ts";
 import { queryOwnershipWithRetry } from "../../../clients/talos/node-ownership.ts";
 import { queryRunningCluster } from "../cluster-access.ts";
-import { NodeClients } from "../node-clients.ts";
+import { NodeClients, prepareOwnershipQuery } from "../node-clients.ts";
 import { adviseBoot } from "./installer.ts";
 import { list } from "../../../clients/kubernetes/model/read.ts";
 import type { PhysicalRun } from "./physical-run.ts";
@@ -26,7 +26,7 @@ export async function markIfAbsent(
   const { name, role } = node;
   const { power } = await run.infrastructure.provider(node);
   if (absentNodes === undefined || power !== undefined || role !== "worker") return false;
-  const query = { endpoint: await clients.endpoint(node), name, credentials: clients.credentials, signal };
+  const query = await prepareOwnershipQuery(clients, node, signal);
   const { kind } = await queryOwnershipWithRetry(query, Math.min(run.timeout, RESPONSE_TIMEOUT_MS));
   const [first, second] = listWorkloadNodes(omitAbsent(run).castle);
   const isLastForPods = first?.name === name && second === undefined;

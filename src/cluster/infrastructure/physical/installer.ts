@@ -16,7 +16,7 @@ import { pinHardware } from "../../../clients/talos/physical-config.ts";
 import { listOpenSelectors } from "../../../clients/talos/pin-cards.ts";
 import { locateBootImage } from "../../../clients/talos/schematic.ts";
 import { requireAgreement } from "../agreement.ts";
-import { NodeClients } from "../node-clients.ts";
+import { NodeClients, prepareOwnershipQuery } from "../node-clients.ts";
 import type { PhysicalRun } from "./physical-run.ts";
 import { type Installation, planInstallation, probeMachine, surveyMachine } from "./survey.ts";
 import { listResources } from "../../../clients/talos/resources.ts";
@@ -92,7 +92,7 @@ export class PhysicalInstaller {
     // It pulls the installer, writes its disk, and boots.
     const timeout = 2 * this.#run.timeout;
     const { name } = node;
-    const query = { endpoint: await clients.endpoint(node), name, credentials: clients.credentials, signal };
+    const query = await prepareOwnershipQuery(clients, node, signal);
     const step = { id: `install-${name}`, title: `${name}: Talos installed` };
     const fail = (reason: string) =>
       new CastleError("infra/install-failed", {

@@ -12,7 +12,7 @@ import { TalosClient } from "../../../clients/talos/client.ts";
 import { firmwareStates } from "../../../clients/talos/kinds.ts";
 import { getVersion } from "../../../clients/talos/machine.ts";
 import { queryMaintenance } from "../../../clients/talos/node-ownership.ts";
-import { findNodeLink, type Hardware, type NodeLink } from "../../../clients/talos/physical-config.ts";
+import { findNodeLink, type Hardware } from "../../../clients/talos/physical-config.ts";
 import { getResource } from "../../../clients/talos/resources.ts";
 import type { CastleRun } from "../castle-run.ts";
 import { APID_PORT } from "../client-config.ts";
@@ -28,18 +28,10 @@ export async function probeMachine({ infrastructure, signal }: SurveyRun, { name
 }
 
 /** The hardware of a machine in maintenance mode. */
-export interface MachineSurvey {
-  readonly disks: readonly BlockDevice[];
-  readonly link: NodeLink | undefined;
-  readonly architecture: string;
-  readonly secureBoot: boolean;
-}
+type MachineSurvey = Awaited<ReturnType<typeof surveyMachine>>;
 
 /** @throws CastleError talos/… */
-export async function surveyMachine(
-  { infrastructure, signal }: SurveyRun,
-  { name, address }: CastleNode,
-): Promise<MachineSurvey> {
+export async function surveyMachine({ infrastructure, signal }: SurveyRun, { name, address }: CastleNode) {
   const client = new TalosClient({ endpoint: await infrastructure.reach(address, APID_PORT), name });
   const [disks, link, { architecture }, firmware] = await Promise.all([
     listBlockDevices(client, { signal }),

@@ -69,12 +69,9 @@ async function readPush(tip: RepositoryTip | undefined, revision: string | undef
     : { paths: await repository.changedFiles(commit, tip.commit), isFetched: false };
 }
 
-interface RepositoryTip {
-  readonly repository: Repository;
-  readonly commit: string;
-}
+type RepositoryTip = NonNullable<Awaited<ReturnType<typeof readTip>>>;
 
-async function readTip(opening: Promise<Repository>): Promise<RepositoryTip | undefined> {
+async function readTip(opening: Promise<Repository>) {
   try {
     const repository = await opening;
     const { commit } = await repository.fetchTip();

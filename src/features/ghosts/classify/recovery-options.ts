@@ -30,42 +30,18 @@ export function findRecoveryOptions(
     );
   const [unreachable, unknown] = [listUnreachable("running"), listUnreachable("unknown")];
   const machines = unresponsive.length > 0 ? "all machines with their system disks, and " : "";
-  return [
-    ...(enough
-      ? [
-          {
-            command: "castle start",
-            loses: `nothing: it powers on ${off.map(({ name }) => name).join(", ")}`,
-          },
-        ]
-      : []),
-    ...(unknown.length === 0
-      ? []
-      : [
-          {
-            command: "castle ghosts",
-            loses: `nothing: ${unknown.join(", ")} may only be off, so check the power first`,
-          },
-        ]),
-    ...(unreachable.length === 0
-      ? []
-      : [
-          {
-            command: "castle ghosts",
-            loses: `nothing: ${unreachable.join(", ")} may only be slow, so restart the machine or check its network first`,
-          },
-        ]),
-    ...(backup === undefined
-      ? []
-      : [
-          {
-            command: `${first}castle restore ${backup}`,
-            loses: `${machines}everything written to etcd since that backup`,
-          },
-        ]),
-    {
-      command: `${first}castle rebuild`,
-      loses: `${machines}etcd data that is not in Git or the secret store; the data disks are kept`,
-    },
-  ];
+  const options: RecoveryOption[] = [];
+  const offer = (command: string, loses: string) => options.push({ command, loses });
+  if (enough) offer("castle start", `nothing: it powers on ${off.map(({ name }) => name).join(", ")}`);
+  if (unknown.length > 0)
+    offer("castle ghosts", `nothing: ${unknown.join(", ")} may only be off, so check the power first`);
+  if (unreachable.length > 0) {
+    const advice = "restart the machine or check its network first";
+    offer("castle ghosts", `nothing: ${unreachable.join(", ")} may only be slow, so ${advice}`);
+  }
+  if (backup !== undefined)
+    offer(`${first}castle restore ${backup}`, `${machines}everything written to etcd since that backup`);
+  const lost = `${machines}etcd data that is not in Git or the secret store; the data disks are kept`;
+  offer(`${first}castle rebuild`, lost);
+  return options;
 }

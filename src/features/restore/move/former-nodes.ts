@@ -8,7 +8,7 @@ import { changeIfExists } from "../../../clients/kubernetes/read-resource.ts";
 import { queryOwnership } from "../../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { affectNodes } from "../../../cluster/infrastructure/effects.ts";
-import type { NodeClients } from "../../../cluster/infrastructure/node-clients.ts";
+import { type NodeClients, prepareOwnershipQuery } from "../../../cluster/infrastructure/node-clients.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
 
@@ -42,12 +42,7 @@ export async function findRunningNodes(
     castle.nodes.every((node) => node.address !== address),
   );
   const answers = others.map(async (node) => {
-    const query = {
-      endpoint: await clients.endpoint(node),
-      name: node.name,
-      credentials: clients.credentials,
-      signal,
-    };
+    const query = await prepareOwnershipQuery(clients, node, signal);
     const found = await queryOwnership(query).catch(ignoreFailure);
     return found?.kind === "ours" ? [{ name: `${node.name} (${node.address})` }] : [];
   });

@@ -6,14 +6,6 @@ import { repairVolume, type VolumeRepair } from "./longhorn-volume.ts";
 import { COPY, NEWER_BACKUP, type Risk } from "./risk.ts";
 import type { ObjectEdit } from "./stored-objects.ts";
 
-export interface LonghornComparison {
-  readonly edits: readonly ObjectEdit[];
-  readonly notes: readonly string[];
-  readonly risks: readonly Risk[];
-  /** By claim: whether no disk has its data. */
-  readonly isEmpty: ReadonlyMap<string, boolean>;
-}
-
 type Repair = VolumeRepair & SortedFolders & { readonly claim: string };
 
 /** Compares the backup's volumes of the v1 data engine with the disks. */
@@ -22,7 +14,7 @@ export function compareLonghorn(
   disks: readonly LonghornDisk[],
   live: LonghornObjects | undefined,
   taken: Date,
-): LonghornComparison {
+) {
   const states = { backup: objects, live };
   const deletes = deletesOrphans(states);
   const folders = listFolders(disks);
@@ -56,6 +48,7 @@ export function compareLonghorn(
     edits: [...repairs.flatMap(({ edits }) => edits), ...adoptNewDisks(objects, disks)],
     notes,
     risks,
+    /** By claim: whether no disk has its data. */
     isEmpty: new Map(repairs.map(({ claim, outcome }) => [claim, outcome === "empty"])),
   };
 }

@@ -88,15 +88,9 @@ function guestResources(
     pool: vm.pool,
     hastate: highAvailability.state(vm.vmid),
   });
-  return [
-    ...fleet
-      .all()
-      .filter(({ vmid }) => access.allows(`/vms/${vmid}`, "VM.Audit"))
-      .map(machine),
-    ...(settings.containers ?? [])
-      .filter(({ vmid }) => access.allows(`/vms/${vmid}`, "VM.Audit"))
-      .map(containerResource),
-  ];
+  const isVisible = ({ vmid }: { readonly vmid: number }) => access.allows(`/vms/${vmid}`, "VM.Audit");
+  const containers = (settings.containers ?? []).filter(isVisible);
+  return [...fleet.all().filter(isVisible).map(machine), ...containers.map(containerResource)];
 }
 
 function containerResource({ vmid, host, name }: Container): object {

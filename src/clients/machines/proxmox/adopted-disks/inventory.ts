@@ -5,7 +5,7 @@ import type { AdoptedDisk } from "../../disks.ts";
 import type { Machine } from "../../provider.ts";
 import { hasAdoptedDisks, listOwnDataDisks, listOwnDisks } from "../disk-settings.ts";
 import { parseParts, readDiskSize } from "../option-parts.ts";
-import { ownershipTag } from "../ownership.ts";
+import { findOwnMachine } from "../ownership.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 
 /*
@@ -50,9 +50,7 @@ export function omitHeldDisks(castle: Castle, holders: readonly Holder[]): Castl
 export async function listDiskOwners({ castle, client, signal }: ProxmoxQuery, nodes: readonly CastleNode[]) {
   const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
   const owners = nodes.map(async (node) => {
-    const machine = machines.find(
-      ({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)),
-    );
+    const machine = findOwnMachine(machines, castle, node);
     if (machine === undefined || !hasAdoptedDisks(machine.tags)) return [];
     if (hosts.get(machine.host) !== "online" || movesSystemVolumes(castle, node)) return [];
     const options = await client.options(machine, "next", signal);

@@ -9,7 +9,7 @@ import { Secret } from "../../../../support/secret.ts";
 import type { MachineQuery } from "../../provider.ts";
 import { listHolders } from "../adopted-disks/inventory.ts";
 import { ONBOOT_TAG } from "../maintenance-tags.ts";
-import { ownershipTag, parseTags } from "../ownership.ts";
+import { findOwnMachine, parseTags } from "../ownership.ts";
 import type { Guest, MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { adapt } from "./adapt.ts";
 import { inheritShape } from "./describe.ts";
@@ -111,9 +111,7 @@ async function listLive(query: InheritanceQuery, nodes: readonly CastleNode[]) {
   ]);
   const found = [];
   for (const node of nodes) {
-    const guest = machines.find(
-      ({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)),
-    );
+    const guest = findOwnMachine(machines, castle, node);
     if (guest === undefined || hosts.get(guest.host) !== "online" || isUnfinished(guest)) continue;
     const live = await readLive(query, guest, connection.pool);
     found.push({

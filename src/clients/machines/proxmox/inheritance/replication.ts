@@ -5,7 +5,7 @@ import { DISK_SLOT } from "../../../../spec/adopted-vm.ts";
 import type { CastleNode } from "../../../../spec/castle.ts";
 import { isCloudInitDrive } from "../cloud-init.ts";
 import { readStorage } from "../option-parts.ts";
-import { joinTags, ownershipTag, parseTags } from "../ownership.ts";
+import { findOwnMachine, joinTags, parseTags } from "../ownership.ts";
 import type { MachineOptions, ProxmoxQuery } from "../proxmox-client.ts";
 import { isRefusal } from "../proxmox-failure.ts";
 import { adapt } from "./adapt.ts";
@@ -38,9 +38,7 @@ export async function listJobs(query: ProxmoxQuery, nodes: readonly JobOwner[]) 
   const [hosts, machines] = await Promise.all([client.hosts(signal), client.machines(signal)]);
   const found = [];
   for (const node of replicated) {
-    const guest = machines.find(
-      ({ vmid, tags }) => vmid === node.vmid && tags.includes(ownershipTag(castle.name)),
-    );
+    const guest = findOwnMachine(machines, castle, node);
     if (guest === undefined || hosts.get(guest.host) !== "online") continue;
     for (const fields of await readRows(query, `nodes/${guest.host}/replication`))
       if (fields["guest"] === String(node.vmid))

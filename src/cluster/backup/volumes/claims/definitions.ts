@@ -1,7 +1,5 @@
 import { type SavedClaim, savedClaimShape } from "../../files/contents.ts";
 import { ignoreFailure } from "../../../../support/errors/failure.ts";
-import type { Report } from "../../../../support/journal/step.ts";
-import type { KubernetesApi } from "../../../../clients/kubernetes/api.ts";
 import { Namespaces } from "../../../../clients/kubernetes/model/core.ts";
 import { listClaimNames, Pods } from "../../../../clients/kubernetes/model/pod.ts";
 import { type Api, find, list } from "../../../../clients/kubernetes/model/read.ts";
@@ -21,6 +19,7 @@ import {
 } from "../../../volumes/foreign.ts";
 import { type Claim, formatClaim, STORAGE_CLASS } from "../../../../manifests/platform/storage/layout.ts";
 import { DELETABLE, deleteClaim } from "../../../volumes/persistent-volumes.ts";
+import type { VolumeAccess } from "../stop-workloads.ts";
 import { dropSource, findSource, keepPopulator } from "./data-sources.ts";
 import { releaseFields } from "./field-ownership.ts";
 import { addArchives } from "./wal-archive.ts";
@@ -170,11 +169,7 @@ export async function retainVolume(api: Api, name: string, signal: AbortSignal):
 
 /** Deletes a claim that has a hold. @param retains its volume stays, whatever its reclaim policy is */
 export async function dropClaim(
-  {
-    api,
-    report,
-    signal,
-  }: { readonly api: KubernetesApi; readonly report: Report; readonly signal: AbortSignal },
+  { api, report, signal }: VolumeAccess,
   claim: Claim,
   retains: boolean,
 ): Promise<void> {

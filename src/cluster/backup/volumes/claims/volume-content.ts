@@ -95,19 +95,7 @@ if [ -L pgdata/pg_wal ]; then echo wal; fi
 if [ -e pgdata/standby.signal ]; then echo standby; fi
 if [ -e pgdata/recovery.signal ]; then echo recovering; fi`;
 
-export interface Content {
-  /** It has files. Empty folders do not count, because mounting another claim may create them. */
-  readonly hasData: boolean;
-  /** It has files or folders. */
-  readonly hasEntries: boolean;
-  /** It has the file that a clone of PostgreSQL gets last. */
-  readonly isDatabase: boolean;
-  /** For PostgreSQL: its write-ahead log is on another volume. */
-  readonly needsWal: boolean;
-  readonly isStandby: boolean;
-  /** For PostgreSQL: it has been restored, and begins a new timeline when it starts. */
-  readonly isRecovering: boolean;
-}
+export type Content = Awaited<ReturnType<typeof inspectContent>>;
 
 /**
  * In a writable volume, this first completes or removes what an interrupted restore has left.
@@ -117,7 +105,7 @@ export async function inspectContent(
   access: VolumeAccess,
   mounted: Mounted,
   nested: readonly NestedFolder[] = [],
-): Promise<Content> {
+) {
   const found = await runOnVolume(
     access,
     mounted,
@@ -125,11 +113,16 @@ export async function inspectContent(
     nested.map(({ folder }) => folder),
   );
   return {
+    /** It has files. Empty folders do not count, because mounting another claim may create them. */
     hasData: found.includes("data"),
+    /** It has files or folders. */
     hasEntries: found.includes("entries"),
+    /** It has the file that a clone of PostgreSQL gets last. */
     isDatabase: found.includes("control"),
+    /** For PostgreSQL: its write-ahead log is on another volume. */
     needsWal: found.includes("wal"),
     isStandby: found.includes("standby"),
+    /** For PostgreSQL: it has been restored, and begins a new timeline when it starts. */
     isRecovering: found.includes("recovering"),
   };
 }

@@ -1,4 +1,4 @@
-import { objectPath } from "../../../../clients/kubernetes/model/kind.ts";
+import { mergePatch, objectPath } from "../../../../clients/kubernetes/model/kind.ts";
 import { type Api, tryList } from "../../../../clients/kubernetes/model/read.ts";
 import { PersistentVolumeClaims } from "../../../../clients/kubernetes/model/storage.ts";
 import { deadWebhookError, findDeadWebhook } from "../../../../clients/kubernetes/webhook-error.ts";
@@ -19,15 +19,9 @@ export async function assertWebhooksRespond(
   signal: AbortSignal,
 ): Promise<void> {
   for (const claim of claims) {
-    const { body } = await api.call({
-      method: "PATCH",
-      contentType: "application/merge-patch+json",
-      path: `${objectPath(PersistentVolumeClaims, claim)}?dryRun=All`,
-      body: { metadata: { name: claim.name } },
-      timeout: TIMEOUT_MS,
-      isCostly: true,
-      signal,
-    });
+    const path = `${objectPath(PersistentVolumeClaims, claim)}?dryRun=All`;
+    const patch = mergePatch(path, { metadata: { name: claim.name } }, signal);
+    const { body } = await api.call({ ...patch, timeout: TIMEOUT_MS, isCostly: true });
     const reason = String(getAt(body, "message"));
     const webhook = findDeadWebhook(reason);
     const configuration = webhook && (await findConfiguration(api, webhook, signal));

@@ -1,4 +1,4 @@
-import type { Ghost } from "../ghost.ts";
+import type { Cure, Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import { findExpectedByName, listEtcdMembers } from "../report-queries.ts";
 
@@ -16,29 +16,24 @@ export function findLingeringNodes(membership: MembershipReport): Ghost[] {
     // Its kubelet is running, so it is an unlisted machine rather than a ghost.
     if (registered?.ready === true) return [];
     const affiliate = discovery?.find((node) => node.name === name);
+    const evidence: Ghost["evidence"][number][] = [{ source: "spec", fact: `no node is named ${name}` }];
+    const cures: Cure[] = [];
+    if (registered !== undefined) {
+      const fact = `Node ${name}, NotReady, ${registered.address ?? "no address"}`;
+      evidence.push({ source: "kubernetes", fact });
+      cures.push({ kind: "delete-node", node: name });
+    }
+    if (affiliate !== undefined) {
+      evidence.push({ source: "discovery", fact: `${name} on ${affiliate.addresses.join(", ")}` });
+      cures.push({ kind: "expire", node: name });
+    }
     return {
       class: "G7",
       title: "Discovery or Kubernetes still lists a node that is gone",
       subject: name,
       state: { kind: "ghost" },
-      evidence: [
-        { source: "spec", fact: `no node is named ${name}` },
-        ...(registered === undefined
-          ? []
-          : [
-              {
-                source: "kubernetes" as const,
-                fact: `Node ${name}, NotReady, ${registered.address ?? "no address"}`,
-              },
-            ]),
-        ...(affiliate === undefined
-          ? []
-          : [{ source: "discovery" as const, fact: `${name} on ${affiliate.addresses.join(", ")}` }]),
-      ],
-      cures: [
-        ...(registered === undefined ? [] : [{ kind: "delete-node" as const, node: name }]),
-        ...(affiliate === undefined ? [] : [{ kind: "expire" as const, node: name }]),
-      ],
+      evidence,
+      cures,
     };
   });
 }
