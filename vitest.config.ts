@@ -20,7 +20,7 @@ const withParts = {
   testTimeout: 1_200_000,
   hookTimeout: 1_200_000,
 };
-// docs/decisions/one-cluster-at-a-time.md
+// docs/concepts/decisions/one-cluster-at-a-time.md
 const withCluster = {
   ...withParts,
   setupFiles: [CHECK_DOCUMENTS, "test/setup/print-diagnostics.ts"],

@@ -1,4 +1,4 @@
-// Bundles src into dist, splitting at dynamic imports. See docs/decisions/bundle.md.
+// Bundles src into dist, splitting at dynamic imports. See docs/concepts/decisions/bundle.md.
 import "../bin/check-node.js";
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";

@@ -4,7 +4,7 @@ import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const page = readFileSync(join(root, "docs", "architecture.md"), "utf8");
+const page = readFileSync(join(root, "docs", "contributing", "architecture.md"), "utf8");
 
 /** Each row of the layout table: a folder of `src`, and its subfolders if their order is fixed too. */
 const LAYOUT = [...page.matchAll(/^\| `([a-z]+)` \|[^|]*\|([^|]*)\|$/gm)].map(([, name, inner]) => ({
@@ -28,9 +28,9 @@ export function checkImport(file, target) {
   if (!target.startsWith("src/")) return undefined;
   const [from, to] = [file, target].map((path) => ORDER.findIndex((folder) => path.startsWith(folder)));
   if (from === -1 || to === -1)
-    return `${from === -1 ? file : target} is in no folder of the layout in docs/architecture.md`;
+    return `${from === -1 ? file : target} is in no folder of the layout in docs/contributing/architecture.md`;
   if (to < from)
-    return `${ORDER[from]} must not import ${ORDER[to]}, which comes before it in docs/architecture.md`;
+    return `${ORDER[from]} must not import ${ORDER[to]}, which comes before it in docs/contributing/architecture.md`;
   return undefined;
 }
 
@@ -57,7 +57,7 @@ const PROCESS_MODULE = /^(node:)?process$/;
 const PROCESS_INPUTS = new Set(["default", "env", "loadEnvFile", "argv", "stdin", "stdout", "stderr"]);
 const GLOBAL_OBJECT = /^(globalThis|global)$/;
 const ENVIRONMENT_READERS = [
-  ...readFileSync(join(root, "docs", "extending.md"), "utf8")
+  ...readFileSync(join(root, "docs", "contributing", "extending.md"), "utf8")
     .split("| Reads the environment itself |")[1]
     .split("\n\n")[0]
     .matchAll(/`(src\/[^`]+)`/g),

@@ -1,5 +1,5 @@
 // Commits a packed file's contents to the branch `release`, which npm installs without a build.
-// See docs/decisions/bundle.md.
+// See docs/concepts/decisions/bundle.md.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

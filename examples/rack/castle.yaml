@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../docs/schemas/castle.schema.json
 #
 # A cluster on three Proxmox hosts, with one control plane on each, so that any one host can fail.
-# The API token comes from the environment; docs/first-cluster.md shows how to create one. Put the hosts' CA certificate
+# The API token comes from the environment; docs/tutorials/first-cluster.md shows how to create one. Put the hosts' CA certificate
 # in hypervisor.proxmox.ca. Every address must be unused in your network.
 castle: fortress
 

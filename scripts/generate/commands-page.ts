@@ -1,9 +1,10 @@
+import { basename } from "node:path";
 import { type Application, type CommandContext, generateHelpTextForAllCommands } from "@stricli/core";
 import { app, COMMAND_GROUPS } from "../../src/cli/app.ts";
 import { listCommands, type Target } from "../../src/cli/command-line.ts";
 
 /** Path from the repository's root. */
-export const COMMANDS_PAGE = "docs/commands.md";
+export const COMMANDS_PAGE = "docs/reference/commands.md";
 
 const HEAD = `# Commands
 
@@ -12,7 +13,7 @@ These flags mean the same in every command that has them:
 | Flag | Description |
 |---|---|
 | \`-f FILE\` | The cluster's configuration file, \`castle.yaml\` by default |
-| \`-o json\` | Print one JSON document on standard output instead of text; each kind has a schema in [schemas/output](schemas/output) |
+| \`-o json\` | Print one JSON document on standard output instead of text; each kind has a schema in [schemas/output](../schemas/output) |
 | \`--yes\` | Do not ask for confirmation before deleting or overwriting |
 | \`--no-color\` | Disable colors; \`CASTLE_NO_COLOR=1\` and \`NO_COLOR=1\` do the same |
 
@@ -31,32 +32,32 @@ result, except in CI or if both output streams go to one file. Exit codes are li
 
 /** The page that explains a command, or all commands of a group. */
 const GUIDES = new Map([
-  ["castle up", "gitops.md"],
-  ["castle app", "apps.md"],
-  ["castle volumes", "storage.md"],
-  ["castle open", "gitops.md"],
-  ["castle certs", "gitops.md"],
-  ["castle reconcile", "gitops.md"],
-  ["castle adopt", "adopt.md"],
-  ["castle leave", "adopt.md"],
-  ["castle reset", "moves.md"],
-  ["castle rebuild", "moves.md"],
-  ["castle replace", "moves.md"],
-  ["castle scale", "moves.md"],
-  ["castle shift", "moves.md"],
-  ["castle upgrade", "upgrade.md"],
-  ["castle backup", "backup.md"],
-  ["castle restore", "backup.md"],
-  ["castle status", "troubleshooting.md"],
-  ["castle dashboard", "dashboard.md"],
+  ["castle up", "../tasks/gitops.md"],
+  ["castle app", "../tasks/apps.md"],
+  ["castle volumes", "../tasks/storage.md"],
+  ["castle open", "../tasks/gitops.md"],
+  ["castle certs", "../tasks/gitops.md"],
+  ["castle reconcile", "../tasks/gitops.md"],
+  ["castle adopt", "../tutorials/adopt.md"],
+  ["castle leave", "../tutorials/adopt.md"],
+  ["castle reset", "../tasks/moves.md"],
+  ["castle rebuild", "../tasks/moves.md"],
+  ["castle replace", "../tasks/moves.md"],
+  ["castle scale", "../tasks/moves.md"],
+  ["castle shift", "../tasks/moves.md"],
+  ["castle upgrade", "../tasks/upgrade.md"],
+  ["castle backup", "../tasks/backup.md"],
+  ["castle restore", "../tasks/backup.md"],
+  ["castle status", "../tasks/troubleshooting.md"],
+  ["castle dashboard", "../tasks/dashboard.md"],
   ["castle health", "doctor.md"],
   ["castle doctor", "doctor.md"],
-  ["castle ghosts", "ghosts.md"],
-  ["castle events", "troubleshooting.md"],
-  ["castle login", "secrets.md"],
-  ["castle secrets", "secrets.md"],
-  ["castle secrets set", "values.md"],
-  ["castle secrets get", "values.md"],
+  ["castle ghosts", "../tasks/ghosts.md"],
+  ["castle events", "../tasks/troubleshooting.md"],
+  ["castle login", "../tasks/secrets.md"],
+  ["castle secrets", "../tasks/secrets.md"],
+  ["castle secrets set", "../tasks/values.md"],
+  ["castle secrets get", "../tasks/values.md"],
   ["castle publish", "publish.md"],
   ["castle rollback", "publish.md"],
   ["castle releases", "publish.md"],
@@ -64,7 +65,7 @@ const GUIDES = new Map([
   ["castle parts", "lab.md"],
 ]);
 
-/** Renders docs/commands.md. The result only depends on the commands. */
+/** Renders docs/reference/commands.md. The result only depends on the commands. */
 export function renderCommandsPage(): string {
   const sections = listCommands(app.root).map(
     ({ name, command }) => `## ${name}\n\n\`\`\`text\n${formatHelp(name, command).trimEnd()}\n\`\`\`\n`,
@@ -93,5 +94,5 @@ function linkTo(command: string): string {
 
 function guideOf(command: string): string {
   const page = GUIDES.get(command) ?? GUIDES.get(command.split(" ").slice(0, 2).join(" "));
-  return page === undefined ? "" : `[${page.replace(".md", "")}](${page})`;
+  return page === undefined ? "" : `[${basename(page, ".md")}](${page})`;
 }

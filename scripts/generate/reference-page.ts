@@ -10,13 +10,13 @@ interface SpecKey {
   readonly isRequired: boolean;
 }
 
-export const REFERENCE_PAGE = "docs/castle-yaml.md";
+export const REFERENCE_PAGE = "docs/reference/castle-yaml.md";
 
 const INTRODUCTION = `# castle.yaml
 
 <!-- Generated from src/spec/schema*.ts by npm run schemas. -->
 
-Create this file with \`castle init\` and check it with \`castle validate\`. Editors can use its [JSON Schema](schemas/castle.schema.json).
+Create this file with \`castle init\` and check it with \`castle validate\`. Editors can use its [JSON Schema](../schemas/castle.schema.json).
 
 - You must set a *required* key whenever its parent is a mapping.
 - Lab defaults do not apply on Proxmox.

@@ -58,7 +58,7 @@ export const documents = {
   ...volumeDocuments,
   Error: z
     .object({
-      code: z.string().describe("A stable error code, listed in docs/errors.md"),
+      code: z.string().describe("A stable error code, listed in docs/reference/errors.md"),
       message: z.string(),
       hint: z.string().optional().describe("The next command, or the change to make"),
       details: z.looseObject({ plan: changePlan }).describe("Its other fields depend on the code"),

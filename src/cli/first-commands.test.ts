@@ -42,7 +42,7 @@ test("status says why Proxmox did not answer, and fits the terminal", async () =
 
 test("the plan of a lab has one line about the lab's differences", async () => {
   const { stdout } = await run("plan -f lab/castle.yml");
-  expect(stdout).toMatch(/docs\/lab.md#how-the-lab-works\n$/);
+  expect(stdout).toMatch(/docs\/reference\/lab.md#how-the-lab-works\n$/);
   expect(stdout).not.toContain("timers");
 });
 

@@ -91,6 +91,6 @@ function suggestCommands(root: Target, group: string, word: string, next = ""): 
     all.filter(({ name }) => name === `${group} ${nearest(word, names, word.length < 8 ? 1 : 2)}`),
   ].find(({ length }) => length > 0);
   const lines = found?.map(({ name, target }) => `did you mean ${name}? ${target.brief}`) ?? [];
-  if (word.endsWith("update")) lines.push("to update castle itself, see docs/installation.md");
+  if (word.endsWith("update")) lines.push("to update castle itself, see docs/tasks/installation.md");
   return lines.join("\n    ") || undefined;
 }

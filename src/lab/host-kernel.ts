@@ -32,7 +32,7 @@ export const hostKernel: HostKernel = { name: type(), release: readRelease(), ro
 /** The kubelet does not start without them. */
 const CONTROLLERS = ["cpu", "cpuset", "memory", "pids"];
 
-/** docs/decisions/host-kernels.md has the reasons. */
+/** docs/concepts/decisions/host-kernels.md has the reasons. */
 function findOldestLinux(talos: string): string {
   return minorOf(talos) >= 14 ? "6.15" : "5.13";
 }

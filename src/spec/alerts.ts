@@ -91,7 +91,7 @@ export function findUnwatchedSchedule(castle: Castle) {
   return {
     id: "backup-without-alerts",
     message: "nobody is notified if scheduled backups fail or stop",
-    hint: `set backup.ping to the URL of an outside monitor, or ${isMonitored(castle) ? "add monitoring.receivers" : "backup.metrics: true for your own Prometheus"}; see docs/alerts.md`,
+    hint: `set backup.ping to the URL of an outside monitor, or ${isMonitored(castle) ? "add monitoring.receivers" : "backup.metrics: true for your own Prometheus"}; see docs/tasks/alerts.md`,
   };
 }
 

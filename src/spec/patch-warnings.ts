@@ -97,7 +97,7 @@ const RULES: readonly Rule[] = [
   },
   {
     id: "volume-breaks-boot",
-    hint: "before the volume is created, set minSize and maxSize to 2GiB or more, or select another disk; if it exists, see Small partitions in docs/proxmox.md",
+    hint: 'before the volume is created, set minSize and maxSize to 2GiB or more, or select another disk; if it exists, see "Small partitions" in docs/reference/proxmox.md',
     check: (patch, node, castle) =>
       !isContainer(castle, node) &&
       // The installer partitions a physical machine's disk, and leaves no gap.

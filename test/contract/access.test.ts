@@ -24,7 +24,7 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
   beforeAll(async () => {
     cwd = await mkdtemp(join(tmpdir(), "castle-access-"));
     vi.stubEnv("PATH", `${dirname(talosctl ?? "")}:${process.env["PATH"]}`);
-    const page = await readFile(new URL("../../docs/access.md", import.meta.url), "utf8");
+    const page = await readFile(new URL("../../docs/tasks/access.md", import.meta.url), "utf8");
     const [, example = ""] = /```yaml\n(nodes:.*?)```/s.exec(page) ?? [];
     await writeFile(join(cwd, "castle.yaml"), PROXMOX + example);
   });
@@ -39,7 +39,7 @@ describe.skipIf(talosctl === undefined)("access for other people", () => {
     expect(stderr).toContain("castle secrets recover");
   });
 
-  it("the OIDC patch of docs/access.md is valid, and reaches the API server", async () => {
+  it("the OIDC patch of docs/tasks/access.md is valid, and reaches the API server", async () => {
     expect(await run("validate")).toMatchObject({ exit: 0, stderr: expect.not.stringContaining("!") });
     const first = await run("render", "--to", "out");
     expect(first).toMatchObject({

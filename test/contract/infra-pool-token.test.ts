@@ -15,7 +15,7 @@ import { part, partsStore } from "../fixtures/parts.ts";
 import { testCastle, withExtensions } from "./infra-castle.ts";
 import { type TestProxmox, readOptions, startProxmox } from "./infra-hypervisor.ts";
 
-const page = await readFile(new URL("../../docs/proxmox.md", import.meta.url), "utf8");
+const page = await readFile(new URL("../../docs/reference/proxmox.md", import.meta.url), "utf8");
 const ROLE = [...ROLE_PRIVILEGES, "VM.GuestAgent.Audit"];
 const grants: Record<string, readonly string[]> = Object.fromEntries(
   [...page.matchAll(/^pveum acl modify (\S+) /gm)].map(([, path = ""]) => [path, ROLE]),

@@ -109,7 +109,7 @@ export function testMoveFrom(
     console.log(`${lost} of ${answers.length} requests failed; the address moved ${moves.length} times`);
     // Without a rollout, `up` ends after a few seconds.
     expect(answers.length).toBeGreaterThan(OUTDATED_IMAGES[origin] > 0 ? 100 : 10);
-    // MetalLB moves the address when its speakers restart: docs/gitops.md#update-the-platform
+    // MetalLB moves the address when its speakers restart: docs/tasks/gitops.md#update-the-platform
     const unexplained = answers.filter((answer) => answer.outcome !== "200" && !isResetByMove(answer, moves));
     expect(unexplained, `the address moved at ${moves.join(", ")}`).toEqual([]);
     expect(await look()).toEqual(before);

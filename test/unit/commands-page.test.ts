@@ -6,7 +6,7 @@ import { COMMANDS_PAGE, renderCommandsPage } from "../../scripts/generate/comman
 
 const root = new URL("../../", import.meta.url);
 
-test("docs/commands.md matches the text of --help; `npm run schemas` regenerates it", () => {
+test("docs/reference/commands.md matches the text of --help; `npm run schemas` regenerates it", () => {
   expect(readFileSync(new URL(COMMANDS_PAGE, root), "utf8")).toBe(renderCommandsPage());
 });
 

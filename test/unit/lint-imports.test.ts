@@ -31,8 +31,8 @@ it.each([
   expect(checkImport(`src/${file}`, `src/${target}`)).toBeUndefined();
 });
 
-it("docs/architecture.md names only files and folders that exist", () => {
-  const page = readFileSync(join(root, "docs/architecture.md"), "utf8");
+it("docs/contributing/architecture.md names only files and folders that exist", () => {
+  const page = readFileSync(join(root, "docs/contributing/architecture.md"), "utf8");
   const paths = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" });
   const named = [...page.matchAll(/`src\/([\w./-]*\w)\/?`/g)].map(([, path = ""]) => path);
   const folders = ORDER.map((folder: string) => folder.slice("src/".length, -1));

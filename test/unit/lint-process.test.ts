@@ -48,8 +48,8 @@ beforeAll(() => {
     ".oxlintrc.json",
     "package.json",
     "scripts/lint-imports.js",
-    "docs/architecture.md",
-    "docs/extending.md",
+    "docs/contributing/architecture.md",
+    "docs/contributing/extending.md",
   ])
     cpSync(join(root, file), join(copy, file));
   for (const [file, text] of [...REJECTED, ...ALLOWED]) {
@@ -69,8 +69,8 @@ afterAll(() => rmSync(copy, { recursive: true }));
 it.each(REJECTED)("the linter rejects in %s: %s", (file) => expect(reported).toContain(file));
 it.each(ALLOWED)("the linter allows in %s: %s", (file) => expect(reported).not.toContain(file));
 
-it("every file that docs/extending.md exempts reads the environment", () => {
-  const page = readFileSync(join(root, "docs/extending.md"), "utf8");
+it("every file that docs/contributing/extending.md exempts reads the environment", () => {
+  const page = readFileSync(join(root, "docs/contributing/extending.md"), "utf8");
   const table = page.split("| Reads the environment itself |")[1]?.split("\n\n")[0] ?? "";
   const files = Array.from(table.matchAll(/`(src\/[^`]+\.ts)`/g), ([, file = ""]) => file);
   expect(files).not.toEqual([]);

@@ -5,8 +5,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { diagnose } from "../../src/features/doctor/diagnose.ts";
 import { readPath } from "../../src/manifests/read/repository/read.ts";
 
-test("the doctor finds nothing in the manifests of docs/outside-access.md", async () => {
-  const page = await readFile(new URL("../../docs/outside-access.md", import.meta.url), "utf8");
+test("the doctor finds nothing in the manifests of docs/tasks/outside-access.md", async () => {
+  const page = await readFile(new URL("../../docs/tasks/outside-access.md", import.meta.url), "utf8");
   const folder = await mkdtemp(join(tmpdir(), "castle-outside-"));
   onTestFinished(() => rm(folder, { recursive: true }));
   for (const [, file = "", text = ""] of page.matchAll(/^ {3}# (\S+\.yaml)\n([\s\S]*?)^ {3}```/gm)) {

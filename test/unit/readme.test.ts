@@ -17,13 +17,15 @@ const read = (page: string) => readFileSync(join(root, page), "utf8");
 const prose = (page: string) => read(page).replaceAll(/^```[\s\S]*?^```$/gm, "");
 
 /** As GitHub makes them: small letters, hyphens for spaces, no punctuation. */
+const toAnchor = (heading: string) =>
+  heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+    .replaceAll(" ", "-");
 const anchors = (page: string) =>
-  [...prose(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
-      .replaceAll(" ", "-"),
-  );
+  [...prose(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) => toAnchor(heading));
+const isBroken = ({ target, anchor }: { target: string; anchor: string | undefined }) =>
+  !existsSync(join(root, target)) || (anchor !== undefined && !anchors(target).includes(anchor));
 
 /** Every link of a page to a file or heading of this repository, as the page writes it and as a path from the root. */
 const linksOf = (page: string) =>
@@ -36,15 +38,32 @@ const linksOf = (page: string) =>
     });
 
 test.each(pages)("the links in %s are valid", (page) => {
-  const broken = linksOf(page).filter(
-    ({ target, anchor }) =>
-      !existsSync(join(root, target)) || (anchor !== undefined && !anchors(target).includes(anchor)),
+  expect(linksOf(page).filter(isBroken)).toEqual([]);
+});
+
+test("every page and heading that a message or a comment names exists", () => {
+  const files = ["src", "dashboard", "scripts", "examples"].flatMap((folder) =>
+    readdirSync(join(root, folder), { encoding: "utf8", recursive: true })
+      .filter((file) => /(?<!\.test)\.(?:tsx?|js|sh)$|castle\.yaml$/.test(file))
+      .map((file) => `${folder}/${file}`),
   );
-  expect(broken).toEqual([]);
+  // A heading is named as `"Free space" in docs/PAGE.md`, or as `docs/PAGE.md#free-space`.
+  const named = files.flatMap((file) =>
+    Array.from(
+      read(file).matchAll(/(?:"([^"\n]+)" in )?(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g),
+      ([, heading, target = "", anchor]) => ({
+        file,
+        target,
+        anchor: heading === undefined ? anchor : toAnchor(heading),
+      }),
+    ),
+  );
+  expect(named.filter(({ anchor }) => anchor !== undefined).length).toBeGreaterThan(15);
+  expect(named.filter(isBroken)).toEqual([]);
 });
 
 test("the README links to every page under docs, directly or through the list of decisions", () => {
-  const linked = ["README.md", "docs/decisions/README.md"].flatMap((page) =>
+  const linked = ["README.md", "docs/concepts/decisions/README.md"].flatMap((page) =>
     linksOf(page).map(({ target }) => target),
   );
   expect(linked.length).toBeGreaterThan(10);
@@ -89,12 +108,12 @@ test("the README's tour works with only Node.js and Git, and creates nothing", a
   expect(stdout).toMatch(/exit 3\n D clusters\/home\/photos.yaml$/);
 });
 
-test("docs/troubleshooting.md links to every section of another page that fixes a problem", () => {
+test("docs/tasks/troubleshooting.md links to every section of another page that fixes a problem", () => {
   const linked = new Set(
-    linksOf("docs/troubleshooting.md").map(({ target, anchor }) => `${target}#${anchor}`),
+    linksOf("docs/tasks/troubleshooting.md").map(({ target, anchor }) => `${target}#${anchor}`),
   );
   const sections = pages
-    .filter((page) => /^docs\/(?!troubleshooting|commands)[^/]+$/.test(page))
+    .filter((page) => /^docs\/\w+\/(?!troubleshooting|commands)[^/]+$/.test(page))
     .flatMap((page) => anchors(page).map((anchor) => `${page}#${anchor}`))
     .filter((section) => /#(troubleshoot|fix-|repair-|recover-|resolve-|resume-)/.test(section));
   expect(sections.length).toBeGreaterThan(10);

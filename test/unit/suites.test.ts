@@ -43,7 +43,7 @@ it.each(suites)(
     });
     expect(unmatched).toEqual([]);
     expect(partsCatalogue.map((part) => part.name)).toEqual(expect.arrayContaining([...parts]));
-    expect(readFileSync(join(ROOT, "docs/development.md"), "utf8")).toContain(`\`${name}\``);
+    expect(readFileSync(join(ROOT, "docs/contributing/development.md"), "utf8")).toContain(`\`${name}\``);
   },
 );
 

@@ -71,7 +71,9 @@ export async function describePlan(
       ...formatWarnings(warnings).map((lines) => lines.replaceAll(/^/gm, "  ")),
       ...valueLines,
       ...notes.map((note) => `  · ${note}`),
-      ...(lab === undefined ? [] : ["  · a lab differs from Proxmox: see docs/lab.md#how-the-lab-works"]),
+      ...(lab === undefined
+        ? []
+        : ["  · a lab differs from Proxmox: see docs/reference/lab.md#how-the-lab-works"]),
     ].join("\n"),
     exit: differs ? 3 : 0,
   });

@@ -4,7 +4,7 @@ import { buildPolicy } from "../kubernetes/model/admission.ts";
 /*
  * helm-controller writes a failure to a HelmRelease's status before it remediates, and stops if that write is refused.
  * Its next attempt then finds a release that it has not recorded, and upgrades it. So a policy that refuses the failure
- * counters turns every remediation into a retry, without changing the HelmRelease: docs/decisions/helm-remediation.md.
+ * counters turns every remediation into a retry, without changing the HelmRelease: docs/concepts/decisions/helm-remediation.md.
  */
 
 export const POLICY_NAME = "castle-helm-remediation";

@@ -31,7 +31,7 @@ const MAX_ATTEMPTS = 5;
 
 /**
  * Stores the credentials in the cluster and adds them to the service account, so the API server injects them into each
- * new pod and no manifest in Git has to change. See docs/decisions/pull-secrets.md.
+ * new pod and no manifest in Git has to change. See docs/concepts/decisions/pull-secrets.md.
  * @throws CastleError kubernetes/rejected, kubernetes/unreachable
  */
 export async function ensurePullSecret(

@@ -7,7 +7,7 @@ const ETCD_CLIENT = "/system/secrets/kubernetes/kube-apiserver";
 const API_SERVER_USER = 65_534;
 const CERTIFICATES = "/certificates";
 
-/** The static pod that speeds up VIP failover: docs/decisions/vip-warden.md. */
+/** The static pod that speeds up VIP failover: docs/concepts/decisions/vip-warden.md. */
 export function vipWarden({ network: { vip, vipWarden: image } }: Castle): readonly MachinePatch[] {
   if (image === undefined) return [];
   return [

@@ -93,7 +93,7 @@ export function assertCurrentIdentity(own: string, former: readonly string[] = [
   if (!former.includes(own)) return;
   throw new CastleError("secrets/identity", {
     message: `This machine uses the age identity ${own}, which castle rotate age-identity has replaced`,
-    hint: 'get the new identity file, update this checkout, and run castle up; see "Update other machines" in docs/rotation.md',
+    hint: 'get the new identity file, update this checkout, and run castle up; see "Update other machines" in docs/tasks/rotation.md',
   });
 }
 

@@ -17,7 +17,7 @@ import { MIB } from "../../support/units.ts";
 
 /**
  * The minimum memory for a lab. Its machines only consume what they use, not their configured size: 2.6 GiB for three
- * control planes and two workers, and 4.1 GiB with the platform (docs/performance.md).
+ * control planes and two workers, and 4.1 GiB with the platform (docs/contributing/performance.md).
  */
 const MEMORY = {
   host: 512 * MIB,

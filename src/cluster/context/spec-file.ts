@@ -95,7 +95,7 @@ export async function parseSpecFile(
 }
 
 /**
- * A file with only gitops and sites, as in docs/ci.md. Undefined: the file describes a cluster, or does not exist.
+ * A file with only gitops and sites, as in docs/tasks/ci.md. Undefined: the file describes a cluster, or does not exist.
  * @throws CastleError spec/invalid with every problem in `details.faults`
  */
 export async function readSiteFile(
@@ -109,7 +109,7 @@ export async function readSiteFile(
   if ("publication" in parsed) return parsed.publication;
   throw new CastleError("spec/invalid", {
     message: formatProblems(parsed.problems, text),
-    hint: "fix the file; docs/ci.md has an example",
+    hint: "fix the file; docs/tasks/ci.md has an example",
     details: { faults: parsed.problems },
   });
 }

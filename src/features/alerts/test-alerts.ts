@@ -37,7 +37,7 @@ function listChannels(castle: Castle) {
   if (managed || own || ping !== undefined) return { receivers, heartbeat, managed, own, ping };
   throw new CastleError("platform/no-receiver", {
     message: "castle.yaml has no ping, metrics, receiver, or heartbeat, so there is nothing to test",
-    hint: "git pull, if this checkout is old; otherwise set backup.ping; or backup.metrics for your own Prometheus; or monitoring.receivers, with gitops and monitoring.prometheus. See docs/alerts.md",
+    hint: "git pull, if this checkout is old; otherwise set backup.ping; or backup.metrics for your own Prometheus; or monitoring.receivers, with gitops and monitoring.prometheus. See docs/tasks/alerts.md",
   });
 }
 

@@ -41,7 +41,7 @@ export async function readValues(file: string, allowPlainSecrets: boolean): Prom
   const { contents } = document;
   const isEmpty = contents === null || (isScalar(contents) && contents.value === null);
   if (!isEmpty && !isMap(contents)) throw invalid("is not a mapping of keys to values");
-  const hint = "push them as a Secret that is encrypted with SOPS (docs/apps.md)";
+  const hint = "push them as a Secret that is encrypted with SOPS (docs/tasks/apps.md)";
   if (document.hasIn(["sops", "mac"])) throw invalid("is encrypted, and Flux decrypts only Secrets", hint);
   const keys = [...findSecrets(document).values()];
   if (keys.length > 0 && !allowPlainSecrets) {

@@ -95,7 +95,7 @@ export async function compareSpecs(
           ...subject,
           rule: "refused",
           message,
-          fix: 'keep the old value, and read "Change the CNI" in docs/network.md',
+          fix: 'keep the old value, and read "Change the CNI" in docs/tasks/network.md',
         },
       ],
     });

@@ -114,7 +114,7 @@ export function publishesRoot(build: SiteBuild): boolean {
 }
 
 /**
- * Version of the image format. For the changes that need a new number, see docs/decisions/release-bytes.md.
+ * Version of the image format. For the changes that need a new number, see docs/concepts/decisions/release-bytes.md.
  */
 export const LAYOUT = 2;
 

@@ -4,7 +4,7 @@ import { getAt, getList, omitAt, setAt } from "../../spec/config-tree.ts";
 import type { Secret } from "../../support/secret.ts";
 import { joinDocuments, splitDocuments } from "../../clients/talos/config-text.ts";
 
-/* The static pod that removes etcd's data and nothing else: docs/decisions/restore-from-a-snapshot.md. */
+/* The static pod that removes etcd's data and nothing else: docs/concepts/decisions/restore-from-a-snapshot.md. */
 
 const NAME = "castle-clear-etcd";
 const PODS = "machine.pods";

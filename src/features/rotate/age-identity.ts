@@ -24,7 +24,7 @@ function listNotes(context: CastleContext, file: string): readonly string[] {
   return [
     `Copy ${file} to where you keep it safe, to your other machines and to CI: only its new key opens the secrets and new backups`,
     "The old key stays in that file, because other clusters may use it. Rotate each of them too",
-    "The old key still opens earlier backups and earlier copies of the secrets, as in Git's history. If it has leaked, also rotate talos-ca, kubernetes-ca, git, s3, sops-key and volume-backup-key: see docs/rotation.md",
+    "The old key still opens earlier backups and earlier copies of the secrets, as in Git's history. If it has leaked, also rotate talos-ca, kubernetes-ca, git, s3, sops-key and volume-backup-key: see docs/tasks/rotation.md",
     ...remindToCommit(context),
   ];
 }

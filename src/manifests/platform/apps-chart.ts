@@ -1,7 +1,7 @@
 import { APP_ANNOTATION, appKustomization, APPS, RESERVED_FOLDERS } from "./app-names.ts";
 
 /**
- * The chart that creates a Kustomization for each folder in PATH/apps (docs/decisions/a-kustomization-for-each-app.md).
+ * The chart that creates a Kustomization for each folder in PATH/apps (docs/concepts/decisions/a-kustomization-for-each-app.md).
  * That folder is its subchart, because Helm stores no files of a subchart in a release, which is limited to 1 MiB.
  */
 export const appsChart: Readonly<Record<string, string>> = {

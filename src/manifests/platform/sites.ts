@@ -112,7 +112,7 @@ function deployment(castle: Castle, { image, metadata, matchLabels }: Named): Ma
   };
 }
 
-/** Where a pod asks for an asset that only another release has: docs/decisions/assets-of-two-releases.md. */
+/** Where a pod asks for an asset that only another release has: docs/concepts/decisions/assets-of-two-releases.md. */
 function peers(castle: Castle, namespace: string, matchLabels: Named["matchLabels"]): Manifest[] {
   const metadata = { name: PEERS, namespace, labels: labels(COMPONENT, SITE) };
   // An address, because nginx does not start if it cannot resolve the name of its resolver.
@@ -174,7 +174,7 @@ function route(metadata: Manifest["metadata"], { host }: Site, tls: boolean): Ma
       apiVersion: "traefik.io/v1alpha1",
       kind: "ServersTransport",
       metadata,
-      // Reuse connections only under load: docs/decisions/worker-loss.md.
+      // Reuse connections only under load: docs/concepts/decisions/worker-loss.md.
       spec: {
         forwardingTimeouts: { dialTimeout: "150ms", idleConnTimeout: "100ms" },
         maxIdleConnsPerHost: 200,

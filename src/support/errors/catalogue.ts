@@ -5,7 +5,7 @@ import { platformErrors } from "./catalogue/platform.ts";
 import { publishErrors } from "./catalogue/publish.ts";
 import type { ExitCode } from "./exit-code.ts";
 
-/** The exit code of each error code. docs/errors.md explains them, and a test checks that it lists exactly these. */
+/** The exit code of each error code. docs/reference/errors.md explains them, and a test checks that it lists exactly these. */
 export const catalogue = {
   ...commandErrors,
   ...clusterErrors,

@@ -14,7 +14,7 @@ import { listCommands, listFlags } from "../../../src/cli/command-line.ts";
 import { formatMarkdown } from "../../../src/cli/commands/diff-markdown.ts";
 import { formatPlan } from "../../../src/cli/commands/upgrade-output.ts";
 
-const page = readFileSync(new URL("../../../docs/ci.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/tasks/ci.md", import.meta.url), "utf8");
 const blocks = [...page.matchAll(/```yaml\n([\s\S]*?)```/g)].map(([, text = ""]) => text);
 
 const step = z.object({
@@ -31,7 +31,7 @@ const workflow = z.object({
 
 const jobs = blocks.flatMap((text) => workflow.safeParse(parse(text)).data ?? []);
 
-test("docs/ci.md has a valid sites file, and one job each for GitHub Actions and Forgejo", () => {
+test("docs/tasks/ci.md has a valid sites file, and one job each for GitHub Actions and Forgejo", () => {
   const [file = ""] = blocks;
   expect(parsePublication(file, "site.yaml")).toHaveProperty("publication");
   expect(jobs).toHaveLength(2);

@@ -70,8 +70,11 @@ describe("the pveum commands", () => {
     expect(await paste(OWN_USER_LINES, unknown)).toContain("/ --users castle@pve --roles Castle");
   });
 
-  it("appear in docs/first-cluster.md exactly as printed", async () => {
-    const page = await readFile(new URL("../../../../docs/first-cluster.md", import.meta.url), "utf8");
+  it("appear in docs/tutorials/first-cluster.md exactly as printed", async () => {
+    const page = await readFile(
+      new URL("../../../../docs/tutorials/first-cluster.md", import.meta.url),
+      "utf8",
+    );
     expect(page).toContain(`\n${OWN_USER_LINES.join("\n")}\n`);
   });
 

@@ -190,7 +190,8 @@ export function pveumLines(
   // person's group permissions, so castle gets a dedicated user instead of changing a personal token. root@pam already
   // has all privileges.
   if (user !== "root@pam" && !user.endsWith("@pve")) {
-    if (pool !== undefined) return ['# the commands under "Limit the token to a pool" in docs/proxmox.md'];
+    if (pool !== undefined)
+      return ['# the commands under "Limit the token to a pool" in docs/reference/proxmox.md'];
     return [...OWN_USER_LINES.toSpliced(-1, 0, ...mappingLines), ...OWN_TOKEN_LINES];
   }
   const who = formatGrantee(tokenId);

@@ -38,7 +38,7 @@ export function noQuorumError(offline: readonly string[] = []): CastleError {
   const hosts = offline.join(", ") || "the other hosts";
   return new CastleError("infra/no-quorum", {
     message: `Proxmox has no quorum, because it cannot reach ${hosts}. It starts and changes no machine`,
-    hint: `power on ${hosts}, or repair the network between the hosts, and run the same command again; pvecm status on a host shows the votes. For a host that is permanently lost, see "Recover from a host failure" in docs/proxmox.md`,
+    hint: `power on ${hosts}, or repair the network between the hosts, and run the same command again; pvecm status on a host shows the votes. For a host that is permanently lost, see "Recover from a host failure" in docs/reference/proxmox.md`,
     details: { hosts: offline },
   });
 }

@@ -67,7 +67,7 @@ function checkPrivileges(
       hint:
         pool === undefined
           ? [
-              'see "Limit the token to a pool" in docs/proxmox.md; or, to allow all VMs, run as root on a Proxmox host:',
+              'see "Limit the token to a pool" in docs/reference/proxmox.md; or, to allow all VMs, run as root on a Proxmox host:',
               ...grant,
             ].join("\n")
           : `set hypervisor.proxmox.pool: ${pool} in castle.yaml`,

@@ -11,7 +11,7 @@ import { SETTINGS_FOLDER } from "./schedule/settings.ts";
 
 /*
  * The provisioner and scheduled backups must not run on a restored etcd until the disks match it. Their pods start as
- * soon as the API does, so they are paused in the snapshot itself: docs/decisions/storage.md.
+ * soon as the API does, so they are paused in the snapshot itself: docs/concepts/decisions/storage.md.
  */
 
 /** Each path is replaced by one of the same length, so that no record of the database moves. */

@@ -28,7 +28,7 @@ interface BuildHost {
 
 /**
  * Chooses the parent of the build folder: in memory for a small site, because creating thousands of files on a disk
- * can take longer than Hugo itself (docs/decisions/build-in-memory.md). A custom build command may write any amount,
+ * can take longer than Hugo itself (docs/concepts/decisions/build-in-memory.md). A custom build command may write any amount,
  * so it gets the disk. TMPDIR overrides the choice.
  */
 export async function chooseBuildRoot(

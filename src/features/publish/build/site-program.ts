@@ -128,7 +128,7 @@ export async function runSiteProgram({
     const reason = extractCause(typeof error.all === "string" ? error.all : "", tree);
     throw new CastleError(error.timedOut ? "build/timed-out" : "build/failed", {
       message: `${name} ${error.timedOut ? `did not finish in ${PROGRAM_TIMEOUT_MS / 60_000} minutes` : "failed"}: ${reason}. Nothing was pushed`,
-      hint: "fix the site or build in castle.lock, then commit and push; if it builds in your shell, check what it needs from there: castle builds a clean checkout with an empty HOME and few variables (docs/publish.md)",
+      hint: "fix the site or build in castle.lock, then commit and push; if it builds in your shell, check what it needs from there: castle builds a clean checkout with an empty HOME and few variables (docs/reference/publish.md)",
       details: { exitCode: error.exitCode, said: reason },
     });
   }

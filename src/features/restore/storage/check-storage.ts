@@ -1,4 +1,4 @@
-/* What storage systems do when their objects are older than their disks: docs/decisions/restore-and-storage-systems.md. */
+/* What storage systems do when their objects are older than their disks: docs/concepts/decisions/restore-and-storage-systems.md. */
 import type { Keys } from "../../../cluster/backup/files/snapshot/history.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";

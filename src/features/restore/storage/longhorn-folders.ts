@@ -1,4 +1,4 @@
-/* Which folders of a Longhorn volume have its data: docs/decisions/restore-and-storage-systems.md. */
+/* Which folders of a Longhorn volume have its data: docs/concepts/decisions/restore-and-storage-systems.md. */
 import { posix } from "node:path";
 import type { ReplicaFolder } from "./longhorn-disks.ts";
 import { isHealthy, type LonghornObjects, type LonghornVolume, type Replica } from "./longhorn-objects.ts";

@@ -1,4 +1,4 @@
-/* What becomes of the folders that no Replica of the backup names: docs/decisions/restore-and-storage-systems.md. */
+/* What becomes of the folders that no Replica of the backup names: docs/concepts/decisions/restore-and-storage-systems.md. */
 import type { ReplicaFolder } from "./longhorn-disks.ts";
 import { describeFolders } from "./longhorn-folders.ts";
 import type { LonghornObjects } from "./longhorn-objects.ts";

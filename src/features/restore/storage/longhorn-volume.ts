@@ -1,4 +1,4 @@
-/* Makes the objects of one Longhorn volume match its folders: docs/decisions/restore-and-storage-systems.md. */
+/* Makes the objects of one Longhorn volume match its folders: docs/concepts/decisions/restore-and-storage-systems.md. */
 import { type LonghornDisk, listPaths, type ReplicaFolder } from "./longhorn-disks.ts";
 import { describeFolders, isNamed, isSamePath, type SortedFolders } from "./longhorn-folders.ts";
 import { isHealthy, type LonghornObjects, type LonghornVolume, type Replica } from "./longhorn-objects.ts";

@@ -23,7 +23,7 @@ import { talosAccess } from "./talos-access.ts";
 const PROMETHEUS = "v3.13.7";
 const ALERTMANAGER = "v0.35.1";
 const NODE_EXPORTER = "v1.13.1";
-/** Supported until 24 May 2027. docs/decisions/monitoring.md says what to check for Grafana 13. */
+/** Supported until 24 May 2027. docs/concepts/decisions/monitoring.md says what to check for Grafana 13. */
 export const GRAFANA = "12.4.11";
 /** With another tag, `castle up` on a machine without Go would remove a running exporter. */
 const EXPORTER = "v1";

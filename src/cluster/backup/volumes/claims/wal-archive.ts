@@ -56,7 +56,7 @@ type Stores = readonly ObjectOf<typeof ObjectStores>[];
 
 /** On a Cluster: `backup` for castle's backup, or `archive` for the archive even if castle cannot tell that it is current. */
 export const RESTORE_FROM = "castle.dev/restore-from";
-export const RECOVERY_GUIDE = '"Databases with a WAL archive" in docs/volume-backups.md';
+export const RECOVERY_GUIDE = '"Databases with a WAL archive" in docs/reference/volume-backups.md';
 export const NO_RECOVERY = "its Cluster has no bootstrap.recovery";
 
 /** Every CloudNativePG cluster by NAMESPACE/NAME, with its WAL archive if it has one. */
