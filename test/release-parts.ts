@@ -122,6 +122,11 @@ export const releaseParts: readonly ReleasePart[] = [
     sets: [...BARE, "storage"],
     parts: MANIFESTS,
   }),
+  defineJourney("tutorials", ["lab", "publish-a-site"], {
+    folders: [],
+    sets: STORAGE,
+    parts: ["restic", "talosctl"],
+  }),
   defineJourney("previous-release", ["take-over", "volumes"], {
     folders: [],
     sets: STORAGE,
@@ -134,7 +139,8 @@ export function selectParts(changed: readonly string[]): readonly ReleasePart[] 
   const sources = changed.filter((file) => !file.endsWith(".test.ts"));
   return releaseParts.filter(
     ({ name, folders }) =>
-      changed.some((file) => file.startsWith(`test/journeys/${name}/`)) ||
-      sources.some((file) => folders.some((folder) => file.startsWith(`src/${folder}/`))),
+      changed.some((file) =>
+        [`test/journeys/${name}/`, `docs/${name}/`].some((folder) => file.startsWith(folder)),
+      ) || sources.some((file) => folders.some((folder) => file.startsWith(`src/${folder}/`))),
   );
 }

@@ -15,7 +15,7 @@ import { serveProxmox } from "../fixtures/stub-proxmox.ts";
 const RENOVATE = "44.121.2";
 const INSTALL_TIMEOUT_MS = 900_000;
 const cwd = await mkdtemp(join(tmpdir(), "castle-renovate-"));
-const page = await readFile(new URL("../../docs/tasks/ci.md", import.meta.url), "utf8");
+const page = await readFile(new URL("../../docs/tasks/renovate.md", import.meta.url), "utf8");
 let PATH = "";
 let modules = "";
 

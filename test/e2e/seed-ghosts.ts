@@ -23,7 +23,7 @@ function isAllThree(look: Ghosts): boolean {
 }
 
 /**
- * Ghosts made on real nodes, named and cured; docs/tasks/ghosts.md has the classes.
+ * Ghosts made on real nodes, named and cured; docs/reference/ghosts.md has the classes.
  * @param getCastle a running castle with three control planes, healthy
  */
 export function testGhosts(getCastle: () => CastleCommand): void {

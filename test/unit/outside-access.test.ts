@@ -1,12 +1,13 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { diagnose } from "../../src/features/doctor/diagnose.ts";
 import { readPath } from "../../src/manifests/read/repository/read.ts";
+import { readPage } from "../fixtures/manual.ts";
 
-test("the doctor finds nothing in the manifests of docs/tasks/outside-access.md", async () => {
-  const page = await readFile(new URL("../../docs/tasks/outside-access.md", import.meta.url), "utf8");
+test("the doctor finds nothing in the manifests of the tunnel and the tailnet", async () => {
+  const page = ["tasks/tunnel", "tasks/tailnet"].map(readPage).join("\n");
   const folder = await mkdtemp(join(tmpdir(), "castle-outside-"));
   onTestFinished(() => rm(folder, { recursive: true }));
   for (const [, file = "", text = ""] of page.matchAll(/^ {3}# (\S+\.yaml)\n([\s\S]*?)^ {3}```/gm)) {

@@ -5,6 +5,8 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
+import { RESTIC_IMAGE } from "../../src/manifests/platform/storage/images.ts";
+import { readCodeBlocks } from "../fixtures/manual.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const pages = readdirSync(join(root, "docs"), { encoding: "utf8", recursive: true })
@@ -62,12 +64,12 @@ test("every page and heading that a message or a comment names exists", () => {
   expect(named.filter(isBroken)).toEqual([]);
 });
 
-test("the README links to every page under docs, directly or through the list of decisions", () => {
-  const linked = ["README.md", "docs/concepts/decisions/README.md"].flatMap((page) =>
+test("the index links to every page under docs, directly or through the list of decisions", () => {
+  const linked = ["docs/README.md", "docs/concepts/decisions/README.md"].flatMap((page) =>
     linksOf(page).map(({ target }) => target),
   );
   expect(linked.length).toBeGreaterThan(10);
-  expect(pages.filter((page) => page !== "README.md" && !linked.includes(page))).toEqual([]);
+  expect(pages.filter((page) => /^docs\/(?!README)/.test(page) && !linked.includes(page))).toEqual([]);
 });
 
 test.each(pages)("the source files that %s names exist", (page) => {
@@ -79,18 +81,13 @@ test.each(pages)("the source files that %s names exist", (page) => {
   expect(missing).toEqual([]);
 });
 
-test("the README's tour works with only Node.js and Git, and creates nothing", async () => {
-  const tour =
-    read("README.md")
-      .split(/^## /m)
-      .find((section) => section.startsWith("Take the five-minute tour")) ?? "";
-  const listLines = (language: string) =>
-    [...tour.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\`$`, "gm"))].flatMap(([, text = ""]) =>
-      text.split(/(?<!&&)\n/),
-    );
+test("the tour works with only Node.js and Git, prints what it shows, and creates nothing", async () => {
+  const tour = "tutorials/tour";
   const home = await mkdtemp(join(tmpdir(), "castle-tour-"));
   onTestFinished(() => rm(home, { recursive: true }));
-  const script = listLines("sh").map((line) => `${line}\necho "exit $?"\n`);
+  const script = readCodeBlocks(tour, "sh")
+    .flatMap((block) => block.split(/(?<!&&)\n/))
+    .map((line) => `${line}\necho "exit $?"\n`);
   // The mirror refuses every download, as a machine without a network does.
   const env = { HOME: home, TMPDIR: home, PATH: process.env["PATH"], CASTLE_MIRROR: "http://127.0.0.1:1" };
   const { stdout } = await execa("bash", ["-O", "expand_aliases"], {
@@ -101,11 +98,15 @@ test("the README's tour works with only Node.js and Git, and creates nothing", a
   });
 
   expect(stdout.match(/(?<=^exit )\d+$/gm)?.join(" ")).toBe("0 0 0 3 3 0 3");
-  expect(stdout).toContain("castle.yaml is valid");
-  expect(stdout).toContain("machine home-cp-1 would be created");
   expect(stdout).toMatch(/its selector matches no pod[^]*^1 finding/m);
-  expect(stdout).toContain(listLines("text").join("\n"));
+  const excerpts = readCodeBlocks(tour, "text").flatMap((block) => block.split("\n…\n"));
+  expect(excerpts.length).toBeGreaterThan(3);
+  expect(excerpts.filter((excerpt) => !stdout.includes(excerpt))).toEqual([]);
   expect(stdout).toMatch(/exit 3\n D clusters\/home\/photos.yaml$/);
+});
+
+test("the lab tutorial runs an image that a lab has without internet access", () => {
+  expect(read("docs/tutorials/lab.md")).toContain(`image: ${RESTIC_IMAGE}\n`);
 });
 
 test("docs/tasks/troubleshooting.md links to every section of another page that fixes a problem", () => {

@@ -61,6 +61,7 @@ it.each([
   [["src/cluster/backup/files/retention.test.ts"], ""],
   [["src/clients/machines/deleted.ts", "src/features/doctor/health.ts"], "contracts simulation home"],
   [["test/journeys/nodes/scale.test.ts"], "nodes"],
+  [["docs/tutorials/lab.md", "docs/tasks/backup.md"], "tutorials"],
 ])("changes to %j select the parts '%s'", (changed, names) => {
   expect(
     selectParts(changed)

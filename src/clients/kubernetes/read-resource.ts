@@ -63,7 +63,7 @@ export function unexpectedResponseError(
   if (status === 403) {
     return new CastleError("kubernetes/refused", {
       message: `The Kubernetes API denied access to this kubeconfig's user: ${answer}`,
-      hint: "castle kubeconfig writes a fresh one; docs/tasks/ci.md lists the permissions that other users need",
+      hint: "castle kubeconfig writes a fresh one; docs/reference/ci.md lists the permissions that other users need",
     });
   }
   return new CastleError("kubernetes/unreachable", {

@@ -6,7 +6,7 @@ import { PROGRESS_PREFIX, type SecretName, type SecretStore } from "./store.ts";
 /** Stores cannot delete, so this replaces a record that no longer applies, such as that of a finished operation. */
 export const FINISHED = "{}";
 
-export const REPAIR_GUIDE = '"Repair an unreadable record" in docs/tasks/secrets.md';
+export const REPAIR_GUIDE = '"Repair an unreadable record" in docs/tasks/recover-secrets.md';
 
 type Store = Pick<SecretStore, "get">;
 

@@ -155,7 +155,7 @@ export function isSuccessor(pem: string, of: string): boolean {
 }
 
 export const UPDATE_HINT =
-  'pull the current .secrets.age file. If Git does not have it, run castle secrets recover on the computer that rotated, and commit it there. See "Recover an outdated store" in docs/tasks/secrets.md';
+  "pull the current .secrets.age file. If Git does not have it, run castle secrets recover on the computer that rotated, and commit it there. See docs/tasks/recover-secrets.md";
 
 export function outdatedError(name: AuthorityName): CastleError {
   return new CastleError("talos/secrets-outdated", {

@@ -33,7 +33,7 @@ export async function checkCopies(
     return decisions.map(({ copy, ...decision }) => {
       const message = failed.find(({ claim }) => claim === copy?.claim)?.reason;
       if (message === undefined) return { ...decision, ...(copy && { copy }) };
-      const hint = 'see "Repair a damaged repository" in docs/tasks/backup.md';
+      const hint = 'see "Repair a damaged repository" in docs/tasks/verify-backup.md';
       return { ...decision, isListed: true, error: new CastleError("backup/damaged", { message, hint }) };
     });
   } catch (error) {

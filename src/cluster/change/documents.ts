@@ -7,7 +7,7 @@ export const changePlan = z
   .object({
     effects: z.array(
       z.object({
-        kind: z.string().describe("Listed in docs/concepts/plans.md"),
+        kind: z.string().describe("Listed in docs/reference/effects.md"),
         node: optional,
         partitions: z.array(z.string()).optional(),
         temporary: z.literal(true).optional(),

@@ -122,7 +122,7 @@ async function readUnknownVersions(context: CastleContext, version: Version, his
   if (locked === undefined) return result?.found ?? [];
   throw new CastleError("secrets/identity", {
     message: `This computer's secrets are outdated, and its age identity does not open the version of ${locked.at} in ${history.description}`,
-    hint: 'copy the identity file from the computer that ran castle rotate age-identity; if it is lost, see "If the newer secrets are lost" in docs/tasks/secrets.md',
+    hint: 'copy the identity file from the computer that ran castle rotate age-identity; if it is lost, see "If the newer secrets are lost" in docs/tasks/recover-secrets.md',
   });
 }
 

@@ -73,7 +73,7 @@ export async function assertSecretsExist(
   if (ours.length === 0) return;
   throw new CastleError("lifecycle/secrets-lost", {
     message: `${ours.map(({ name }) => name).join(", ")} exist, but ${store.description} does not contain the secrets that cluster ${castle.name} was created with`,
-    hint: `${recoveryHint(castle)}. If no copy is left, see "If the newer secrets are lost" in docs/tasks/secrets.md`,
+    hint: `${recoveryHint(castle)}. If no copy is left, see "If the newer secrets are lost" in docs/tasks/recover-secrets.md`,
     details: {
       machines: ours.map(({ vmid, name, host }) => ({ vmid, name, host })),
       store: store.description,

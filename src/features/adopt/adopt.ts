@@ -82,7 +82,7 @@ async function readCluster(
       message: dotted
         ? `castle cannot describe a Node whose name has a domain, such as ${dotted.name}`
         : "Kubernetes lists no control plane",
-      hint: "nothing was changed; docs/tutorials/adopt.md lists the limits",
+      hint: "nothing was changed; docs/concepts/adopted-nodes.md lists the limits",
     });
   }
   if (access === undefined) return { nodes: [first, ...others], upgraders, claims, survey: undefined };

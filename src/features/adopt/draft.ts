@@ -59,7 +59,7 @@ export function parseDraft(text: string, patches?: PatchDraft): Castle {
   if ("castle" in parsed) return parsed.castle;
   throw new CastleError("lifecycle/not-adoptable", {
     message: `castle.yaml cannot describe this cluster:\n${formatProblems(parsed.problems, text)}`,
-    hint: "nothing was changed; docs/tutorials/adopt.md lists the limits",
+    hint: "nothing was changed; docs/concepts/adopted-nodes.md lists the limits",
     details: { faults: parsed.problems },
   });
 }

@@ -44,7 +44,7 @@ export function assertMovable(castle: Castle): void {
   if (names.length === 0) return;
   throw new CastleError("infra/unmanaged-machine", {
     message: `castle cannot change the address of a physical machine: ${names.join(", ")}`,
-    hint: 'nothing was changed; see "Change addresses" in docs/tasks/physical-machines.md',
+    hint: 'nothing was changed; see "Change addresses" in docs/reference/physical-machines.md',
   });
 }
 

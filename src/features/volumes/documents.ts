@@ -14,7 +14,7 @@ export const volumeDocuments = {
           node: z.string().optional(),
           state: z
             .enum(["in-use", "unused", "no-claim", "pending", "unfinished", "missing", "unknown"])
-            .describe("See docs/tasks/storage.md"),
+            .describe("See docs/reference/storage.md"),
           bytes: z.int().optional().describe("Space used on the disk"),
           requested: z.string().optional().describe("The claim's size; absent without a claim"),
           pods: z.array(z.string()),

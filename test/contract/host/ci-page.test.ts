@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,6 +5,7 @@ import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { z } from "zod";
+import { readPage } from "../../fixtures/manual.ts";
 import { SiteSource } from "../../fixtures/site-source.ts";
 import type { UpgradeStep } from "../../../src/features/upgrade/path.ts";
 import { parsePublication } from "../../../src/spec/publication.ts";
@@ -14,7 +14,7 @@ import { listCommands, listFlags } from "../../../src/cli/command-line.ts";
 import { formatMarkdown } from "../../../src/cli/commands/diff-markdown.ts";
 import { formatPlan } from "../../../src/cli/commands/upgrade-output.ts";
 
-const page = readFileSync(new URL("../../../docs/tasks/ci.md", import.meta.url), "utf8");
+const page = ["tasks/ci", "reference/ci", "tasks/pull-requests", "tasks/renovate"].map(readPage).join("\n");
 const blocks = [...page.matchAll(/```yaml\n([\s\S]*?)```/g)].map(([, text = ""]) => text);
 
 const step = z.object({
@@ -31,13 +31,13 @@ const workflow = z.object({
 
 const jobs = blocks.flatMap((text) => workflow.safeParse(parse(text)).data ?? []);
 
-test("docs/tasks/ci.md has a valid sites file, and one job each for GitHub Actions and Forgejo", () => {
+test("the pages about CI have a valid sites file, and one job each for GitHub Actions and Forgejo", () => {
   const [file = ""] = blocks;
   expect(parsePublication(file, "site.yaml")).toHaveProperty("publication");
   expect(jobs).toHaveLength(2);
 });
 
-test("the page uses only castle commands and flags that exist", () => {
+test("the pages use only castle commands and flags that exist", () => {
   const known = listCommands(app.root);
   const commands = [...page.matchAll(/(?<!\/)castle ([a-z]+)((?: +-[-a-z]+(?: [a-z.]+)?)+)/g)];
   expect(commands.length).toBeGreaterThan(0);

@@ -45,7 +45,7 @@ function assertSameCastle(
   const foreignError = (why: string) =>
     new CastleError("backup/foreign", {
       message: `${name} is not a backup of ${who}: ${why}`,
-      hint: `castle backup list shows this cluster's backups; use -f FILE for another cluster${manifest.castle === castle.name ? '. If the cluster has new secrets since, see "Go back to earlier cluster secrets" in docs/tasks/secrets.md' : ""}`,
+      hint: `castle backup list shows this cluster's backups; use -f FILE for another cluster${manifest.castle === castle.name ? '. If the cluster has new secrets since, see "Go back to earlier cluster secrets" in docs/tasks/recover-secrets.md' : ""}`,
       details: { castle: manifest.castle, cluster: manifest.cluster },
     });
   if (manifest.castle !== castle.name) throw foreignError(`it belongs to cluster ${manifest.castle}`);

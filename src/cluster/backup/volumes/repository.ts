@@ -211,6 +211,6 @@ export function wrongKeyError(repository: BackupPlace): CastleError {
 export function damagedRepositoryError(repository: VolumeRepository, reason: string): CastleError {
   return new CastleError("backup/damaged", {
     message: `${describeRepository(repository)} is damaged: ${reason}`,
-    hint: 'castle backup list shows the other backups; see "Repair a damaged repository" in docs/tasks/backup.md',
+    hint: 'castle backup list shows the other backups; see "Repair a damaged repository" in docs/tasks/verify-backup.md',
   });
 }

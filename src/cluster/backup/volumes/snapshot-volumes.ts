@@ -139,7 +139,7 @@ export async function listGroups(
     run.report({
       type: "warning",
       message: `The database in pod ${pod} is copied while it runs, so the copy may not be consistent`,
-      hint: 'add a backup command, or have the pod stopped: see "Back up databases consistently" in docs/reference/volume-backups.md',
+      hint: "add a backup command, or have the pod stopped: see docs/tasks/backup-databases.md",
     });
   };
   return groupByHooks(names, await listHooks(run.api, node, run.signal, note)).map((group) =>

@@ -40,6 +40,6 @@ export async function warnOfSqlite(
   report({
     type: "warning",
     message: `${formatClaim(claim)} has ${files.length === 1 ? "a SQLite database" : "SQLite databases"} (${list}) and is copied while pod ${pod} uses it, so the copy may be corrupt. Add the annotation castle.dev/backup-stop: "true" to the pod's template`,
-    hint: 'to keep the pod running, add a backup command instead: see "Back up databases consistently" in docs/reference/volume-backups.md',
+    hint: "to keep the pod running, add a backup command instead: see docs/tasks/backup-databases.md",
   });
 }

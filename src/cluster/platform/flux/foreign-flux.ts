@@ -36,7 +36,7 @@ export function assertNoForeignFlux(objects: readonly string[] = []): void {
   if (objects.length === 0) return;
   throw new CastleError("gitops/foreign-flux", {
     message: `Your own Flux objects in flux-system have the names of castle's: ${objects.join(", ")}. If castle changed them, Flux would delete your applications. Flux was not changed`,
-    hint: 'remove from castle.yaml what your tree installs itself; or follow "Resolve a name conflict" in docs/tasks/gitops.md, which keeps the applications',
+    hint: 'remove from castle.yaml what your tree installs itself; or follow "Resolve a name conflict" in docs/tasks/existing-flux.md, which keeps the applications',
     details: { objects },
   });
 }
