@@ -5,6 +5,8 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { expect, onTestFinished, test } from "vitest";
+import { RESTIC_IMAGE } from "../../src/manifests/platform/storage/images.ts";
+import { readCodeBlocks } from "../fixtures/manual.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const pages = readdirSync(join(root, "docs"), { encoding: "utf8", recursive: true })
@@ -17,13 +19,15 @@ const read = (page: string) => readFileSync(join(root, page), "utf8");
 const prose = (page: string) => read(page).replaceAll(/^```[\s\S]*?^```$/gm, "");
 
 /** As GitHub makes them: small letters, hyphens for spaces, no punctuation. */
+const toAnchor = (heading: string) =>
+  heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+    .replaceAll(" ", "-");
 const anchors = (page: string) =>
-  [...prose(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
-      .replaceAll(" ", "-"),
-  );
+  [...prose(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) => toAnchor(heading));
+const isBroken = ({ target, anchor }: { target: string; anchor: string | undefined }) =>
+  !existsSync(join(root, target)) || (anchor !== undefined && !anchors(target).includes(anchor));
 
 /** Every link of a page to a file or heading of this repository, as the page writes it and as a path from the root. */
 const linksOf = (page: string) =>
@@ -36,19 +40,36 @@ const linksOf = (page: string) =>
     });
 
 test.each(pages)("the links in %s are valid", (page) => {
-  const broken = linksOf(page).filter(
-    ({ target, anchor }) =>
-      !existsSync(join(root, target)) || (anchor !== undefined && !anchors(target).includes(anchor)),
-  );
-  expect(broken).toEqual([]);
+  expect(linksOf(page).filter(isBroken)).toEqual([]);
 });
 
-test("the README links to every page under docs, directly or through the list of decisions", () => {
-  const linked = ["README.md", "docs/decisions/README.md"].flatMap((page) =>
+test("every page and heading that a message or a comment names exists", () => {
+  const files = ["src", "dashboard", "scripts", "examples"].flatMap((folder) =>
+    readdirSync(join(root, folder), { encoding: "utf8", recursive: true })
+      .filter((file) => /(?<!\.test)\.(?:tsx?|js|sh)$|castle\.yaml$/.test(file))
+      .map((file) => `${folder}/${file}`),
+  );
+  // A heading is named as `"Free space" in docs/PAGE.md`, or as `docs/PAGE.md#free-space`.
+  const named = files.flatMap((file) =>
+    Array.from(
+      read(file).matchAll(/(?:"([^"\n]+)" in )?(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g),
+      ([, heading, target = "", anchor]) => ({
+        file,
+        target,
+        anchor: heading === undefined ? anchor : toAnchor(heading),
+      }),
+    ),
+  );
+  expect(named.filter(({ anchor }) => anchor !== undefined).length).toBeGreaterThan(15);
+  expect(named.filter(isBroken)).toEqual([]);
+});
+
+test("the index links to every page under docs, directly or through the list of decisions", () => {
+  const linked = ["docs/README.md", "docs/concepts/decisions/README.md"].flatMap((page) =>
     linksOf(page).map(({ target }) => target),
   );
   expect(linked.length).toBeGreaterThan(10);
-  expect(pages.filter((page) => page !== "README.md" && !linked.includes(page))).toEqual([]);
+  expect(pages.filter((page) => /^docs\/(?!README)/.test(page) && !linked.includes(page))).toEqual([]);
 });
 
 test.each(pages)("the source files that %s names exist", (page) => {
@@ -60,18 +81,13 @@ test.each(pages)("the source files that %s names exist", (page) => {
   expect(missing).toEqual([]);
 });
 
-test("the README's tour works with only Node.js and Git, and creates nothing", async () => {
-  const tour =
-    read("README.md")
-      .split(/^## /m)
-      .find((section) => section.startsWith("Take the five-minute tour")) ?? "";
-  const listLines = (language: string) =>
-    [...tour.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\`$`, "gm"))].flatMap(([, text = ""]) =>
-      text.split(/(?<!&&)\n/),
-    );
+test("the tour works with only Node.js and Git, prints what it shows, and creates nothing", async () => {
+  const tour = "tutorials/tour";
   const home = await mkdtemp(join(tmpdir(), "castle-tour-"));
   onTestFinished(() => rm(home, { recursive: true }));
-  const script = listLines("sh").map((line) => `${line}\necho "exit $?"\n`);
+  const script = readCodeBlocks(tour, "sh")
+    .flatMap((block) => block.split(/(?<!&&)\n/))
+    .map((line) => `${line}\necho "exit $?"\n`);
   // The mirror refuses every download, as a machine without a network does.
   const env = { HOME: home, TMPDIR: home, PATH: process.env["PATH"], CASTLE_MIRROR: "http://127.0.0.1:1" };
   const { stdout } = await execa("bash", ["-O", "expand_aliases"], {
@@ -82,19 +98,23 @@ test("the README's tour works with only Node.js and Git, and creates nothing", a
   });
 
   expect(stdout.match(/(?<=^exit )\d+$/gm)?.join(" ")).toBe("0 0 0 3 3 0 3");
-  expect(stdout).toContain("castle.yaml is valid");
-  expect(stdout).toContain("machine home-cp-1 would be created");
   expect(stdout).toMatch(/its selector matches no pod[^]*^1 finding/m);
-  expect(stdout).toContain(listLines("text").join("\n"));
+  const excerpts = readCodeBlocks(tour, "text").flatMap((block) => block.split("\n…\n"));
+  expect(excerpts.length).toBeGreaterThan(3);
+  expect(excerpts.filter((excerpt) => !stdout.includes(excerpt))).toEqual([]);
   expect(stdout).toMatch(/exit 3\n D clusters\/home\/photos.yaml$/);
 });
 
-test("docs/troubleshooting.md links to every section of another page that fixes a problem", () => {
+test("the lab tutorial runs an image that a lab has without internet access", () => {
+  expect(read("docs/tutorials/lab.md")).toContain(`image: ${RESTIC_IMAGE}\n`);
+});
+
+test("docs/tasks/troubleshooting.md links to every section of another page that fixes a problem", () => {
   const linked = new Set(
-    linksOf("docs/troubleshooting.md").map(({ target, anchor }) => `${target}#${anchor}`),
+    linksOf("docs/tasks/troubleshooting.md").map(({ target, anchor }) => `${target}#${anchor}`),
   );
   const sections = pages
-    .filter((page) => /^docs\/(?!troubleshooting|commands)[^/]+$/.test(page))
+    .filter((page) => /^docs\/\w+\/(?!troubleshooting|commands)[^/]+$/.test(page))
     .flatMap((page) => anchors(page).map((anchor) => `${page}#${anchor}`))
     .filter((section) => /#(troubleshoot|fix-|repair-|recover-|resolve-|resume-)/.test(section));
   expect(sections.length).toBeGreaterThan(10);
