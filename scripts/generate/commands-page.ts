@@ -32,6 +32,7 @@ result, except in CI or if both output streams go to one file. Exit codes are li
 
 /** The page that explains a command, or all commands of a group. */
 const GUIDES = new Map([
+  ["castle selftest", "../tasks/selftest.md"],
   ["castle up", "../tasks/changes.md"],
   ["castle app", "../tasks/apps.md"],
   ["castle volumes", "../tasks/storage.md"],
