@@ -95,12 +95,25 @@ export const releaseParts: readonly ReleasePart[] = [
   ),
   defineJourney(
     "data",
-    ["backup", "claims", "restore", "replace", "rebuild", "twin", "drill", "selftest", "total-loss", "other-hardware"],
+    [
+      "backup",
+      "claims",
+      "restore",
+      "replace",
+      "rebuild",
+      "twin",
+      "drill",
+      "selftest",
+      "total-loss",
+      "other-hardware",
+    ],
     {
       cluster: "t-data",
       folders: [
         "cluster/backup",
-        ...["backup", "rehearsal", "report", "reset", "restore", "selftest", "volumes"].map((name) => `features/${name}`),
+        ...["backup", "rehearsal", "report", "reset", "restore", "selftest", "volumes"].map(
+          (name) => `features/${name}`,
+        ),
       ],
       sets: STORAGE,
       parts: ["local-path-provisioner", "restic", "talosctl"],
