@@ -79,18 +79,10 @@ export function chooseColor(
   };
 }
 
-export interface CommandFlag {
-  /** --install-tools */
-  readonly flag: string;
-  readonly alias: string | undefined;
-  readonly variable: string;
-  readonly boolean: boolean;
-  /** Help does not show it. */
-  readonly hidden: boolean;
-}
+export type CommandFlag = ReturnType<typeof listFlags>[number];
 
 /** The flags of a command as users type them. */
-export function listFlags(command: Command<CommandLine>): readonly CommandFlag[] {
+export function listFlags(command: Command<CommandLine>) {
   const { flags = {}, aliases = {} } = command.parameters as {
     readonly flags?: Readonly<Record<string, { readonly kind: string; readonly hidden?: boolean }>>;
     readonly aliases?: Readonly<Record<string, string>>;
@@ -98,10 +90,12 @@ export function listFlags(command: Command<CommandLine>): readonly CommandFlag[]
   return Object.entries(flags).map(([name, { kind, hidden = false }]) => {
     const words = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     return {
+      /** --install-tools */
       flag: `--${words}`,
       alias: Object.entries(aliases).find(([, long]) => long === name)?.[0],
       variable: `CASTLE_${words.replaceAll("-", "_").toUpperCase()}`,
       boolean: kind === "boolean",
+      /** Help does not show it. */
       hidden,
     };
   });

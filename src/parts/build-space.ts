@@ -25,22 +25,19 @@ export interface CacheOptions {
   readonly caches?: string;
 }
 
-interface BuildLocation {
-  /** The store's folder, which also contains the caches by default. */
-  readonly root: string;
-  /** The folder `parts/` with the pinned modules. */
-  readonly modules: string;
-  readonly caches: GoCaches;
-  /** The user asked to keep the caches. */
-  readonly keepCaches: boolean;
-}
+type BuildLocation = ReturnType<typeof locateBuild>;
 
-export function locateBuild(
-  { objects: { root }, modules }: PartsStore,
-  options: CacheOptions,
-): BuildLocation {
+export function locateBuild({ objects: { root }, modules }: PartsStore, options: CacheOptions) {
   const { caches = join(root, "go"), keepCaches = false } = options;
-  return { root, modules, caches: new GoCaches(caches), keepCaches };
+  return {
+    /** The store's folder, which also contains the caches by default. */
+    root,
+    /** The folder `parts/` with the pinned modules. */
+    modules,
+    caches: new GoCaches(caches),
+    /** The user asked to keep the caches. */
+    keepCaches,
+  };
 }
 
 /** Checks the free space for a plan, and changes nothing. @throws CastleError parts/disk-full */

@@ -10,17 +10,7 @@ import { derivePoolOffset, dropDomain, nodeName } from "./identity.ts";
 export const POOLS: Path = ["nodes", "pools"];
 
 /** A cluster's addresses, as far as they are known. Invalid or missing ones are undefined. */
-export interface Outline {
-  readonly kind: Hypervisor["kind"] | undefined;
-  readonly cidr: Cidr | undefined;
-  readonly gateway: number | undefined;
-  readonly vip: number | undefined;
-  readonly pool: AddressRange | undefined;
-  readonly controlPlanes: Group;
-  readonly workers: Group;
-  /** Control planes, workers, then the named pools by name. */
-  readonly groups: readonly Group[];
-}
+export type Outline = ReturnType<typeof outline>;
 
 export interface Group {
   readonly role: Role;
@@ -37,7 +27,7 @@ export interface Group {
 }
 
 /** Recompute this after every problem, because the faulty value becomes unknown. */
-export function outline(draft: Draft): Outline {
+export function outline(draft: Draft) {
   const kind = hypervisorKind(draft);
   const lab = kind === "lab";
   const cidrText = draft.text(["network", "cidr"], lab ? LAB_CIDR : undefined);
@@ -70,6 +60,7 @@ export function outline(draft: Draft): Outline {
     pool: pool(draft, labNetwork),
     controlPlanes,
     workers,
+    /** Control planes, workers, then the named pools by name. */
     groups: [controlPlanes, workers, ...pools],
   };
 }

@@ -30,13 +30,7 @@ const supportEnds = {
 
 type Product = keyof typeof supportEnds;
 
-export interface EndedSupport {
-  readonly product: Product;
-  /** With the leading v. */
-  readonly version: string;
-  /** The last day: 2026-10-27. */
-  readonly ended: string;
-}
+export type EndedSupport = ReturnType<typeof findEndedSupport>[number];
 
 /** The last day of upstream's support; undefined: there is no successor yet, or the table is older. */
 export function supportEnd(product: Product, version: string): string | undefined {
@@ -44,15 +38,22 @@ export function supportEnd(product: Product, version: string): string | undefine
 }
 
 /** The versions that upstream no longer supports, each once, Talos first. */
-export function findEndedSupport(
-  running: Readonly<Record<Product, readonly string[]>>,
-  at: Date,
-): readonly EndedSupport[] {
+export function findEndedSupport(running: Readonly<Record<Product, readonly string[]>>, at: Date) {
   const today = at.toISOString().slice(0, 10);
   return (["Talos", "Kubernetes"] as const).flatMap((product) =>
     [...new Set(running[product])].sort().flatMap((version) => {
       const ended = supportEnd(product, version);
-      return ended === undefined || ended >= today ? [] : [{ product, version, ended }];
+      return ended === undefined || ended >= today
+        ? []
+        : [
+            {
+              product,
+              /** With the leading v. */
+              version,
+              /** The last day: 2026-10-27. */
+              ended,
+            },
+          ];
     }),
   );
 }

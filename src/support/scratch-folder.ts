@@ -6,17 +6,14 @@ import { pid } from "node:process";
 import { identify } from "./process-identity.ts";
 
 /** A folder for the work of one run, private to it. */
-export interface ScratchFolder {
-  readonly path: string;
-  remove(): Promise<void>;
-}
+export type ScratchFolder = Awaited<ReturnType<typeof openScratch>>;
 
 /**
  * Creates a folder in `root`, and removes those left by killed processes. The owner is part of the name, so it is
  * recorded atomically.
  * @param purpose part of the name, castle-PURPOSE-…
  */
-export async function openScratch(purpose: string, root = tmpdir()): Promise<ScratchFolder> {
+export async function openScratch(purpose: string, root = tmpdir()) {
   const mine = `castle-${purpose}-${await pidNamespace()}-`;
   // On macOS the temporary folder is behind a link, and programs write their resolved path into their output.
   const path = await mkdtemp(join(await realpath(root), `${mine}${pid}-${(await processMark(pid)) ?? ""}-`));

@@ -4,13 +4,6 @@ import { join } from "node:path";
 import { openScratch } from "../../support/scratch-folder.ts";
 import type { RemoteName } from "./failure.ts";
 
-/** A folder for the copy of a remote's branch, with what the last run left in it. */
-export interface CachedClone {
-  readonly folder: string;
-  /** Keeps the copy for the next run. A killed run does not block the next one. */
-  release(): Promise<void>;
-}
-
 /** Git itself packs a repository once one of its 256 object folders has this many files (gc.auto: 6700). */
 const REPACK_FROM_FILES = 27;
 
@@ -18,7 +11,7 @@ const REPACK_FROM_FILES = 27;
  * Takes the copy that the last run kept below `root`, so that only what is new has to be fetched. It moves to a folder of
  * this run's own: a second run at the same time finds none, and starts with an empty one. Both are made private.
  */
-export async function acquireClone(root: string, { url, branch }: RemoteName): Promise<CachedClone> {
+export async function acquireClone(root: string, { url, branch }: RemoteName) {
   await mkdir(root, { recursive: true, mode: 0o700 });
   const scratch = await openScratch("manifests", root);
   const folder = join(scratch.path, "manifests.git");
@@ -30,6 +23,7 @@ export async function acquireClone(root: string, { url, branch }: RemoteName): P
   await rename(kept, folder).catch(() => undefined);
   return {
     folder,
+    /** Keeps the copy for the next run. A killed run does not block the next one. */
     release: async () => {
       // If another run has put its copy back first, this one is deleted.
       if (!(await needsRepack(folder))) await rename(folder, kept).catch(() => undefined);

@@ -1,14 +1,7 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type ProgramCall, runProgram } from "../../support/program.ts";
 
-export interface GitResult {
-  /** Undefined if a signal ended Git. */
-  readonly exitCode: number | undefined;
-  /** It was stopped at the timeout. */
-  readonly late: boolean;
-  readonly stdout: Buffer;
-  readonly stderr: string;
-}
+export type GitResult = Awaited<ReturnType<typeof spawnGit>>;
 
 interface GitProcess extends ProgramCall {
   /** KEY=VALUE, as for `git -c`. */
@@ -24,10 +17,7 @@ const ENVIRONMENT = { LC_ALL: "C", GIT_NO_REPLACE_OBJECTS: "1" };
  * Runs Git without the user's hooks, and returns its output for any exit code.
  * @throws CastleError command/missing, command/interrupted
  */
-export async function spawnGit(
-  args: readonly string[],
-  { settings, env, ...call }: GitProcess,
-): Promise<GitResult> {
+export async function spawnGit(args: readonly string[], { settings, env, ...call }: GitProcess) {
   const options = [...SETTINGS, ...settings].flatMap((setting) => ["-c", setting]);
   const result = await runProgram("git", [...options, ...args], { ...call, env: { ...env, ...ENVIRONMENT } });
   if (result === undefined) {
@@ -39,5 +29,12 @@ export async function spawnGit(
   const { exitCode, stopped, stdout, stderr } = result;
   if (stopped === "interrupted" && exitCode !== 0)
     throw new CastleError("command/interrupted", { message: "git was interrupted" });
-  return { exitCode, late: stopped === "late", stdout, stderr: stderr.toString("utf8") };
+  return {
+    /** Undefined if a signal ended Git. */
+    exitCode,
+    /** It was stopped at the timeout. */
+    late: stopped === "late",
+    stdout,
+    stderr: stderr.toString("utf8"),
+  };
 }

@@ -17,13 +17,10 @@ const kubeconfigShape = z.object({
 });
 
 /** The raw cluster and user entries of a context. */
-export interface KubeconfigEntries {
-  readonly cluster: Readonly<Record<string, unknown>>;
-  readonly user: Readonly<Record<string, unknown>>;
-}
+export type KubeconfigEntries = NonNullable<ReturnType<typeof currentEntries>>;
 
 /** The entries of the current context, if there is one. */
-export function currentEntries(kubeconfig: Secret): KubeconfigEntries | undefined {
+export function currentEntries(kubeconfig: Secret) {
   const found = kubeconfigShape.safeParse(parse(kubeconfig.reveal())).data;
   const context = found?.contexts.find(({ name }) => name === found["current-context"])?.context;
   const cluster = found?.clusters.find(({ name }) => name === context?.cluster)?.cluster;

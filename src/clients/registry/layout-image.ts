@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Descriptor } from "./descriptor.ts";
-import type { RegistryManifest } from "./registry-client.ts";
 import { sha256 } from "../../support/sha256.ts";
 
 export const descriptorShape = z.object({
@@ -14,15 +13,11 @@ export const descriptorShape = z.object({
 const index = z.object({ manifests: z.array(descriptorShape).min(1) });
 const manifest = z.object({ config: descriptorShape, layers: z.array(descriptorShape) });
 
-/** The one image of an OCI layout on disk. */
-export interface LayoutImage {
-  readonly manifest: RegistryManifest;
-  readonly config: Descriptor;
-  readonly layers: readonly Descriptor[];
-}
-
-/** @throws CastleError image/layout-broken; the blobs of config and layers are not read */
-export async function readLayoutImage(folder: string): Promise<LayoutImage> {
+/**
+ * The one image of an OCI layout on disk.
+ * @throws CastleError image/layout-broken; the blobs of config and layers are not read
+ */
+export async function readLayoutImage(folder: string) {
   try {
     const [entry] = index.parse(JSON.parse(await readFile(join(folder, "index.json"), "utf8"))).manifests;
     if (entry === undefined) throw new Error("index.json lists no manifest");

@@ -48,10 +48,7 @@ interface Entry {
   readonly comment: string | undefined;
   readonly kept: string;
 }
-interface Session {
-  readonly call: CallInfisical;
-  readonly entries: Map<string, Entry>;
-}
+type Session = Awaited<ReturnType<typeof openSession>>;
 
 /** A store in Infisical, with one entry per secret and one folder per cluster, so one project can serve many clusters. */
 export function infisicalStore(settings: InfisicalSettings): SecretStore {
@@ -178,7 +175,7 @@ function describe({ url, project, environment, path }: InfisicalPlace): string {
 }
 
 /** Reads the cluster's folder, once for all calls of a store. */
-async function openSession(place: InfisicalPlace, login: InfisicalSettings["login"]): Promise<Session> {
+async function openSession(place: InfisicalPlace, login: InfisicalSettings["login"]) {
   const call = await connectInfisical(place, login());
   return { call, entries: await readEntries(place, call) };
 }

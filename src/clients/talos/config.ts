@@ -29,12 +29,7 @@ export interface ConfigSecrets {
   readonly diskKey?: Secret | undefined;
 }
 
-export interface CastleConfigs {
-  /** Machine configurations by node name, in the cluster's order. */
-  readonly nodes: ReadonlyMap<string, Secret>;
-  /** Has a new client certificate on every call, and no targets; see `withTargets`. */
-  readonly talosconfig: Secret;
-}
+export type CastleConfigs = Awaited<ReturnType<typeof renderConfigs>>;
 
 /**
  * The machine configurations of all nodes: generated once by `talosctl gen config` with the cluster's version contract,
@@ -46,7 +41,7 @@ export async function renderConfigs(
   castle: Castle,
   environment: NodeEnvironment,
   { bundle, diskKey }: ConfigSecrets,
-): Promise<CastleConfigs> {
+) {
   assertUnlocked(castle);
   return await withScratchFolder(tool, async (folder) => {
     await generateRoles(tool, castle, { bundle }, folder);
@@ -57,7 +52,9 @@ export async function renderConfigs(
         [node.name, await renderNode({ tool, castle, environment, folder }, node, diskKey)] as const,
     );
     return {
+      /** Machine configurations by node name, in the cluster's order. */
       nodes: new Map(rendered),
+      /** Has a new client certificate on every call, and no targets; see `withTargets`. */
       talosconfig: new Secret(await readFile(join(folder, "roles", "talosconfig"), "utf8")),
     };
   });

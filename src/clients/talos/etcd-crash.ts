@@ -4,14 +4,6 @@ import { parseJson } from "../../support/json.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { logLines } from "./logs.ts";
 
-/** Why etcd last exited. */
-export interface EtcdCrash {
-  /** In etcd's own words. */
-  readonly message: string;
-  /** A newer etcd wrote its data, so restarting this one cannot help. */
-  readonly hasNewerData: boolean;
-}
-
 const crashShape = z.object({
   level: z.enum(["fatal", "panic"]),
   msg: z.string(),
@@ -22,14 +14,16 @@ const NEWER_DATA = /version "[\d.]+" is not supported|invalid downgrade/;
 /** Enough for one start of etcd and a stack trace. */
 const LOG_TAIL_LINES = 200;
 
-/** Undefined: the end of etcd's log shows no crash, or it cannot be read. */
-export async function readEtcdCrash(
-  client: TalosClient,
-  settings: CallSettings,
-): Promise<EtcdCrash | undefined> {
+/** Why etcd last exited. Undefined: the end of etcd's log shows no crash, or it cannot be read. */
+export async function readEtcdCrash(client: TalosClient, settings: CallSettings) {
   const lines = await logLines(client, "etcd", { ...settings, tail: LOG_TAIL_LINES }).catch(ignoreFailure);
   const last = lines?.flatMap((line) => crashShape.safeParse(parseJson(line)).data ?? []).at(-1);
   if (last === undefined) return undefined;
   const message = last.error === undefined ? last.msg : `${last.msg}: ${last.error}`;
-  return { message, hasNewerData: NEWER_DATA.test(message) };
+  return {
+    /** In etcd's own words. */
+    message,
+    /** A newer etcd wrote its data, so restarting this one cannot help. */
+    hasNewerData: NEWER_DATA.test(message),
+  };
 }

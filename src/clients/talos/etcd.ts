@@ -5,15 +5,7 @@ import type { CallSettings, TalosClient } from "./client.ts";
 import type { EtcdAlarm } from "./etcd-alarm.ts";
 import { listNodeFolder } from "./files.ts";
 
-export interface EtcdMember {
-  /** 16 hexadecimal digits, as etcdctl and the Talos tools print it. */
-  readonly id: string;
-  /** Empty while the member has never started. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  /** A learner has no vote yet. */
-  readonly learner: boolean;
-}
+export type EtcdMember = Awaited<ReturnType<typeof etcdMembers>>[number];
 
 export interface EtcdStatus {
   readonly id: string;
@@ -40,16 +32,16 @@ export interface MemberQuery extends CallSettings {
  * etcd's members in the order of their names.
  * @throws CastleError talos/…
  */
-export async function etcdMembers(
-  client: TalosClient,
-  { local, ...settings }: MemberQuery = {},
-): Promise<EtcdMember[]> {
+export async function etcdMembers(client: TalosClient, { local, ...settings }: MemberQuery = {}) {
   const { members } = await callNode(client, calls.etcdMemberList, { queryLocal: local ?? false }, settings);
   return members
     .map(({ id, hostname, peerUrls, isLearner }) => ({
+      /** 16 hexadecimal digits, as etcdctl and the Talos tools print it. */
       id: memberId(id),
+      /** Empty while the member has never started. */
       name: hostname,
       peerUrls,
+      /** A learner has no vote yet. */
       learner: isLearner,
     }))
     .sort((left, right) => (left.name < right.name ? -1 : 1));

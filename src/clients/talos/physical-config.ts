@@ -13,22 +13,10 @@ import { listResources } from "./resources.ts";
 
 /* The configuration of a physical machine names a disk and a network card, which only the machine itself knows. */
 
-export interface NodeLink {
-  readonly name: string;
-  /** Lower case. */
-  readonly mac: string;
-  /** False for a bond, a bridge or a VLAN. */
-  readonly isCard: boolean;
-  /** All cards of the machine. */
-  readonly cards: readonly Card[];
-}
+export type NodeLink = NonNullable<Awaited<ReturnType<typeof findNodeLink>>>;
 
 /** The link that has this address now. Also available in maintenance mode. @throws CastleError talos/… */
-export async function findNodeLink(
-  client: TalosClient,
-  address: string,
-  settings: CallSettings,
-): Promise<NodeLink | undefined> {
+export async function findNodeLink(client: TalosClient, address: string, settings: CallSettings) {
   const [addresses, links] = await Promise.all([
     listResources(client, addressStatuses, settings),
     listResources(client, networkLinks, settings),
@@ -51,7 +39,15 @@ export async function findNodeLink(
       return { names, mac, driver, busPath, pciID, isConnected: linkState, isUsed: used.has(card) };
     });
   const { hardwareAddr: mac, kind } = link.spec;
-  return { name: link.id, mac, isCard: kind === "", cards };
+  return {
+    name: link.id,
+    /** Lower case. */
+    mac,
+    /** False for a bond, a bridge or a VLAN. */
+    isCard: kind === "",
+    /** All cards of the machine. */
+    cards,
+  };
 }
 
 export interface Hardware {

@@ -40,22 +40,19 @@ function locate(path: Talosctl["path"]): Promise<string> | string {
   return typeof path === "string" ? path : path();
 }
 
-export interface TalosctlAnswer {
-  readonly stdout: string;
-  /** Empty if talosctl accepted its input. They may quote values of patches: see `hidePatchValues`. */
-  readonly rejections: readonly string[];
-}
+export type TalosctlAnswer = Awaited<ReturnType<typeof tryTalosctl>>;
 
 /** Runs talosctl on the user's patches. @throws CastleError command/… */
-export async function tryTalosctl(
-  { path, signal }: Talosctl,
-  args: readonly string[],
-): Promise<TalosctlAnswer> {
+export async function tryTalosctl({ path, signal }: Talosctl, args: readonly string[]) {
   // Exit code 2 is a panic, which a key without a value can cause.
   const options = { timeout: TIMEOUT_MS, accept: [1, 2], signal };
   const { exitCode, stdout, stderr } = await run(await locate(path), args, options);
   // `run` drops the last line break, which may belong to a file or manifest.
-  return { stdout: `${stdout}\n`, rejections: exitCode === 0 ? [] : parseRejections(stderr) };
+  return {
+    stdout: `${stdout}\n`,
+    /** Empty if talosctl accepted its input. They may quote values of patches: see `hidePatchValues`. */
+    rejections: exitCode === 0 ? [] : parseRejections(stderr),
+  };
 }
 
 /** Gives `work` a folder of mode 0700 for files that talosctl wants to read or write, and removes it afterwards. */

@@ -4,7 +4,6 @@ import type { Infrastructure } from "../infrastructure/infrastructure.ts";
 import { localKubeconfig, localTalosconfig } from "../infrastructure/client-config.ts";
 import { requireSecret } from "../../clients/secrets/require-secret.ts";
 import type { SecretStore } from "../../clients/secrets/store.ts";
-import type { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { CastleContext } from "./context.ts";
 import { requireInfrastructure } from "./infrastructure.ts";
@@ -21,11 +20,6 @@ interface AccessOptions {
   readonly isChecked?: boolean;
 }
 
-interface AccessFile {
-  readonly path: string;
-  readonly content: Secret;
-}
-
 /**
  * The administrator's credentials from the secret store, with the servers' addresses as seen from this machine. Also
  * writes them to the cluster's home (mode 0600), so a lost home or a second machine only needs the store.
@@ -35,7 +29,7 @@ export async function prepareAccessFile(
   context: CastleContext,
   kind: "kubeconfig" | "talosconfig",
   { lan = false, store = openSecretStore(context), infrastructure, isChecked }: AccessOptions = {},
-): Promise<AccessFile> {
+) {
   const { castle, folder } = context;
   const stored = await requireSecret({ castle, store }, kind);
   const path = (await castleHome(folder, castle.name))[kind];

@@ -21,23 +21,13 @@ export interface ComparedSecret {
   readonly live: string | undefined;
 }
 
-export interface SecretComparison {
-  readonly description: string;
-  readonly pairs: readonly ComparedSecret[];
-  /** Names of secrets that the store does not have yet. */
-  readonly pending: readonly string[];
-}
-
 type ComparisonRun = Pick<CastleRun, "castle" | "infrastructure" | "store" | "signal">;
 
 /**
  * Compares the secret store with the Secrets that castle itself creates in the cluster.
  * @throws CastleError secrets/…, kubernetes/…, lifecycle/not-raised
  */
-export async function compareSecrets(
-  run: ComparisonRun,
-  kubeconfig: Secret | undefined,
-): Promise<SecretComparison> {
+export async function compareSecrets(run: ComparisonRun, kubeconfig: Secret | undefined) {
   const { castle, store } = run;
   const pending = (await store.list()).flatMap((secret) => (secret.pending ? [secret.name] : []));
   const { description } = store;
@@ -50,7 +40,12 @@ export async function compareSecrets(
         certificate(run, api, site),
       ),
     ]);
-    return { description, pairs: pairs.flat(), pending };
+    return {
+      description,
+      pairs: pairs.flat(),
+      /** Names of secrets that the store does not have yet. */
+      pending,
+    };
   });
 }
 

@@ -35,14 +35,7 @@ export const volumeShape = z.object({
 export type VolumeObject = z.infer<typeof volumeShape>;
 
 /** A PersistentVolume that is not on castle's data disks. */
-export interface ForeignVolume {
-  readonly name: string;
-  /** NAMESPACE/NAME, or "unclaimed". */
-  readonly claim: string;
-  /** Empty if it has none. */
-  readonly storageClass: string;
-  readonly object: VolumeObject;
-}
+export type ForeignVolume = Awaited<ReturnType<typeof listAllVolumes>>[number];
 
 /** @throws CastleError kubernetes/… */
 export async function listForeignVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
@@ -54,10 +47,12 @@ export function isOnDataDisk({ object: { spec } }: ForeignVolume): boolean {
 }
 
 /** The same with those on the data disks. */
-export async function listAllVolumes(api: Api, signal: AbortSignal): Promise<readonly ForeignVolume[]> {
+export async function listAllVolumes(api: Api, signal: AbortSignal) {
   return (await list(api, { ...PersistentVolumes, shape: volumeShape }, { signal })).map((object) => ({
     name: object.metadata.name,
+    /** NAMESPACE/NAME, or "unclaimed". */
     claim: formatClaimRef(object) ?? "unclaimed",
+    /** Empty if it has none. */
     storageClass: object.spec.storageClassName ?? "",
     object,
   }));

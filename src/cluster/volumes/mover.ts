@@ -51,12 +51,6 @@ export interface MoverCommand {
   readonly signal: AbortSignal;
 }
 
-export interface Mover {
-  readonly node: string;
-  readonly pod: string;
-  readonly ready: boolean;
-}
-
 /** Success is not 0, because the API also reports 0 for some commands whose container or kubelet went away. */
 const EXIT = { killed: 137, success: 200, notMounted: 201, locked: 202 } as const;
 const IDLE_TIMEOUT_MS = 60_000;
@@ -118,7 +112,7 @@ function buildArguments({ script, args = [], via }: MoverCommand): readonly stri
   ];
 }
 
-export async function listMovers(api: KubernetesApi, signal: AbortSignal): Promise<readonly Mover[]> {
+export async function listMovers(api: KubernetesApi, signal: AbortSignal) {
   const pods = await list(api, Pods, { namespace: STORAGE_NAMESPACE, labelSelector: MOVER_SELECTOR, signal });
   return pods.flatMap((pod) => {
     const node = pod.spec.nodeName;

@@ -5,17 +5,11 @@ import { describeEndedSupport, findEndedSupport } from "../../spec/support.ts";
 import { findOldVerification } from "../doctor/checks/backup-age.ts";
 import { findLowBackupMemory } from "../doctor/checks/backup-schedule.ts";
 import { runningVersions } from "../doctor/examination.ts";
-import { type Health, judgeHealth } from "../doctor/health.ts";
+import { judgeHealth } from "../doctor/health.ts";
 import { examineCastle, openStatusSources } from "../status/examination.ts";
 import { explainMissingCredentials } from "../status/status.ts";
-import type { ClaimState } from "../../cluster/volumes/documents.ts";
 
-interface CheckedCastle {
-  readonly castle: string;
-  readonly health: Health;
-  readonly claims: readonly ClaimState[] | undefined;
-  readonly warnings: readonly ReturnType<typeof describeEndedSupport>[];
-}
+type CheckedCastle = Awaited<ReturnType<typeof runChecks>>;
 
 /** Runs the health checks. If one fails, it also warns if the secret store is outdated. */
 export async function checkHealth(context: CastleContext): Promise<CheckedCastle> {
@@ -24,7 +18,7 @@ export async function checkHealth(context: CastleContext): Promise<CheckedCastle
   return checked;
 }
 
-export async function runChecks(context: CastleContext): Promise<CheckedCastle> {
+export async function runChecks(context: CastleContext) {
   const sources = openStatusSources(context);
   const [examination] = await Promise.all([
     examineCastle(context, { thorough: false, sources }),

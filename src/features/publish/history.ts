@@ -29,22 +29,19 @@ export interface PastRelease {
   readonly before: ImageVersion | undefined;
 }
 
-export interface ReleaseHistory {
-  readonly tip: Tip;
-  readonly live: LiveRelease;
-  /** In order of their first commit, oldest first, each once. */
-  readonly releases: readonly PastRelease[];
-}
+export type ReleaseHistory = Awaited<ReturnType<typeof readReleaseHistory>>;
 
 /** @param seen a tip that was fetched a moment ago @throws CastleError gitops/… */
-export async function readReleaseHistory(
-  delivery: Pick<Delivery, "site" | "manifests">,
-  seen?: Tip,
-): Promise<ReleaseHistory> {
+export async function readReleaseHistory(delivery: Pick<Delivery, "site" | "manifests">, seen?: Tip) {
   const { repository } = delivery.manifests;
   const tip = seen ?? (await repository.fetchTip());
   const live = await readLiveRelease(delivery, tip);
-  return { tip, live, releases: await readReleases(delivery, tip, live.place.file) };
+  return {
+    tip,
+    live,
+    /** In order of their first commit, oldest first, each once. */
+    releases: await readReleases(delivery, tip, live.place.file),
+  };
 }
 
 /** Follows the image from file to file. @param later commits after the tip, of the files that it has moved to */

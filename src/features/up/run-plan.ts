@@ -27,30 +27,14 @@ import type { Castle } from "../../spec/castle.ts";
 import { getLab } from "../../spec/lab.ts";
 import { assertValuesSet } from "../../spec/locked-files.ts";
 import { notes } from "../../spec/notes.ts";
-import { type SpecWarning, warnings } from "../../spec/warnings.ts";
+import { warnings } from "../../spec/warnings.ts";
 import type { ChangeFlags } from "../../cluster/change/change.ts";
-import type { Effect, ShownPlan } from "../../cluster/infrastructure/effects.ts";
+import type { Effect } from "../../cluster/infrastructure/effects.ts";
 
 export interface PlanRequest extends Pick<ChangeFlags, "ignoreBudgets"> {
   readonly installTools: boolean;
   /** Set for `castle up --dry-run`. */
   readonly dryRun?: boolean;
-}
-
-export interface PlanOutcome {
-  /** The spec that was compared. */
-  readonly castle: Castle;
-  readonly plan: CastlePlan;
-  readonly labMissing: boolean;
-  readonly differs: boolean;
-  /** The effects on claims. */
-  readonly volumes: readonly Effect[];
-  /** The changes of the values that patches refer to. */
-  readonly values: ShownPlan;
-  readonly warnings: readonly SpecWarning[];
-  readonly notes: readonly string[];
-  /** What a lab only simulates. */
-  readonly standIns: readonly string[];
 }
 
 const RECONCILE = { kind: "reconcile" } as const;
@@ -59,7 +43,7 @@ const RECONCILE = { kind: "reconcile" } as const;
 export async function runPlan(
   context: CastleContext,
   { installTools, ignoreBudgets, dryRun = false }: PlanRequest,
-): Promise<PlanOutcome> {
+) {
   const { castle, report } = context;
   // `castle plan` only reads, so it needs no consent to an untested release. A dry run refuses as `castle up` does.
   const effects = dryRun ? [RECONCILE] : [];
@@ -79,14 +63,18 @@ export async function runPlan(
     await (await openVersionGuard(context, opened))(effects);
     const values = { ...(await reviewValues(context, opened, [RECONCILE])), refusals: [] };
     const finish = (planned: Castle, plan: CastlePlan, volumes: readonly Effect[] = []) => ({
+      /** The spec that was compared. */
       castle: planned,
       plan,
       labMissing: opened === undefined,
       differs: opened === undefined || volumes.length > 0 || hasChanges(plan),
+      /** The effects on claims. */
       volumes,
+      /** The changes of the values that patches refer to. */
       values,
       warnings: [...warnings(planned), ...unchecked],
       notes: [...(plan.machines.notes ?? []), ...notes(planned)],
+      /** What a lab only simulates. */
       standIns: lab === undefined ? [] : listLabDifferences(planned),
     });
     if (opened === undefined) {

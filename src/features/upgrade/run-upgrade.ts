@@ -8,8 +8,7 @@ import { withVersions } from "../../spec/versions.ts";
 import { runChange } from "../../cluster/change/run-change.ts";
 import { createBackupTools } from "./backup.ts";
 import type { UpgradeOptions } from "./options.ts";
-import type { UpgradePlan } from "./plan.ts";
-import { reviewUpgrade, type UpgradeReview } from "./review.ts";
+import { reviewUpgrade } from "./review.ts";
 import { createUpgradeTools } from "./tools.ts";
 import { reviewUndo, undoUpgrade } from "./undo-upgrade.ts";
 import { upgradeCastle } from "./upgrade.ts";
@@ -18,20 +17,12 @@ import { requireInfrastructure } from "../../cluster/context/infrastructure.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { homeOf } from "../../cluster/infrastructure/home.ts";
 import { requestPause } from "./pause.ts";
-import type { BackupSummary } from "./documents.ts";
 
 export interface UpgradeRequest extends ChangeFlags, Omit<UpgradeOptions, "tools"> {
   readonly noVerify: boolean;
 }
 
-export interface UpgradeOutcome {
-  readonly review: UpgradeReview;
-  /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
-  readonly plan: UpgradePlan | undefined;
-  /** Undefined if none is taken. */
-  readonly backup: BackupSummary | undefined;
-  readonly milliseconds: number;
-}
+export type UpgradeOutcome = Awaited<ReturnType<typeof runUpgrade>>;
 
 const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
 
@@ -39,11 +30,7 @@ const CHANGE = { verb: "upgrade", effects: [{ kind: "upgrade" }] } as const;
  * `castle upgrade`. A dry run returns its obstacles instead of throwing them.
  * @param waits whether the checks wait for a cluster that is still recovering
  */
-export async function runUpgrade(
-  context: CastleContext,
-  request: UpgradeRequest,
-  waits = !request.dryRun,
-): Promise<UpgradeOutcome> {
+export async function runUpgrade(context: CastleContext, request: UpgradeRequest, waits = !request.dryRun) {
   const { castle } = context;
   await requireInfrastructure(context);
   const start = performance.now();
@@ -74,7 +61,14 @@ export async function runUpgrade(
     plan === undefined || plan.steps.length === 0
       ? undefined
       : await backups.summarize(withVersions(castle, plan.running), result === undefined);
-  return { review, plan, backup, milliseconds: Math.round(performance.now() - start) };
+  return {
+    review,
+    /** Undefined after the dry run of a cluster that cannot be read before its repairs. */
+    plan,
+    /** Undefined if none is taken. */
+    backup,
+    milliseconds: Math.round(performance.now() - start),
+  };
 }
 
 /** `castle upgrade --undo`. @throws CastleError command/usage, lifecycle/upgrade-order */

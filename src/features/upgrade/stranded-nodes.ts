@@ -15,27 +15,24 @@ import { renderInstallers } from "./rendered-images.ts";
 import { waitForSystem } from "./restart-node.ts";
 
 /** A control plane that went back to an older Talos without a downgrade of etcd, which now refuses its data. */
-export interface StrandedNode {
-  readonly node: CastleNode;
-  readonly talos: string;
-  /** In etcd's own words. */
-  readonly reason: string;
-}
+export type StrandedNode = Awaited<ReturnType<typeof findStrandedNodes>>[number];
 
 const RESPONSE_TIMEOUT_MS = 5_000;
 
 /** Asks only Talos, and changes nothing. */
-export async function findStrandedNodes(
-  { castle, signal }: MembershipRun,
-  clients: NodeClients,
-): Promise<readonly StrandedNode[]> {
+export async function findStrandedNodes({ castle, signal }: MembershipRun, clients: NodeClients) {
   const settings = { signal, deadline: RESPONSE_TIMEOUT_MS };
   const examine = async (node: CastleNode) => {
     if ((await readMemberStatus(clients, node, signal)) !== undefined) return undefined;
     const client = await clients.trusted(node);
     const crash = await readEtcdCrash(client, settings);
     if (crash?.hasNewerData !== true) return undefined;
-    return { node, talos: (await getVersion(client, settings)).talos, reason: crash.message };
+    return {
+      node,
+      talos: (await getVersion(client, settings)).talos,
+      /** In etcd's own words. */
+      reason: crash.message,
+    };
   };
   const found = await Promise.all(controlPlanes(castle).map((node) => examine(node).catch(ignoreFailure)));
   return found.filter((node) => node !== undefined);

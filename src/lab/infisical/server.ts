@@ -20,12 +20,7 @@ export interface InfisicalOptions {
   readonly port: number;
 }
 
-export interface InfisicalServer extends InfisicalIdentity {
-  readonly url: string;
-  /** Read on each request, so changes take effect immediately. */
-  readonly settings: string;
-  close(): Promise<void>;
-}
+export type InfisicalServer = Awaited<ReturnType<typeof serveInfisical>>;
 
 const identityShape = z.object({ project: z.string(), clientId: z.string(), clientSecret: z.string() });
 
@@ -33,7 +28,7 @@ const identityShape = z.object({ project: z.string(), clientId: z.string(), clie
  * A simulated Infisical on loopback, for labs and tests. It is independent of any lab, because its data must outlive
  * the cluster, like that of a real Infisical.
  */
-export async function serveInfisical({ folder, port }: InfisicalOptions): Promise<InfisicalServer> {
+export async function serveInfisical({ folder, port }: InfisicalOptions) {
   const [vault, identity] = await Promise.all([
     Vault.open(join(folder, "vault.json")),
     ensureIdentity(join(folder, "identity.json")),
@@ -44,6 +39,7 @@ export async function serveInfisical({ folder, port }: InfisicalOptions): Promis
   const bound = await listenOnLoopback(server, port);
   return {
     ...identity,
+    /** Read on each request, so changes take effect immediately. */
     settings,
     url: `http://127.0.0.1:${bound}`,
     close: async () => {

@@ -1,6 +1,6 @@
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { machineAddress, titleOf } from "../address.ts";
-import type { ResourceChange, ValueChange } from "../plan.ts";
+import type { ResourceChange } from "../plan.ts";
 import type { Machine } from "../provider.ts";
 import { powerOn } from "./machine-power.ts";
 import { listSettings } from "./machine-settings.ts";
@@ -21,9 +21,7 @@ export interface LiveMachine extends Machine {
   readonly next: MachineOptions;
 }
 
-interface Difference extends ValueChange {
-  readonly attribute: string;
-}
+type Difference = ReturnType<typeof compareSetting>[number];
 
 const START: Difference = { attribute: "started", name: "power", from: "off", to: "on" };
 
@@ -212,10 +210,7 @@ function canWrite({ isHarmless }: Setting, { isRunning }: LiveMachine): boolean 
   return isHarmless === true || !isRunning;
 }
 
-function compareSetting(
-  { name, key, attribute, wanted, read }: Setting,
-  machine: LiveMachine,
-): readonly Difference[] {
+function compareSetting({ name, key, attribute, wanted, read }: Setting, machine: LiveMachine) {
   const [current, next] = [read(machine.current[key] ?? ""), read(machine.next[key] ?? "")];
   if (current === wanted && next === wanted) return [];
   const from = current === wanted ? `${next ?? "none"} (pending)` : (current ?? "none");

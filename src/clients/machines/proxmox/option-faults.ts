@@ -8,8 +8,7 @@ import { defineFurtherOptions, listStatedTags } from "./machine-settings.ts";
 import { formatParts, parseParts } from "./option-parts.ts";
 import { parseTags } from "./ownership.ts";
 import { formatGrant, holdsAny, MAPPING_USE } from "./privileges.ts";
-import type { ApiAccess, Guest, MachineOptions, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
-import type { Permissions } from "./proxmox-responses.ts";
+import type { ApiAccess, MachineOptions, ProxmoxClient, ProxmoxQuery } from "./proxmox-client.ts";
 
 /** Proxmox reserves every other option for root@pam, and a token of root@pam does not count. */
 const TOKEN_OPTIONS = [
@@ -38,12 +37,7 @@ const TagRules = z.object({
 });
 
 /** What decides whether the token may write an option. */
-export interface OptionAccess extends Pick<ApiAccess, "token"> {
-  readonly version: string;
-  readonly permissions: Permissions;
-  readonly guests: readonly Guest[];
-  readonly tagRules: z.infer<typeof TagRules> | undefined;
-}
+export type OptionAccess = Awaited<ReturnType<typeof readOptionAccess>>;
 
 export interface OptionTarget {
   readonly node: CastleNode;
@@ -55,7 +49,7 @@ export async function readOptionAccess(
   client: ProxmoxClient,
   { token }: Pick<ApiAccess, "token">,
   signal: AbortSignal | undefined,
-): Promise<OptionAccess> {
+) {
   const [version, permissions, guests, tagRules] = await Promise.all([
     client.version(signal),
     client.permissions(signal),

@@ -42,21 +42,10 @@ export interface ClaimRequest {
   readonly class?: string | undefined;
 }
 
-export interface ClaimRestore {
-  readonly claim: Claim;
-  /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
-  readonly recoveries: readonly Recovery[];
-  readonly effects: readonly Effect[];
-  readonly notes: readonly string[];
-  /** The claim exists, and may have data. */
-  readonly replaced: boolean;
-}
+export type ClaimRestore = Awaited<ReturnType<typeof planClaimRestore>>;
 
 /** Plans a restore through the claim, for a volume of any class. @throws CastleError command/usage, volume/not-found */
-export async function planClaimRestore(
-  { api, signal }: VolumeAccess,
-  request: ClaimRequest,
-): Promise<ClaimRestore> {
+export async function planClaimRestore({ api, signal }: VolumeAccess, request: ClaimRequest) {
   const { source, backup, definitions, class: storageClass } = request;
   const claim = parseTarget(request);
   if (storageClass !== undefined) await assertClassExists(api, storageClass, signal);
@@ -131,7 +120,15 @@ export async function planClaimRestore(
     );
   const archive = targets[0]?.walArchive;
   if (database && archive !== undefined) notes.push(describeArchive(database, archive, { isRestored: true }));
-  return { claim, recoveries: all, effects: listEffects(request, all), notes, replaced: existing.length > 0 };
+  return {
+    claim,
+    /** For a database, one for each of its claims. The claims whose folders overlap with it follow. */
+    recoveries: all,
+    effects: listEffects(request, all),
+    notes,
+    /** The claim exists, and may have data. */
+    replaced: existing.length > 0,
+  };
 }
 
 /** A volume on a node that is gone is replaced by another one of its class, which a class of static volumes may not have. */

@@ -27,12 +27,7 @@ interface DatabaseClaims {
 }
 
 /** One instance of a CloudNativePG cluster, all of whose held claims were read. */
-interface Instance {
-  readonly name: string;
-  readonly members: readonly Member[];
-  readonly data: Member | undefined;
-  readonly isComplete: boolean;
-}
+type Instance = ReturnType<typeof listInstances>[number];
 
 /**
  * CloudNativePG never starts an instance on an empty claim, but clones one whose claims are gone. So an instance that has
@@ -80,7 +75,7 @@ function readLabel({ recovery }: RecoveryHold, key: string): string {
   return recovery.saved.claim.metadata.labels[key] ?? "";
 }
 
-function listInstances({ holds, members: all }: DatabaseClaims): readonly Instance[] {
+function listInstances({ holds, members: all }: DatabaseClaims) {
   return [...new Set(holds.map((hold) => readLabel(hold, INSTANCE)))].toSorted().flatMap((name) => {
     const isOwn = (hold: RecoveryHold) => readLabel(hold, INSTANCE) === name;
     const members = all.filter(isOwn);

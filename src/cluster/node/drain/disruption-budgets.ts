@@ -62,14 +62,7 @@ export function summarizeBudget(budget: Budget, pods: readonly Pod[]) {
   };
 }
 
-export interface NodeBudget extends BudgetSummary {
-  /** It belongs to castle's platform. */
-  readonly isOwn: boolean;
-  /** It is castle's own, and waiting does not help: no other node can run its pods, or none of them is healthy. */
-  readonly isFutile: boolean;
-  /** None of its pods is healthy, on any node. */
-  readonly isDown: boolean;
-}
+export type NodeBudget = Awaited<ReturnType<typeof listNodeBudgets>>[number];
 
 /** NAMESPACE/NAME of the budgets that have a healthy pod. */
 export async function listHealthyBudgets(api: Api, signal: AbortSignal): Promise<readonly string[]> {
@@ -78,11 +71,7 @@ export async function listHealthyBudgets(api: Api, signal: AbortSignal): Promise
 }
 
 /** The budgets of the pods that a drain has yet to evict. Storage comes last. */
-export async function listNodeBudgets(
-  api: Api,
-  node: string,
-  signal: AbortSignal,
-): Promise<readonly NodeBudget[]> {
+export async function listNodeBudgets(api: Api, node: string, signal: AbortSignal) {
   const { budgets, nodes, pods } = await readBudgets(api, signal, node);
   return budgets
     .toSorted((one, other) => Number(isStorage(one)) - Number(isStorage(other)))
@@ -92,9 +81,12 @@ export async function listNodeBudgets(
       const { currentHealthy, expectedPods } = budget.status;
       return {
         ...summarizeBudget(budget, covered),
+        /** It belongs to castle's platform. */
         isOwn: isOwn(budget),
         // A budget expects no pods until Kubernetes has counted them.
+        /** None of its pods is healthy, on any node. */
         isDown: currentHealthy === 0 && expectedPods > 0,
+        /** It is castle's own, and waiting does not help: no other node can run its pods, or none of them is healthy. */
         isFutile: isOwn(budget) && (currentHealthy === 0 || covered.every((pod) => isStranded(pod, nodes))),
       };
     });

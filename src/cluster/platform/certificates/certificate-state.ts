@@ -38,24 +38,13 @@ export interface OwnCertificate extends IssuedCertificate {
   readonly hosts: readonly string[];
 }
 
-export interface CertificateStates {
-  /** The site certificates, in spec order. */
-  readonly sites: readonly CertificateState[];
-  /** Sorted by their Secrets. */
-  readonly own: readonly OwnCertificate[];
-}
-
 interface ReadOptions {
   readonly now: Date;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** The state and issuer of every certificate. @throws CastleError kubernetes/… */
-export async function readCertificates(
-  api: Api,
-  castle: Castle,
-  { now, signal }: ReadOptions,
-): Promise<CertificateStates> {
+export async function readCertificates(api: Api, castle: Castle, { now, signal }: ReadOptions) {
   const found = await readProgress(api, signal);
   const sites = describeSites(castle, found, now);
   const ofSites = new Set(sites.map(({ secret }) => secret));
@@ -67,7 +56,12 @@ export async function readCertificates(
     const issuer = one.state === "valid" ? await readIssuer(api, one.secret, signal) : undefined;
     return issuer === undefined ? one : { ...one, issuer };
   };
-  return { sites: await Promise.all(sites.map(nameIssuer)), own: await Promise.all(own.map(nameIssuer)) };
+  return {
+    /** The site certificates, in spec order. */
+    sites: await Promise.all(sites.map(nameIssuer)),
+    /** Sorted by their Secrets. */
+    own: await Promise.all(own.map(nameIssuer)),
+  };
 }
 
 /**

@@ -10,14 +10,6 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import { openRepository, readGitAccess } from "./git-access.ts";
 import { findImagePlace } from "./manifests.ts";
 
-/** What the tip of the GitOps repository contains. */
-export interface GitTip {
-  /** BRANCH@sha1:COMMIT, as Flux calls it; undefined: the repository is empty. */
-  readonly revision: string | undefined;
-  /** The image in each site's manifest, NAME:TAG@DIGEST, by the site's name. */
-  readonly images: ReadonlyMap<string, string>;
-}
-
 type TipRun = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "signal">;
 
 /**
@@ -25,7 +17,7 @@ type TipRun = Pick<CastleRun, "castle" | "home" | "infrastructure" | "store" | "
  * castle's.
  * @throws CastleError gitops/…, lifecycle/not-raised
  */
-export async function readGitTip(run: TipRun, environment: Environment): Promise<GitTip> {
+export async function readGitTip(run: TipRun, environment: Environment) {
   const { castle, home } = run;
   const { gitops, sites = [] } = castle;
   if (gitops === undefined) throw new Error("expected gitops to be configured");
@@ -44,7 +36,9 @@ export async function readGitTip(run: TipRun, environment: Environment): Promise
     return found === undefined ? [] : [[name, found] as const];
   });
   return {
+    /** BRANCH@sha1:COMMIT, as Flux calls it; undefined: the repository is empty. */
     revision: tip.commit === undefined ? undefined : `${gitops.branch}@sha1:${tip.commit}`,
+    /** The image in each site's manifest, NAME:TAG@DIGEST, by the site's name. */
     images: new Map(images),
   };
 }

@@ -1,5 +1,4 @@
 import { controlPlanes } from "../../../spec/control-planes.ts";
-import type { EtcdMember } from "../../../clients/talos/etcd.ts";
 import type { Check } from "../check.ts";
 import { type Examination, reachableControlPlanes } from "../examination.ts";
 import { criticalFinding, type Finding } from "../../../manifests/read/finding.ts";
@@ -17,12 +16,9 @@ export const etcdMembers: Check = {
   },
 };
 
-interface MemberList {
-  readonly reporter: string;
-  readonly members: readonly EtcdMember[];
-}
+type MemberList = ReturnType<typeof collectMemberLists>[number];
 
-function collectMemberLists(examination: Examination): readonly MemberList[] {
+function collectMemberLists(examination: Examination) {
   return reachableControlPlanes(examination).flatMap(({ node, etcd }) =>
     etcd === undefined ? [] : [{ reporter: node.name, members: etcd.members }],
   );

@@ -18,14 +18,7 @@ export interface OutputFile extends ReleaseFile {
 }
 
 /** The checked output of a site's program, sorted by path in byte order. */
-export interface OutputTree {
-  readonly folder: string;
-  readonly files: readonly OutputFile[];
-  /** Links with a target inside the site. */
-  readonly links: readonly { readonly path: string; readonly target: string }[];
-  /** Warnings about files that were left out, and about folders that differ only in case. */
-  readonly warnings: readonly string[];
-}
+export type OutputTree = ReturnType<typeof readOutput>;
 
 interface OutputOptions {
   readonly folder: string;
@@ -44,7 +37,7 @@ interface OutputOptions {
  * longer than reading.
  * @throws CastleError build/secret, build/hidden-file, build/unsafe-file, build/case-collision, build/machine-path
  */
-export function readOutput(options: OutputOptions): OutputTree {
+export function readOutput(options: OutputOptions) {
   const { folder, machinePaths } = options;
   const found: FoundOutput = { files: [], links: [], hidden: [], problems: [] };
   // A missing folder is reported later, as a site without pages.
@@ -74,7 +67,9 @@ export function readOutput(options: OutputOptions): OutputTree {
   return {
     folder,
     files: files.toSorted(byPath),
+    /** Links with a target inside the site. */
     links: found.links.toSorted(byPath),
+    /** Warnings about files that were left out, and about folders that differ only in case. */
     warnings: [
       ...warn("Hidden files are not served and were left out", hidden),
       ...warn("These settings for other hosts have no effect and were left out", hostFiles),

@@ -81,23 +81,12 @@ interface SiteProgram {
 const PROGRAM_TIMEOUT_MS = 600_000;
 const MAX_ERROR_LINES = 12;
 
-/** The output of a program: both streams in order, and standard output alone. */
-interface SiteProgramOutput {
-  readonly all: string;
-  readonly stdout: string;
-}
-
 /**
  * Runs the program that builds the pages.
+ * @returns both streams in order, and standard output alone
  * @throws CastleError build/failed with its own words, build/timed-out, command/missing, command/interrupted
  */
-export async function runSiteProgram({
-  file,
-  args,
-  tree,
-  env,
-  signal,
-}: SiteProgram): Promise<SiteProgramOutput> {
+export async function runSiteProgram({ file, args, tree, env, signal }: SiteProgram) {
   try {
     const done = await execa(file, args, {
       cwd: tree,

@@ -84,17 +84,8 @@ export async function warnOfDatedPages(
   ].filter((warning) => warning !== false);
 }
 
-interface ListedPage {
-  readonly path: string;
-  /** Its path in the output. */
-  readonly file: string;
-  readonly isDraft: boolean;
-  readonly publishDate: string;
-  readonly expiryDate: string;
-}
-
 /** Hugo's CSV: path, slug, title, date, expiryDate, publishDate, draft, permalink, kind, section. */
-function parseHugoList(text: string): ListedPage[] {
+function parseHugoList(text: string) {
   const all = parseCsv(text);
   // A launcher may print lines before Hugo's output.
   const [head = [], ...rows] = all.slice(all.findIndex((row) => row.includes("permalink")));
@@ -104,6 +95,7 @@ function parseHugoList(text: string): ListedPage[] {
     if (url === "" || !URL.canParse(url, "http://site")) return [];
     return {
       path: read("path"),
+      /** Its path in the output. */
       file: unescape(new URL(url, "http://site").pathname).replace(/\/$/, "/index.html"),
       isDraft: read("draft") === "true",
       publishDate: read("publishDate"),

@@ -38,23 +38,20 @@ export interface FluxSync {
 }
 
 /** All sources and Kustomizations of a cluster. */
-export interface FluxObjects {
-  readonly sources: readonly GitRepository[];
-  readonly kustomizations: readonly Kustomization[];
-  /** The GitRepository that follows the manifests; by default castle finds it by URL and branch. */
-  readonly configured: DeliveryCluster["source"];
-}
+export type FluxObjects = Awaited<ReturnType<typeof readFluxObjects>>;
 
 /** Empty for a cluster without Flux. @throws CastleError kubernetes/unreachable, kubernetes/refused */
-export async function readFluxObjects(
-  { api, source: configured }: DeliveryCluster,
-  signal: AbortSignal,
-): Promise<FluxObjects> {
+export async function readFluxObjects({ api, source: configured }: DeliveryCluster, signal: AbortSignal) {
   const [sources = [], kustomizations = []] = await Promise.all([
     listIfServed(api, GitRepositories, { signal }),
     listIfServed(api, Kustomizations, { signal }),
   ]);
-  return { sources, kustomizations, configured };
+  return {
+    sources,
+    kustomizations,
+    /** The GitRepository that follows the manifests; by default castle finds it by URL and branch. */
+    configured,
+  };
 }
 
 /**

@@ -72,16 +72,10 @@ export async function fetchSources(run: FluxRun, sources: readonly GitRepository
 }
 
 /** A Secret that Flux reads, with its entries as text. */
-export interface FluxSecret {
-  readonly metadata: Metadata;
-  readonly entries: Readonly<Record<string, string>>;
-}
+export type FluxSecret = Awaited<ReturnType<typeof readSecretsAt>>[number];
 
 /** Each existing Secret once. */
-export async function readSecretsAt(
-  run: FluxRun,
-  places: readonly Pick<Metadata, "namespace" | "name">[],
-): Promise<readonly FluxSecret[]> {
+export async function readSecretsAt(run: FluxRun, places: readonly Pick<Metadata, "namespace" | "name">[]) {
   const secrets = [];
   for (const place of new Map(places.map((metadata) => [formatId({ metadata }), metadata])).values()) {
     const secret = await withApiRetry(run, () => find(run.api, Secrets, { ...place, signal: run.signal }));

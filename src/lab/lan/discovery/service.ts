@@ -22,10 +22,7 @@ export interface DiscoveryOptions {
   readonly port: number;
 }
 
-export interface DiscoveryService {
-  readonly port: number;
-  close(): Promise<void>;
-}
+export type DiscoveryService = Awaited<ReturnType<typeof serveDiscovery>>;
 
 interface UpdateRequest {
   readonly clusterId: string;
@@ -60,7 +57,7 @@ function isService(definition: AnyDefinition): definition is ServiceDefinition {
  * Serves until closed. Data is kept only in memory, because nodes resend it when they reconnect.
  * @throws Error if the address cannot be bound
  */
-export async function serveDiscovery({ host, port }: DiscoveryOptions): Promise<DiscoveryService> {
+export async function serveDiscovery({ host, port }: DiscoveryOptions) {
   const store = new DiscoveryStore(() => performance.now());
   let expiry: NodeJS.Timeout | undefined;
   // Fires when the next entry expires, so that watchers are notified without a request.

@@ -5,11 +5,6 @@ import { listStorageNodes } from "../../../spec/workload-nodes.ts";
 import { DISK_PATH, STORAGE_NAMESPACE } from "../storage/layout.ts";
 import { HEARTBEAT } from "./receivers.ts";
 
-interface RecordingRule {
-  readonly record: string;
-  readonly expr: string;
-}
-
 interface AlertRule {
   readonly alert: string;
   readonly expr: string;
@@ -53,7 +48,7 @@ const HEARTBEAT_RULE: AlertRule = {
 const CERTIFICATE_SHARE = 0.2;
 const CERTIFICATE = "castle_site_certificate";
 
-function recordingRules(castle: Castle): readonly RecordingRule[] {
+function recordingRules(castle: Castle) {
   const planes = controlPlanes(castle).length;
   return [
     {

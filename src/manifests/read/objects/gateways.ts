@@ -32,12 +32,9 @@ const Route = z.object({
   }),
 });
 
-export interface GatewayObject {
-  readonly manifest: Manifest;
-  readonly listeners: readonly z.infer<typeof Listener>[];
-}
+export type GatewayObject = ReturnType<typeof gateways>[number];
 
-export function gateways(manifests: readonly Manifest[]): readonly GatewayObject[] {
+export function gateways(manifests: readonly Manifest[]) {
   return manifests.flatMap((manifest) => {
     if (manifest.kind !== "Gateway" || !manifest.apiVersion.startsWith(`${GATEWAY_API}/`)) return [];
     const spec = Gateway.safeParse(manifest.body).data?.spec;

@@ -1,12 +1,5 @@
-import type { Event } from "../../../clients/kubernetes/model/core.ts";
+import { isReady, isTerminating, objectShape } from "../../../clients/kubernetes/model/meta.ts";
 import {
-  type Condition,
-  isReady,
-  isTerminating,
-  objectShape,
-} from "../../../clients/kubernetes/model/meta.ts";
-import {
-  type ContainerStatus,
   findOwner,
   hasFinished,
   listClaims,
@@ -19,28 +12,9 @@ import { selectObjects } from "./live-objects.ts";
 import { type Manifest, objectName } from "./manifest.ts";
 
 /** A pod that should be running: it has not finished and is not being deleted. */
-export interface LivePod {
-  readonly manifest: Manifest;
-  /** Its topmost owner, or the pod itself. */
-  readonly workload: Manifest;
-  readonly created: string | undefined;
-  readonly node: string;
-  readonly conditions: readonly Condition[];
-  readonly isReady: boolean;
-  /** PersistentVolumeClaim NAMESPACE/NAME for each. */
-  readonly claims: readonly string[];
-  readonly containers: readonly LiveContainer[];
-  /** Newest first. */
-  readonly warnings: readonly Event[];
-}
+export type LivePod = ReturnType<typeof parsePods>[number];
 
-export interface LiveContainer extends ContainerStatus {
-  /** "container NAME" or "init container NAME" */
-  readonly title: string;
-  readonly memoryLimit: string | undefined;
-  /** It is not restarted after exit code 0. */
-  readonly mayComplete: boolean;
-}
+export type LiveContainer = ReturnType<typeof describeContainers>[number];
 
 /** Several rules read the same pods. */
 const parsed = new WeakMap<readonly Manifest[], readonly LivePod[]>();
@@ -55,7 +29,7 @@ export function listLiveContainers(manifests: readonly Manifest[]) {
   return listLivePods(manifests).flatMap((pod) => pod.containers.map((container) => ({ pod, container })));
 }
 
-function parsePods(manifests: readonly Manifest[]): readonly LivePod[] {
+function parsePods(manifests: readonly Manifest[]) {
   const byName = new Map(manifests.map((one) => [objectName(one), one]));
   const findWarnings = indexWarnings(manifests);
   return selectObjects(manifests, Pods).flatMap((pod) => {
@@ -63,21 +37,24 @@ function parsePods(manifests: readonly Manifest[]): readonly LivePod[] {
     const { manifest } = pod;
     return {
       manifest,
+      /** Its topmost owner, or the pod itself. */
       workload: findWorkload(manifest, byName),
       created: pod.metadata.creationTimestamp,
       node: pod.spec.nodeName ?? "",
       conditions: pod.status.conditions,
       isReady: isReady(pod),
+      /** PersistentVolumeClaim NAMESPACE/NAME for each. */
       claims: listClaims(pod).map(({ name }) =>
         objectName({ ...manifest, kind: "PersistentVolumeClaim", name }),
       ),
       containers: describeContainers(pod),
+      /** Newest first. */
       warnings: findWarnings(manifest),
     };
   });
 }
 
-function describeContainers(pod: Pod): readonly LiveContainer[] {
+function describeContainers(pod: Pod) {
   const { spec, status } = pod;
   return listContainerStatuses(pod).map((one) => {
     const isInit = status.initContainerStatuses.includes(one);
@@ -85,8 +62,10 @@ function describeContainers(pod: Pod): readonly LiveContainer[] {
     return {
       ...one,
       image: container?.image ?? one.image,
+      /** "container NAME" or "init container NAME" */
       title: `${isInit ? "init " : ""}container ${one.name}`,
       memoryLimit: container?.resources?.limits?.memory,
+      /** It is not restarted after exit code 0. */
       mayComplete: (container?.restartPolicy ?? (isInit ? "OnFailure" : spec.restartPolicy)) !== "Always",
     };
   });

@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { basename, dirname, extname, join, resolve } from "node:path";
 import { APPS } from "../../platform/app-names.ts";
 import type { Charts } from "../charts/release.ts";
-import type { RuleFinding } from "../finding.ts";
 import { listChartReleases } from "../objects/chart-releases.ts";
 import { parseHeredocs } from "../objects/heredoc.ts";
 import type { ManifestInput } from "../objects/input.ts";
@@ -23,24 +22,10 @@ const FALLBACK_NOTE =
   "no usable kustomize or kubectl was found, so castle approximated the builds; install either for a complete check";
 
 /** The contents of a file, a folder of manifests, or a repository. */
-export interface ReadPath {
-  /** One for each cluster, and for each app whose cluster is unknown. */
-  readonly charts: readonly ManifestInput[];
-  /** Build errors. */
-  readonly diagnoses: readonly RuleFinding[];
-  /** Messages about files that cannot be read or built, with FILE:LINE. */
-  readonly unread: readonly string[];
-  /** Messages about what was not checked. */
-  readonly unseen: readonly string[];
-}
+export type ReadPath = Awaited<ReturnType<typeof readPath>>;
 
 /** Without a program, kustomizations are built by the fallback. Without `helm`, no chart is rendered. */
-export async function readPath(
-  path: string,
-  cwd: string,
-  program?: KustomizeProgram,
-  helm?: Charts,
-): Promise<ReadPath> {
+export async function readPath(path: string, cwd: string, program?: KustomizeProgram, helm?: Charts) {
   const files = new SourceFiles(path, cwd);
   const all = files.paths().filter((file) => readerOf(file) !== undefined);
   const yaml = all.filter((file) => readerOf(file) === "yaml");
@@ -90,9 +75,13 @@ export async function readPath(
   );
   if (kustomize.usedFallback) unseen.push(FALLBACK_NOTE);
   return {
+    /** One for each cluster, and for each app whose cluster is unknown. */
     charts: plain.others.length === 0 ? charts : [...charts, { manifests: [], others: plain.others }],
+    /** Build errors. */
     diagnoses: [...diagnoses, ...parts.flatMap((part) => reader?.diagnose(part) ?? [])],
+    /** Messages about files that cannot be read or built, with FILE:LINE. */
     unread,
+    /** Messages about what was not checked. */
     unseen: [...new Set(unseen)],
   };
 }

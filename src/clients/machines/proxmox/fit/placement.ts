@@ -58,11 +58,7 @@ interface Storages {
   readonly image: StorageResponse;
 }
 
-interface Placement extends Storages {
-  readonly hosts: readonly ProxmoxHost[];
-  readonly controlPlanes: NodeGroup;
-  readonly workers: NodeGroup;
-}
+type Placement = ReturnType<typeof placeShape>;
 
 /**
  * Chooses storages, hosts and node sizes together. The image's storage lacks the content type import only if no other
@@ -125,7 +121,7 @@ function listPlacements(
   });
 }
 
-function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, shape: Shape): Placement {
+function placeShape(hosts: readonly ProxmoxHost[], { disks, image }: Storages, shape: Shape) {
   const group = (role: Role, { count, memory, disk }: Shape["workers"]) => ({
     hosts: Array.from({ length: count }, (_, index) => hostOf(hosts, role, index)),
     memory,
