@@ -13,8 +13,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { DebianTreeOptions } from "./debian-tree.ts";
-import { unpackDebian } from "./debian-tree.ts";
+import { type DebianTreeOptions, unpackDebian } from "./debian-tree.ts";
 import { busyboxBase, nodeBase } from "./debian-base.ts";
 
 /** The locations of the pieces of a node's root file system. */

@@ -1,7 +1,14 @@
 import { type AddressRange, type Cidr, parseAddress, parseCidr, parseRange } from "./address.ts";
 import type { Role } from "./castle.ts";
-import { LAB_CIDR, LAB_COUNT } from "./defaults.ts";
-import { labControlPlanes, labGateway, labPool, labVip, labWorkers } from "./defaults.ts";
+import {
+  LAB_CIDR,
+  LAB_COUNT,
+  labControlPlanes,
+  labGateway,
+  labPool,
+  labVip,
+  labWorkers,
+} from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import type { Path } from "./problem.ts";
 import type { Hypervisor } from "./hypervisor.ts";

@@ -1,6 +1,9 @@
 import { join } from "node:path";
-import { type ProxmoxConnection, selectProviders } from "../../clients/machines/providers.ts";
-import type { EndpointTrust } from "../../clients/machines/providers.ts";
+import {
+  type ProxmoxConnection,
+  selectProviders,
+  type EndpointTrust,
+} from "../../clients/machines/providers.ts";
 import { API_PORT, listApiAddresses } from "../../spec/control-planes.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { Hypervisor, LabHypervisor, ProxmoxHypervisor } from "../../spec/hypervisor.ts";

@@ -1,7 +1,6 @@
 import { type SavedClaim, savedPodShape } from "../../cluster/backup/files/contents.ts";
 import { pauseRemediation } from "../../clients/flux/remediation.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { objectPath } from "../../clients/kubernetes/model/kind.ts";
 import {
   findOwner,
   hasFinished,
@@ -11,7 +10,6 @@ import {
   UNFINISHED,
 } from "../../clients/kubernetes/model/pod.ts";
 import { type Api, get, list } from "../../clients/kubernetes/model/read.ts";
-import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
 import { moveRecovery } from "../../cluster/backup/recovery/move-volume.ts";
 import type { RecoveryRun } from "../../cluster/backup/recovery/recovery-run.ts";
 import { toRecovery } from "../../cluster/backup/recovery/restore-effects.ts";
@@ -20,6 +18,7 @@ import { nameSaved, readDefinitions } from "../../cluster/backup/volumes/claims/
 import { listRecoveries, placeRecoveries, type Recovery } from "../../cluster/backup/volumes/holds.ts";
 import { TEMPORARY_LABEL } from "../../manifests/platform/storage/layout.ts";
 import type { RestoreSource } from "./plan.ts";
+import { killPod } from "../../clients/kubernetes/model/write.ts";
 
 const WholePods = { ...Pods, shape: savedPodShape };
 
@@ -71,11 +70,7 @@ export async function holdRestoredClaims(
   for (const pod of await list(api, Pods, { fieldSelector: UNFINISHED, signal })) {
     const { metadata, spec } = pod;
     if (listClaimNames(spec).some((name) => names.includes(`${metadata.namespace}/${name.toLowerCase()}`)))
-      await changeIfExists(api, {
-        method: "DELETE",
-        path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`,
-        signal,
-      });
+      await killPod(api, metadata, signal);
   }
 }
 

@@ -67,7 +67,12 @@ function describeMachine(node: CastleNode) {
   return {
     workloads: true,
     memory: `${Math.max(2048, Math.min(node.memory, 4096))}MiB`,
-    ...{ datastore, cpuType, machine, firmware, secureBoot, driver },
+    datastore,
+    cpuType,
+    machine,
+    firmware,
+    secureBoot,
+    driver,
     proxmox: tuning.length > 0 ? Object.fromEntries(tuning) : undefined,
   };
 }

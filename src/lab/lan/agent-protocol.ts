@@ -1,5 +1,4 @@
-import type { Socket } from "node:net";
-import { isIPv4 } from "node:net";
+import { type Socket, isIPv4 } from "node:net";
 import { z } from "zod";
 
 /*

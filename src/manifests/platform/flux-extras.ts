@@ -1,7 +1,6 @@
-import type { Castle } from "../../spec/castle.ts";
+import { type Castle, OPTIONAL_CONTROLLERS } from "../../spec/castle.ts";
 import { findPatchedDomain } from "../../spec/patch-facts.ts";
 import { z } from "zod";
-import { OPTIONAL_CONTROLLERS } from "../../spec/castle.ts";
 import type { Descriptor, PlatformSpec, RenderInput } from "./component.ts";
 import { slimDefinition } from "./definition.ts";
 import { grantRole } from "./flux-access.ts";

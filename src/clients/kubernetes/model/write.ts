@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { ApiResponse } from "../api.ts";
-import { unexpectedResponseError } from "../read-resource.ts";
+import { changeIfExists, unexpectedResponseError } from "../read-resource.ts";
 import { listPath, mergePatch, type ObjectKey, objectPath, type ResourceKind } from "./kind.ts";
+import { Pods } from "./pod.ts";
 import type { Api } from "./read.ts";
 /** Flux would take over, and then remove, the fields of a manager whose name starts with "castle". */
 export const VOLUME_MANAGER = "volume-binder";
@@ -36,6 +37,12 @@ export async function patchObject(
   const path = objectPath(kind, key) + ("status" in body ? "/status" : "") + MANAGER_QUERY;
   const response = await api.call(mergePatch(path, body, key.signal));
   if (response.status !== 404) assertAccepted(path, response);
+}
+
+/** Deletes a pod without a grace period. It may be gone already. */
+export function killPod(api: Api, pod: ObjectKey, signal: AbortSignal): Promise<void> {
+  const path = `${objectPath(Pods, pod)}?gracePeriodSeconds=0`;
+  return changeIfExists(api, { method: "DELETE", path, signal });
 }
 
 export function assertAccepted(path: string, response: ApiResponse): void {

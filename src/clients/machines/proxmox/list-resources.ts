@@ -27,10 +27,10 @@ export async function listResources(query: ProxmoxQuery): Promise<readonly strin
     [...hosts.keys()].filter((host) => hosts.get(host) === "online").map(listImages),
   );
   // A clone has another ID, and a new machine has either no name or no tags yet.
-  const ids = [...castle.nodes, specifyHolder(castle)].map(({ vmid }) => vmid);
+  const ids = new Set([...castle.nodes, specifyHolder(castle)].map(({ vmid }) => vmid));
   return [
     ...guests
-      .filter(({ vmid, name, tags }) => ids.includes(vmid) && [name, ...tags].join().includes(castle.name))
+      .filter(({ vmid, name, tags }) => ids.has(vmid) && [name, ...tags].join().includes(castle.name))
       .map(({ vmid }) => `the VM ${vmid}`),
     ...disks.map(({ volume }) => `the disk ${volume}`),
     ...images.flat(),

@@ -3,10 +3,10 @@ import { CastleError } from "../../../support/errors/castle-error.ts";
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
 import { CLUSTER_WIDE, defineKind, listPath, objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { listOf, text } from "../../../clients/kubernetes/model/meta.ts";
-import { findOwner, type Pod, Pods } from "../../../clients/kubernetes/model/pod.ts";
+import { findOwner, Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { type Api, list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { Jobs } from "../../../clients/kubernetes/model/workload.ts";
-import { createObject, patchObject } from "../../../clients/kubernetes/model/write.ts";
+import { createObject, patchObject, killPod } from "../../../clients/kubernetes/model/write.ts";
 import { changeIfExists } from "../../../clients/kubernetes/read-resource.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import type { Castle } from "../../../spec/castle.ts";
@@ -86,16 +86,8 @@ export async function holdTwin(
   }
   for (const pod of await list(api, Pods, { signal }))
     if (findOwner(pod)?.kind !== "Node" || pod.spec.nodeName !== castle.nodes[0]?.name)
-      await killPod(api, pod, signal);
+      await killPod(api, pod.metadata, signal);
   await resumeLeaders(api, signal);
-}
-
-function killPod(api: Api, { metadata }: Pod, signal: AbortSignal): Promise<void> {
-  return changeIfExists(api, {
-    method: "DELETE",
-    path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`,
-    signal,
-  });
 }
 
 /** The webhook of a stopped application must not refuse everything. One that runs still decides. */

@@ -1,14 +1,12 @@
-import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
 import { mkdir, readdir, readFile, rm, stat, utimes } from "node:fs/promises";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { z } from "zod";
 import { mediaTypes } from "../../../clients/registry/descriptor.ts";
 import type { Layer } from "../../../clients/registry/layer.ts";
 import { parseJson } from "../../../support/json.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
+import { hashFile } from "../../../support/partial-file.ts";
 
 const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 const record = z.object({ digest, diffId: digest, size: z.number().int().nonnegative() });
@@ -71,18 +69,15 @@ export class LayerCache {
     const { success, data } = record.safeParse(parseJson(text));
     if (!success) return undefined;
     const file = join(this.#blobs, data.digest.slice("sha256:".length));
-    if ((await hashFile(file)) !== data.digest) return undefined;
+    if ((await digestFile(file)) !== data.digest) return undefined;
     const { digest, diffId, size } = data;
     return { descriptor: { mediaType: mediaTypes.gzipLayer, digest, size }, diffId, file };
   }
 }
 
-async function hashFile(file: string): Promise<string | undefined> {
-  const hash = createHash("sha256");
-  try {
-    await pipeline(createReadStream(file, { highWaterMark: 1 << 20 }), hash);
-  } catch {
-    return undefined;
-  }
-  return `sha256:${hash.digest("hex")}`;
+function digestFile(file: string): Promise<string | undefined> {
+  return hashFile(file).then(
+    (hash) => `sha256:${hash}`,
+    () => undefined,
+  );
 }

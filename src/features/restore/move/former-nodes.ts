@@ -1,16 +1,15 @@
 import type { KubernetesApi } from "../../../clients/kubernetes/api.ts";
-import { objectPath } from "../../../clients/kubernetes/model/kind.ts";
 import { Pods } from "../../../clients/kubernetes/model/pod.ts";
 import { list, remove } from "../../../clients/kubernetes/model/read.ts";
 import { VolumeAttachments } from "../../../clients/kubernetes/model/storage.ts";
 import { deleteNode } from "../../../clients/kubernetes/node-removal.ts";
-import { changeIfExists } from "../../../clients/kubernetes/read-resource.ts";
 import { queryOwnership } from "../../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { affectNodes } from "../../../cluster/infrastructure/effects.ts";
 import { type NodeClients, prepareOwnershipQuery } from "../../../cluster/infrastructure/node-clients.ts";
 import type { Castle } from "../../../spec/castle.ts";
 import { ignoreFailure } from "../../../support/errors/failure.ts";
+import { killPod } from "../../../clients/kubernetes/model/write.ts";
 
 /** Kubernetes would count these Nodes as Ready for 50 seconds, and keep their pods for 40 more after their deletion. */
 export async function removeNodes(
@@ -21,11 +20,7 @@ export async function removeNodes(
   for (const name of names) {
     await deleteNode(api, name, signal);
     for (const { metadata } of await list(api, Pods, { fieldSelector: `spec.nodeName=${name}`, signal }))
-      await changeIfExists(api, {
-        method: "DELETE",
-        path: `${objectPath(Pods, metadata)}?gracePeriodSeconds=0`,
-        signal,
-      });
+      await killPod(api, metadata, signal);
     for (const { metadata, spec } of await list(api, VolumeAttachments, { signal }))
       if (spec.nodeName === name) await remove(api, VolumeAttachments, { name: metadata.name, signal });
   }

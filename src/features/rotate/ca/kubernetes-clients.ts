@@ -11,7 +11,7 @@ import { mergePatch, objectPath, type ResourceKind } from "../../../clients/kube
 import { formatId, isTerminating } from "../../../clients/kubernetes/model/meta.ts";
 import { type Api, find, list } from "../../../clients/kubernetes/model/read.ts";
 import { assessRollout, isRolledOut } from "../../../clients/kubernetes/model/rollout.ts";
-import { WORKLOAD_KINDS } from "../../../clients/kubernetes/model/workload.ts";
+import { WORKLOAD_KINDS, type Workload } from "../../../clients/kubernetes/model/workload.ts";
 import { isNetworkAgent } from "../../../clients/kubernetes/network-agents.ts";
 import { changeIfExists } from "../../../clients/kubernetes/read-resource.ts";
 import { CERT_MANAGER_NAMESPACE } from "../../../manifests/platform/cert-manager.ts";
@@ -25,7 +25,6 @@ import { sha256 } from "../../../support/sha256.ts";
 import { STORAGE_NAMESPACE } from "../../../manifests/platform/storage/layout.ts";
 import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
 import { withApiRetry } from "../../../cluster/infrastructure/cluster-access.ts";
-import type { Workload } from "../../../clients/kubernetes/model/workload.ts";
 import { waitUntilRotated } from "./nodes.ts";
 import { type Pod, Pods } from "../../../clients/kubernetes/model/pod.ts";
 

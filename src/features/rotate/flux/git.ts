@@ -2,16 +2,16 @@ import { z } from "zod";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { isSshAddress } from "../../../clients/git/address.ts";
-import type { GitAccess } from "../../../cluster/platform/gitops/git-access.ts";
-import { runStep } from "../../../support/journal/step.ts";
-import { readSecrets } from "../../../cluster/backup/create-backup.ts";
-import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
-import type { PlatformEndpoints } from "../../../cluster/infrastructure/infrastructure.ts";
 import {
+  type GitAccess,
   createGitEntries,
   openRepository,
   readGitAccess,
 } from "../../../cluster/platform/gitops/git-access.ts";
+import { runStep } from "../../../support/journal/step.ts";
+import { readSecrets } from "../../../cluster/backup/create-backup.ts";
+import type { CastleRun } from "../../../cluster/infrastructure/castle-run.ts";
+import type { PlatformEndpoints } from "../../../cluster/infrastructure/infrastructure.ts";
 import { switchFluxLogin } from "./git-secrets.ts";
 import { readProgress, runPhase, saveProgress } from "../progress.ts";
 import { Secret } from "../../../support/secret.ts";

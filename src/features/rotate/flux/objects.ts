@@ -1,6 +1,5 @@
-import type { FluxObject } from "../../../clients/flux/model.ts";
+import { type FluxObject, GitRepositories, type GitRepository } from "../../../clients/flux/model.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { GitRepositories, type GitRepository } from "../../../clients/flux/model.ts";
 import { assessAttempt } from "../../../clients/flux/readiness.ts";
 import { isHandled, requestReconcile } from "../../../clients/flux/request.ts";
 import { KubernetesApi } from "../../../clients/kubernetes/api.ts";

@@ -1,5 +1,9 @@
-import type { Kustomization } from "../../../clients/flux/model.ts";
-import { findReferenced, GitRepositories, Kustomizations } from "../../../clients/flux/model.ts";
+import {
+  type Kustomization,
+  findReferenced,
+  GitRepositories,
+  Kustomizations,
+} from "../../../clients/flux/model.ts";
 import { assessAttempt, isWaitingForDependency, NO_ARTIFACT } from "../../../clients/flux/readiness.ts";
 import { normalizeAddress } from "../../../clients/git/address.ts";
 import type { RemoteName } from "../../../clients/git/failure.ts";

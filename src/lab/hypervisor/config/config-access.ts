@@ -1,5 +1,4 @@
-import type { Access } from "../api/access.ts";
-import { forbidden } from "../api/access.ts";
+import { type Access, forbidden } from "../api/access.ts";
 import { ApiError } from "../api/api-error.ts";
 import type { Input } from "../api/input.ts";
 import type { Privilege } from "../api/privilege.ts";

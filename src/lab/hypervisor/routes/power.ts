@@ -3,12 +3,11 @@ import { type Input, isTrue, optionalInteger } from "../api/input.ts";
 import { failToLock, hasQuorum } from "../api/quorum.ts";
 import { type Call, type Route, onMachine } from "../api/route.ts";
 import { assertHardwareExists } from "../config/hardware.ts";
-import { agentEnabled, cards } from "../config/machine-config.ts";
+import { agentEnabled, cards, vmMemory } from "../config/machine-config.ts";
 import type { Datacenter } from "../datacenter.ts";
 import { listedStatus, machineStatus } from "../inventory/machine-status.ts";
 import type { VmRecord } from "../inventory/record.ts";
 import { parseVmId } from "./parameters.ts";
-import { vmMemory } from "../config/machine-config.ts";
 import { nextOptions } from "../config/pending.ts";
 
 /** Milliseconds that a shutdown waits by default, as in Proxmox. */
