@@ -47,10 +47,7 @@ export function listCommands(
 }
 
 /** castle's own words, and those after `--`, which belong to another program. */
-export function splitWords(words: readonly string[]): {
-  readonly own: readonly string[];
-  readonly passedOn: readonly string[];
-} {
+export function splitWords(words: readonly string[]) {
   const end = words.indexOf("--");
   return end < 0 ? { own: words, passedOn: [] } : { own: words.slice(0, end), passedOn: words.slice(end) };
 }

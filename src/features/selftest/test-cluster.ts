@@ -6,7 +6,7 @@ import { labExists } from "../../cluster/context/lab.ts";
 import { findHostProblems, assertNoProblems } from "../../cluster/context/preflight.ts";
 import { parseSpecFile, readSpecFile } from "../../cluster/context/spec-file.ts";
 import { findOccupants, addressTakenError } from "../../cluster/infrastructure/occupied-addresses.ts";
-import { preflightError } from "../../clients/machines/proxmox/preflight.ts";
+import { preflightError } from "../../clients/machines/preflight-error.ts";
 import { known } from "../../spec/known.ts";
 import { getLab } from "../../spec/lab.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";

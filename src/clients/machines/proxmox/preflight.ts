@@ -1,4 +1,3 @@
-import { CastleError } from "../../../support/errors/castle-error.ts";
 import { hasAdoptedMachine } from "../../../spec/adoption.ts";
 import type { Castle, CastleNode } from "../../../spec/castle.ts";
 import { isOlder } from "../../../support/version.ts";
@@ -34,6 +33,7 @@ import { findSizeFaults, listThickPools } from "./capacity.ts";
 import { type Disk, listCards, listDisks } from "./virtual-machine.ts";
 import { findReturnFaults } from "./adopted-disks/faults.ts";
 import { listHolders, omitHeldDisks } from "./adopted-disks/inventory.ts";
+import { preflightError } from "../preflight-error.ts";
 
 interface HypervisorQuery {
   readonly client: ProxmoxClient;
@@ -210,18 +210,6 @@ export async function assertPrivileges(
 /** @throws CastleError infra/preflight with every fault in its details, if there is one */
 export function assertNoFaults(faults: readonly PreflightFault[], outcome?: string): void {
   if (faults.length > 0) throw preflightError(faults, outcome);
-}
-
-export function preflightError(
-  faults: readonly PreflightFault[],
-  outcome = "Nothing has been changed",
-): CastleError {
-  const lines = faults.map((fault) => `- ${fault.message}\n  ${fault.hint.replaceAll("\n", "\n  ")}`);
-  return new CastleError("infra/preflight", {
-    message: `the hypervisor is not ready (${faults.length} ${faults.length === 1 ? "problem" : "problems"}):\n${lines.join("\n")}\n${outcome}`,
-    hint: "correct these and run the same command again",
-    details: { faults },
-  });
 }
 
 function versionFaults(version: string): readonly PreflightFault[] {

@@ -11,12 +11,13 @@ import { planOptions } from "./inheritance/new-options.ts";
 import { defineFurtherOptions, listStatedTags } from "./machine-settings.ts";
 import { readOptionAccess } from "./option-faults.ts";
 import { joinTags, ownershipTag } from "./ownership.ts";
-import { assertNoFaults, preflightError } from "./preflight.ts";
+import { assertNoFaults } from "./preflight.ts";
 import { holdsAny } from "./privileges.ts";
 import type { MachineOptions, ProxmoxQuery } from "./proxmox-client.ts";
 import { isRefusal } from "./proxmox-failure.ts";
 import { checkTags, listOwnTags, type Succession } from "./successor-faults.ts";
 import { EFI_DISK, listCards, TPM_DISK } from "./virtual-machine.ts";
+import { preflightError } from "../preflight-error.ts";
 
 /*
  * No list of what Proxmox may refuse is complete, so castle creates a trial VM before it deletes a machine. That VM never

@@ -6,11 +6,12 @@ import { formatSize } from "../../../../spec/size.ts";
 import { renderProxmoxSpec } from "../../../../spec/template.ts";
 import { type SpecWarning, warnings } from "../../../../spec/warnings.ts";
 import type { PreflightFault } from "../../plan.ts";
-import { assertNoFaults, describeMissingPrivileges, preflight, preflightError } from "../preflight.ts";
+import { assertNoFaults, describeMissingPrivileges, preflight } from "../preflight.ts";
 import { findOnlyPool, missingPrivileges } from "../privileges.ts";
 import { type ApiAccess, type ProxmoxClient, withProxmox } from "../proxmox-client.ts";
 import { fitProxmox } from "./fit-proxmox.ts";
 import { type Inventory, readInventory } from "./inventory.ts";
+import { preflightError } from "../../preflight-error.ts";
 
 /** Without these privileges Proxmox omits storages and bridges from its lists. */
 const LISTING = [
