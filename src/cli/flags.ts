@@ -193,9 +193,6 @@ export const sitePositional = {
   optional: true,
 } as const;
 
-export const aliases = { f: "file", o: "output" } as const;
-export const aliasesWithYes = { f: "file", o: "output", y: "yes" } as const;
-
 /**
  * The values that a command receives for its flags. For example, `FlagValues<typeof fileFlag & typeof ignoreBudgetsFlag>`
  * is `{ file: string; ignoreBudgets?: readonly string[] }`.

@@ -1,7 +1,7 @@
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { isMachine, titleOf } from "./address.ts";
 import { listNodesWithoutDisk } from "./disks.ts";
-import type { machineChange, values } from "./documents.ts";
+import type { machineChange } from "./documents.ts";
 import type { Infer } from "../../support/documents.ts";
 
 /** A device of a machine that castle did not add. */
@@ -29,8 +29,6 @@ export interface MachineDifferences {
   /** The jobs, rules, and other memberships among them that end with a node's old machine. */
   readonly losses: readonly { readonly node: string; readonly name: string }[];
 }
-
-export type ValueChange = Infer<typeof values>[number];
 
 export interface ResourceChange extends Infer<typeof machineChange> {
   /** The machine as its provider has it now. */

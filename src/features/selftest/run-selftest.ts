@@ -118,9 +118,11 @@ export async function runSelfTest(host: HostContext, request: SelfTestRequest, r
         await results.run(cluster, step);
       // The report of a failure reads the machine's console. A further Ctrl-C still ends castle at once.
       const hasFailed = results.error !== undefined;
-      await (hasFailed ? saveReport() : Promise.resolve()).finally(() =>
-        results.run(cluster.with({ signal: new AbortController().signal }), cleanUp, true),
-      );
+      try {
+        if (hasFailed) await saveReport();
+      } finally {
+        await results.run(cluster.with({ signal: new AbortController().signal }), cleanUp, true);
+      }
       isFolderNeeded = results.steps.at(-1)?.result !== "passed";
       if (!hasFailed) await saveReport();
       if (!isFolderNeeded) host.signal.throwIfAborted();
