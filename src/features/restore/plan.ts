@@ -164,7 +164,7 @@ function buildPlan(
   const { taken } = contents.manifest;
   const kept = selectByState(nodes, "configured", "off", "unreachable");
   // Their pods wait while their volumes move, but they get no data.
-  const checks = (contents.manifest.volumes?.foreign ?? []).flatMap(({ claim = "", excluded }): Effect[] =>
+  const checks = (contents.manifest.volumes?.foreign ?? []).flatMap(({ claim, excluded }): Effect[] =>
     excluded === true && listHeld({ move, volumes }).includes(claim) ? [{ kind: "check-volume", claim }] : [],
   );
   return {
