@@ -44,7 +44,9 @@ async function prepare(claims: readonly StubClaim[], section?: string) {
   const server = await serveClaims(claims);
   const healthy = healthyExamination();
   vi.mocked(withKubernetesApi).mockImplementation((_context, _store, work) => work(server.api));
-  vi.mocked(openStatusSources).mockResolvedValue({ kubeconfig: server.kubeconfig } as never);
+  vi.mocked(openStatusSources).mockResolvedValue(
+    Object.assign(Object.create(null), { kubeconfig: server.kubeconfig }),
+  );
   vi.mocked(examineCastle).mockImplementation(async () => ({
     ...healthy,
     castle: { ...healthy.castle, ...(backup && { backup }) },

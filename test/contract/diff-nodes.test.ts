@@ -6,7 +6,15 @@ import { findNodeRestarts } from "../../src/features/diff/node-restarts.ts";
 import { fakeTerminal } from "../fixtures/cli-context.ts";
 import { part } from "../fixtures/parts.ts";
 
-const NOTHING = { restarts: [], data: [], problems: [], unrendered: [] };
+const NOTHING = {
+  restarts: [],
+  data: [],
+  problems: [],
+  unrendered: [],
+  findings: [],
+  images: [],
+  objects: [],
+};
 const spec = (workers = "", rest = "", count = "1") => `castle: home
 hypervisor: { proxmox: { endpoint: "https://127.0.0.1:1", node: pve, datastore: d, imageDatastore: i, bridge: vmbr0 } }
 network: { cidr: 192.168.1.0/24, gateway: 192.168.1.1, vip: 192.168.1.10 }
