@@ -74,14 +74,17 @@ describe.each(["a file", "Infisical"])("a replaced value in %s", (kind) => {
     expect(await (await add("other")).get(former)).toBe("a");
   });
 
-  it.runIf(kind === "Infisical")("stays in the store if this computer has a replaced identity", async () => {
-    const { laptop } = await createTeam(NAS, {
-      ...FIRST,
-      "former-age-identities": key.reveal(),
-      "backup-recipients": await deriveRecipient(await generateKey()),
-    });
-    expect(await laptop.get((await laptop.set("A", "b")).former)).toBe("a");
-  });
+  it.each(kind === "Infisical" ? ["identity"] : [])(
+    "stays in the store if this computer has a replaced %s",
+    async () => {
+      const { laptop } = await createTeam(NAS, {
+        ...FIRST,
+        "former-age-identities": key.reveal(),
+        "backup-recipients": await deriveRecipient(await generateKey()),
+      });
+      expect(await laptop.get((await laptop.set("A", "b")).former)).toBe("a");
+    },
+  );
 
   it.each([true, false])("outlasts a CI job (a location with backups: %s)", async (hasBackups) => {
     const { add } = await createTeam(NAS);

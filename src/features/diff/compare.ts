@@ -72,7 +72,7 @@ async function renderUpgrades(cluster: RenderedCluster): Promise<RenderedCluster
   await mapLimit(cluster.after, 4, async (owner) => {
     const base = old.get(identifyTarget(owner));
     if (base === undefined || base.key === owner.key || explainReinstall(base, owner)) return;
-    if (base.objects.length + base.omissions.length === 0) return;
+    if (base.problems.length > 0 && base.objects.length + base.omissions.length === 0) return;
     const [first, second] = await Promise.all([base.renderUpgrade(), owner.renderUpgrade()]);
     if (first.problems.length + base.problems.length === 0) upgrades.set(base, first);
     upgrades.set(owner, second);
