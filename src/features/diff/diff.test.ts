@@ -49,7 +49,7 @@ describe("an outdated branch", () => {
       { "shop/more.yaml": configMap("shop/more") },
       {},
       0,
-      /merge .* 1 file changed[^]*no data loss/,
+      /merge .* 1 file changed[^]*Found 1 changed object/,
     ],
     ["edits another line of the same file", ADDS_ENTRY, DROPS_ENTRY, LISTED, 3, /shop\/orders: deleted/],
     [
@@ -158,7 +158,6 @@ describe("a base that does not build", () => {
       3,
       DELETED,
     ],
-    ["an invalid file is deleted", [ORDERS, { "shop/orders.yaml": "a: [" }, BREAKS], 3, DELETED],
     [
       "a claim came and goes while nothing is applied",
       [

@@ -233,7 +233,7 @@ it.for<Case>([
     "Flux drops a misspelled field",
     [web({}), web({ spec: "replicaz: 2" })],
     0,
-    /replicaz[^]*Found no data loss: /,
+    /replicaz[^]*1 new finding of the doctor/,
   ],
   ["the strategy becomes Recreate", [web({}), RECREATE], 3, /maxSurge: 0, maxUnavailable: 1/],
   ["after only its type was set", [web({ spec: "strategy: {type: RollingUpdate}" }), RECREATE], 3],
