@@ -73,6 +73,26 @@ it("has a case for every rule whose fix is a commit", () => {
   expect(untested.toSorted()).toEqual(RULES_OUTSIDE_GIT);
 });
 
+it("names the kind of a source that the files define", async () => {
+  const source = `{apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {name: shared, namespace: flux-system},
+  spec: {interval: 1m, url: "https://git.example.org/shared"}}`;
+  const diagnose = async (kind: string) => {
+    const user = `{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: shared, namespace: flux-system},
+  spec: {interval: 1m, chart: {spec: {chart: web, sourceRef: {kind: ${kind}, name: shared}}}}}`;
+    const { stdout } = await createHistory({ "source.yaml": source, "user.yaml": user }).run(
+      "doctor",
+      ".",
+      "-o",
+      "json",
+    );
+    return JSON.parse(stdout).diagnoses.map(format);
+  };
+  expect(await diagnose("Bucket")).toEqual([
+    expect.stringMatching(/^flux-reference: refer to the GitRepository instead/),
+  ]);
+  expect(await diagnose("GitRepository")).toEqual([]);
+});
+
 const deployment = (strategy: string) => workload("NS/web", { spec: `strategy: {${strategy}}` });
 const set = (strategy: string) =>
   workload("NS/web", { kind: "StatefulSet", spec: `replicas: 0, updateStrategy: {${strategy}}` });
