@@ -1,4 +1,5 @@
-// `npm run archive`: packs castle with the running Node.js, and prints the archive's name. See docs/decisions/bundle.md.
+// `npm run archive`: packs castle with the running Node.js, and prints the archive's name.
+// See docs/concepts/decisions/bundle.md.
 import "../bin/check-node.js";
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
