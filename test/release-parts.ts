@@ -80,7 +80,6 @@ export const releaseParts: readonly ReleasePart[] = [
           "dashboard",
           "diff",
           "doctor",
-          "report",
           "health",
           "maintenance",
           "publish",

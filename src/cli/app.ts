@@ -49,7 +49,6 @@ import { buildGroupedRoutes, type CommandGroups } from "./help.ts";
 export const COMMAND_GROUPS: CommandGroups = {
   "Getting started": {
     init: initCommand,
-    selftest: selftestCommand,
     up: upCommand,
     status: statusCommand,
     app: appRoutes,
@@ -99,6 +98,7 @@ export const COMMAND_GROUPS: CommandGroups = {
     alerts: alertsRoutes,
     events: eventsCommand,
     ghosts: ghostsCommand,
+    selftest: selftestCommand,
   },
   "Cluster access": {
     kubectl: kubectlCommand,

@@ -1,13 +1,13 @@
 /** The command names to recognize in hints, as opposed to prose such as "castle was started". */
 export const COMMAND_WORDS: readonly string[] =
-  "adopt alerts app backup certs completion dashboard diff doctor down events ghosts health init kubeconfig kubectl lab leave login maintenance open parts plan publish reboot rebuild reconcile releases render replace reset restore rollback rotate scale secrets shift start status stop talosconfig talosctl up upgrade validate volumes".split(
+  "adopt alerts app backup certs completion dashboard diff doctor down events ghosts health init kubeconfig kubectl lab leave login maintenance open parts plan publish reboot rebuild reconcile releases render replace reset restore rollback rotate scale secrets selftest shift start status stop talosconfig talosctl up upgrade validate volumes".split(
     " ",
   );
 /** Commands that get no -f flag. */
 const WITHOUT_FILE = new Set(["init", "lab", "parts"]);
 /** Commands without positional arguments, so that any word other than a flag is prose. */
 const FLAGS_ONLY =
-  /^castle (adopt|app list|backup list|backup(?! (?:list|verify)\b)|certs|down|events|ghosts|health|init|kubeconfig|leave|plan|rebuild|reconcile|start|status|stop|talosconfig|up|upgrade|validate)(?= [^-])/;
+  /^castle (adopt|app list|backup list|backup(?! (?:list|verify)\b)|certs|down|events|ghosts|health|init|kubeconfig|leave|plan|rebuild|reconcile|selftest|start|status|stop|talosconfig|up|upgrade|validate)(?= [^-])/;
 /** Words that start the prose after a command: "castle status shows which machines are on". */
 const PROSE =
   /^(&&|again|and|as|brings|builds|checks|compiles|continues|creates|deletes|does|downloads|for|from|identifies|if|includes|installs|is|lists|moves|needs|once|only|or|provides|recreates|removes|reports|restores|resumes|scales|shows?|starts|takes|then|to|which|while|will|wipes|without|with|works|would|writes|adds|\(.*)$/;
