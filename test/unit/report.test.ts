@@ -146,6 +146,21 @@ test("a name has one placeholder everywhere, and castle's own words stay", async
   expect(text).toContain(`${address}:50000 via ${gateway} on ${host}. Check ${words}`);
 });
 
+test.each([
+  '[talos] updated search domains {"searchDomains": ["miller", "cluster.hobbiton.family"]}',
+  '[talos] setting resolvers {"resolvers": [], "search_domains": ["Hobbiton.Family"]}',
+  '[talos] setting hostname {"hostname": "a1", "domainname": "hobbiton"}',
+  "VM ID 100 is used by VM 100 (hobbiton), and 101 by the container 101 (miller)",
+  "hostname lookup 'hobbiton' failed - failed to get address info for: hobbiton: Name or service not known",
+  "Host: hobbiton. is not in the cert's altnames: DNS:localhost, DNS:miller, DNS:miller.lan",
+  "x509: certificate is valid for localhost, miller, miller.lan, not hobbiton",
+])("it replaces the names that only another system knows: %s", async (line) => {
+  await fail(() => Promise.reject(new Error(`${line}\n{"searchDomains": ["local"]}`)));
+  const text = await report();
+  expect(text).not.toMatch(/miller|hobbiton/i);
+  expect(text).toContain("Storage local-lvm: lvmthin");
+});
+
 test("it has a failed request to Proxmox and its response", async () => {
   const form = { vmid: "100", cores: "many", description: "quince" };
   await fail(() =>

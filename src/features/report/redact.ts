@@ -17,11 +17,14 @@ const IPV6 = String.raw`(?<!\w)(?:[\da-f]{1,4}:|:(?=:))(?:[\da-f]{0,4}:){1,6}(?:
 const DOTTED = String.raw`(?<![\w-])(?:[\w-]+\.)+[a-z]{2,}(?![a-z\d])`;
 /** Where a word without dots is the name of a host or a user. */
 const NAMED =
-  /(?::\/\/|\bUPID:|\blookup (?=\S+(?: on |: no such))|\bnodes\/(?=[\w-]+\/)|\/(?:home|Users)\/|\b(?:user|hostname|node)"?:? ["'])([a-z][\w-]*)(?![\w-]|\.\w)/gi;
+  /(?::\/\/|\bUPID:|\blookup (?=\S+(?: on |: no such))|\bnodes\/(?=[\w-]+\/)|\/(?:home|Users)\/|\b(?:user|hostname(?: lookup)?|node)"?:? ["']|\b(?:VM|container) \d+ \(|\bDNS:)([a-z][\w-]*)(?![\w-]|\.\w)/gi;
+/** Lists of names: a VM inherits its host's search domains, which Talos logs, and a certificate names its hosts. */
+const LISTED =
+  /(?:search_?domains": \[|domainname": |certificate is valid for |Host: (?=\S+ is not in))((?:"?[\w.-]+"?(?:, (?:not )?)?)+)/gi;
 
 /** These identify nobody, and the report is hard to read without them. */
 const PUBLIC =
-  /^(?:root|admin|castle|git|pve|pam|proxmox|vm|node|host|cluster|lab|talos|kubernetes|system|default|localhost|127\.0\.0\.1|0\.0\.0\.0|::1?|node\.js|backup\.to|hypervisor\.proxmox\.ca|(?:github|gitlab)\.com|(?:[\w-]+\.)*(?:(?:k8s|kubernetes|fluxcd|cert-manager|metallb|cilium|ghcr|docker|quay)\.io|(?:talos|castle)\.dev))$/i;
+  /^(?:root|admin|castle|git|pve|pam|proxmox|vm|node|host|cluster|lab|talos|kubernetes|system|default|localhost|local|lan|home|127\.0\.0\.1|0\.0\.0\.0|::1?|node\.js|backup\.to|hypervisor\.proxmox\.ca|(?:github|gitlab)\.com|(?:[\w-]+\.)*(?:(?:k8s|kubernetes|fluxcd|cert-manager|metallb|cilium|ghcr|docker|quay)\.io|(?:talos|castle)\.dev))$/i;
 const FILE =
   /\.(?:[jt]s|go|sh|[gx]z|md|tf|ya?ml|jsonl?|tfstate|hcl|age|pem|crt|key|conf|raw|iso|qcow2|tar|zst|log|lock|sock|tmp)$/;
 const DOMAIN = /\.(?:[a-z]{2}|com|net|org|lan|local|home|internal|arpa|dev|app|xyz|cloud|test|example)$/i;
@@ -34,7 +37,12 @@ const KEY =
  * @param known names, each with the prefix of its placeholder
  */
 export function replaceNames(text: string, known: readonly (readonly [string, string])[]): string {
-  const found = [...text.matchAll(NAMED)].map(([, name = ""]) => [name, "name"] as const);
+  const listed = [...text.matchAll(LISTED)].flatMap(
+    ([, list = ""]) => list.match(/(?!not )\b[\w.-]*\w/g) ?? [],
+  );
+  const found = [...[...text.matchAll(NAMED)].map(([, name = ""]) => name), ...listed].map(
+    (name) => [name, "name"] as const,
+  );
   const kinds = new Map([...found, ...known].map(([name, kind]) => [name.toLowerCase(), kind]));
   const names = [...kinds.keys()]
     .filter((name) => name.length > 1 && !PUBLIC.test(name))
