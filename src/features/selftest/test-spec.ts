@@ -3,6 +3,7 @@ import type { SpecFile } from "../../cluster/context/context.ts";
 import { isUsable, parseAddress, parseCidr, parseRange } from "../../spec/address.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
+import { GUEST_AGENT } from "../../spec/driver.ts";
 import { listTakenAddresses } from "../../spec/edit/layout.ts";
 import { derivePoolVmId } from "../../spec/identity.ts";
 import { known } from "../../spec/known.ts";
@@ -45,7 +46,8 @@ export function formatTestSpec(real: SpecFile, address: string | undefined, talo
     talos: {
       version: talos,
       discovery: castle.talos.discovery,
-      extensions: node.extensions,
+      // Many others wait for a patch or a device, and Talos would never finish booting.
+      extensions: node.extensions.filter((one) => one === GUEST_AGENT),
       kernelArgs: castle.talos.kernelArgs.filter(
         (one) => !/^(?:ip|talos\.(?:config|hostname)|siderolink)\b/.test(one),
       ),
