@@ -11,7 +11,7 @@ import { known } from "../../spec/known.ts";
 import { getLab } from "../../spec/lab.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { formatBytes } from "../../support/format.ts";
-import { MIB } from "../../support/units.ts";
+import { GIB, MIB } from "../../support/units.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 
 /**
@@ -26,6 +26,8 @@ export type RunCommand = (
 ) => Promise<unknown>;
 
 const FILE = "castle.yaml";
+/** For QEMU itself, and for other guests: Proxmox counts only the memory that they have touched so far. */
+const SPARE_MEMORY = GIB;
 const Plan = z.object({
   plan: z
     .object({ effects: z.array(z.object({ kind: z.string(), node: z.string().optional() })) })
@@ -93,10 +95,10 @@ export class TestCluster {
       throw new CastleError("infra/plan-refused", { message: machines.refusal });
     // Proxmox starts a machine that does not fit, and the kernel then kills any of them.
     const free = (await (await infrastructure.provider()).describe?.(this.context))?.freeMemory.get(host);
-    if (free !== undefined && free >= memory * MIB) return;
+    if (free !== undefined && free >= memory * MIB + SPARE_MEMORY) return;
     const found =
       free === undefined ? "does not show the token how much is free" : `has ${formatBytes(free)} free`;
-    const message = `${name} needs ${formatBytes(memory * MIB)} of memory, but ${host} ${found}`;
+    const message = `${name} needs ${formatBytes(memory * MIB)} of memory and ${formatBytes(SPARE_MEMORY)} to spare, but ${host} ${found}`;
     const hint =
       free === undefined ? `grant Sys.Audit on /nodes/${host}` : "shut down a machine on that host";
     throw preflightError([{ message, hint }]);

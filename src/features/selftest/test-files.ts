@@ -16,10 +16,11 @@ mkdir -p "$2/an album/été"
 for size in 0 1 511 4096 65537; do head -c $size /dev/urandom >"$2/an album/été/$size"; done
 chown 1000:1000 "$2/an album/été/1"; chmod 600 "$2/an album/été/1"
 sync`;
-/** Prints a line for each file: its hash, owner, mode, and path. */
+/** Prints a line for each file: its hash, owner, mode, and path. The assignments make a failed program end the script. */
 const LIST = `
 find "$@" -type f | sort | while read -r file; do
-  echo "$(sha256sum <"$file" | cut -c-64) $(stat -c '%u:%g %a' "$file") $file"
+  hash=$(sha256sum <"$file"); status=$(stat -c '%u:%g %a' "$file")
+  echo "$hash $status $file"
 done`;
 
 /** Writes random files to two new volumes. @returns a line for each file */
