@@ -50,7 +50,7 @@ export function settleGaps(
     return addGaps(owner, gaps);
   });
   const before = cluster.before.map((owner) => addGaps(owner, listUnmatched(owner, next.get(owner.name))));
-  unrendered.push(...findChangedSets(cluster));
+  unrendered.push(...findChangedSets(cluster), ...listUnseenReaders(cluster, changed));
   unrendered.push(...listDoubtfulClaims(before, after));
   return { cluster: { ...cluster, before, after: keepHidden(before, after) }, unrendered };
 }
@@ -86,6 +86,25 @@ function findChangedSets({ before, after }: RenderedCluster): readonly Unrendere
         };
       }),
   );
+}
+
+/** An unchanged release whose chart failed may need, or restart for, a changed ConfigMap or Secret that its values name. */
+function listUnseenReaders(cluster: RenderedCluster, changed: ReadonlySet<string>): readonly Unrendered[] {
+  const applied = indexObjects(cluster.after);
+  const configs = cluster.before
+    .flatMap(({ name, objects }) => (changed.has(name) ? objects : []))
+    .filter(({ kind }) => kind === "ConfigMap" || kind === "Secret")
+    .filter((one) => !isDeepStrictEqual(one.body, applied.get(identify(one))?.object.body));
+  return cluster.after.flatMap(({ name, manifest, release, omissions: [omission] }) => {
+    if (changed.has(name) || !release || release.chartName !== undefined || !omission) return [];
+    const values = JSON.stringify(selectMap(manifest.body, "spec.values"));
+    const named = configs.filter(
+      (one) => one.namespace === release.namespace && values.includes(`"${one.name}"`),
+    );
+    if (named.length === 0) return [];
+    const reason = `its values name ${named.map(formatObject).join(", ")}, which this change alters or removes; ${omission.reason}`;
+    return { object: name, place: manifest.origin, reason, isAffected: false };
+  });
 }
 
 /** A root whose file has a syntax error in the new tree, `files`, is not removed. */

@@ -268,3 +268,22 @@ it.for<Case>([
     "<image>",
   ].map((image): Case => [`the image is ${image}`, [web({}), web({ image })], 0]),
 ])("%s", (one) => expectReport(one));
+
+const remote = (kind: string, values = "") => ({
+  "shop/source.yaml": define("source.toolkit.fluxcd.io/v1", kind)(
+    "shop/charts",
+    "interval: 1h, url: https://example.org/other/charts, ref: {branch: main}",
+  ),
+  "shop/till.yaml": define("helm.toolkit.fluxcd.io/v2", "HelmRelease")(
+    "shop/till",
+    `interval: 1h, chart: {spec: {chart: till, sourceRef: {kind: ${kind}, name: charts}}}, values: {${values}}`,
+  ),
+});
+const MOUNTS = remote("HelmRepository", "config: settings");
+const UNKNOWN = /Not checked:\n. HelmRelease shop\/till: .*ConfigMap shop\/settings[^]*is unknown/;
+
+it.for<Case>([
+  ["a ConfigMap that its values name is deleted", [MOUNTS, RENAMES], 0, UNKNOWN],
+  ["it changes", [MOUNTS, { "shop/settings.yaml": configMap("shop/settings", "size: big") }], 0, UNKNOWN],
+  ["its values name another", [remote("HelmRepository", "config: other"), RENAMES], 0, /no data loss/],
+])("a chart is not rendered, and %s", (one) => expectReport(one));
