@@ -287,3 +287,18 @@ it.for<Case>([
   ["it changes", [MOUNTS, { "shop/settings.yaml": configMap("shop/settings", "size: big") }], 0, UNKNOWN],
   ["its values name another", [remote("HelmRepository", "config: other"), RENAMES], 0, /no data loss/],
 ])("a chart is not rendered, and %s", (one) => expectReport(one));
+
+const rename = (text: string) =>
+  text.replace("GitRepository, name: flux-system", "GitRepository, name: home");
+
+it("does not take another repository's chart from this one, whatever its own source is called", () => {
+  const source = define("source.toolkit.fluxcd.io/v1", "GitRepository")(
+    "flux-system/home",
+    "interval: 1h, url: https://example.org/me/home, ref: {branch: main}",
+  );
+  const base = {
+    "clusters/home/sync.yaml": rename(app("flux-system", "clusters/home")) + source + namespace("shop"),
+    [APP]: rename(app("shop", "shop")),
+  };
+  return expectReport(["", [base, remote("GitRepository")], 3, /shop\/charts, is another repository/]);
+});

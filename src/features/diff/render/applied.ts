@@ -70,7 +70,7 @@ export class AppliedObjects {
     return this.#managed.has(key) ? undefined : this.#written.findObject(kind, name, file);
   }
 
-  /** Without the Secrets that controllers create. */
+  /** Without the Secrets that controllers create. With the objects that show which source is this repository. */
   list(): readonly Manifest[] {
     return memoize(this.#lists, this.version, () => [
       ...[...this.#objects.values()]
@@ -78,7 +78,8 @@ export class AppliedObjects {
         .filter(({ body }) => "kind" in asMapping(body)),
       ...this.#written.objects.flatMap((object) => {
         const kind = asText(object.body["kind"]);
-        if (!REFERRED_KIND.test(kind) || this.#managed.has(`${kind} ${nameOf(object)}`)) return [];
+        const isListed = REFERRED_KIND.test(kind) || kind === "Kustomization" || kind === "FluxInstance";
+        if (!isListed || this.#managed.has(`${kind} ${nameOf(object)}`)) return [];
         return manifestOf(object.body, "") ?? [];
       }),
     ]);
