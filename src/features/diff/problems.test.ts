@@ -268,3 +268,37 @@ it.for<Case>([
     "<image>",
   ].map((image): Case => [`the image is ${image}`, [web({}), web({ image })], 0]),
 ])("%s", (one) => expectReport(one));
+
+const remote = (kind: string, values = "") => ({
+  "shop/source.yaml": define("source.toolkit.fluxcd.io/v1", kind)(
+    "shop/charts",
+    "interval: 1h, url: https://example.org/other/charts, ref: {branch: main}",
+  ),
+  "shop/till.yaml": define("helm.toolkit.fluxcd.io/v2", "HelmRelease")(
+    "shop/till",
+    `interval: 1h, chart: {spec: {chart: till, sourceRef: {kind: ${kind}, name: charts}}}, values: {${values}}`,
+  ),
+});
+const MOUNTS = remote("HelmRepository", "config: settings");
+const UNKNOWN = /Not checked:\n. HelmRelease shop\/till: .*ConfigMap shop\/settings[^]*is unknown/;
+
+it.for<Case>([
+  ["a ConfigMap that its values name is deleted", [MOUNTS, RENAMES], 0, UNKNOWN],
+  ["it changes", [MOUNTS, { "shop/settings.yaml": configMap("shop/settings", "size: big") }], 0, UNKNOWN],
+  ["its values name another", [remote("HelmRepository", "config: other"), RENAMES], 0, /no data loss/],
+])("a chart is not rendered, and %s", (one) => expectReport(one));
+
+const rename = (text: string) =>
+  text.replace("GitRepository, name: flux-system", "GitRepository, name: home");
+
+it("does not take another repository's chart from this one, whatever its own source is called", () => {
+  const source = define("source.toolkit.fluxcd.io/v1", "GitRepository")(
+    "flux-system/home",
+    "interval: 1h, url: https://example.org/me/home, ref: {branch: main}",
+  );
+  const base = {
+    "clusters/home/sync.yaml": rename(app("flux-system", "clusters/home")) + source + namespace("shop"),
+    [APP]: rename(app("shop", "shop")),
+  };
+  return expectReport(["", [base, remote("GitRepository")], 3, /shop\/charts, is another repository/]);
+});
