@@ -225,23 +225,28 @@ test("with steps of its own, it has the last lines of a lab's console, and no ea
 });
 
 // Only Linux has more than one loopback address.
-test.runIf(process.platform === "linux")(
-  "outside a lab, the console is the kernel log of the node that the error names",
-  async () => {
+test.runIf(process.platform === "linux").for(["configured", "unconfigured"])(
+  "outside a lab, the console is the kernel log of the %s node that the error names",
+  async (state) => {
     const logs = streamMessages((request) => [
       { bytes: Buffer.from(`${JSON.stringify(request)}\n${PLANTED}\n`) },
     ]);
     const address = "127.77.3.212";
+    const maintenance = state === "unconfigured";
     const identity = createSelfSigned("second", `IP:${address}`, 1);
-    const server = await fakeNode({ machine: { Logs: logs } }, { host: address, port: 50_000, identity });
+    const server = await fakeNode(
+      { machine: { Logs: logs } },
+      { host: address, port: 50_000, identity, maintenance },
+    );
     onTestFinished(() => server.stop());
     await fail(() => Promise.reject(new Error("second has failed")));
     const loaded = await load();
     const nodes = loaded.castle.nodes.flatMap((node) => [node, { ...node, name: "second", address }]);
     const context = { ...loaded, castle: { ...loaded.castle, nodes } };
+    const { certificate } = maintenance ? createSelfSigned("other", "DNS:other", 1) : identity;
     const config = talosconfig("fortress")
       .reveal()
-      .replace(/ ca: .*/, ` ca: ${btoa(identity.certificate)}`);
+      .replace(/ ca: .*/, ` ca: ${btoa(certificate)}`);
     await openSecretStore(context).put({ talosconfig: new Secret(config) });
     await writeReport(context, await approveReportFile(context, "report.md"));
     const text = await readReport();

@@ -2,6 +2,7 @@ import { access, constants, lstat, writeFile } from "node:fs/promises";
 import { arch, release, type } from "node:os";
 import { dirname, resolve } from "node:path";
 import { versions } from "node:process";
+import { TalosClient } from "../../clients/talos/client.ts";
 import { logLines } from "../../clients/talos/logs.ts";
 import { readCredentials } from "../../clients/talos/talosconfig.ts";
 import { requireSecret } from "../../clients/secrets/require-secret.ts";
@@ -146,6 +147,12 @@ async function readConsole(context: CastleContext, node: CastleNode): Promise<st
     await requireSecret({ castle, store: openSecretStore(context) }, "talosconfig"),
   );
   const clients = new NodeClients({ infrastructure: await requireInfrastructure(context) }, credentials);
-  const read = async () => logLines(await clients.trusted(node), "kernel", { tail: CONSOLE_LINES, signal });
-  return (await read().finally(() => clients.close())).join("\n");
+  const read = (client: TalosClient) =>
+    logLines(client, "kernel", { tail: CONSOLE_LINES, signal }).finally(() => client.close());
+  // A node that never got its configuration serves the log in maintenance mode, without credentials.
+  const unconfigured = new TalosClient({ endpoint: await clients.endpoint(node), name: node.name });
+  const lines = await read(await clients.trusted(node)).catch((error: unknown) =>
+    read(unconfigured).catch(() => Promise.reject(error)),
+  );
+  return lines.join("\n");
 }
