@@ -146,6 +146,21 @@ test("a name has one placeholder everywhere, and castle's own words stay", async
   expect(text).toContain(`${address}:50000 via ${gateway} on ${host}. Check ${words}`);
 });
 
+test.each([
+  '[talos] updated search domains {"searchDomains": ["miller", "cluster.hobbiton.family"]}',
+  '[talos] setting resolvers {"resolvers": [], "search_domains": ["Hobbiton.Family"]}',
+  '[talos] setting hostname {"hostname": "a1", "domainname": "hobbiton"}',
+  "VM ID 100 is used by VM 100 (hobbiton), and 101 by the container 101 (miller)",
+  "hostname lookup 'hobbiton' failed - failed to get address info for: hobbiton: Name or service not known",
+  "Host: hobbiton. is not in the cert's altnames: DNS:localhost, DNS:miller, DNS:miller.lan",
+  "x509: certificate is valid for localhost, miller, miller.lan, not hobbiton",
+])("it replaces the names that only another system knows: %s", async (line) => {
+  await fail(() => Promise.reject(new Error(`${line}\n{"searchDomains": ["local"]}`)));
+  const text = await report();
+  expect(text).not.toMatch(/miller|hobbiton/i);
+  expect(text).toContain("Storage local-lvm: lvmthin");
+});
+
 test("it has a failed request to Proxmox and its response", async () => {
   const form = { vmid: "100", cores: "many", description: "quince" };
   await fail(() =>
@@ -210,23 +225,28 @@ test("with steps of its own, it has the last lines of a lab's console, and no ea
 });
 
 // Only Linux has more than one loopback address.
-test.runIf(process.platform === "linux")(
-  "outside a lab, the console is the kernel log of the node that the error names",
-  async () => {
+test.runIf(process.platform === "linux").for(["configured", "unconfigured"])(
+  "outside a lab, the console is the kernel log of the %s node that the error names",
+  async (state) => {
     const logs = streamMessages((request) => [
       { bytes: Buffer.from(`${JSON.stringify(request)}\n${PLANTED}\n`) },
     ]);
     const address = "127.77.3.212";
+    const maintenance = state === "unconfigured";
     const identity = createSelfSigned("second", `IP:${address}`, 1);
-    const server = await fakeNode({ machine: { Logs: logs } }, { host: address, port: 50_000, identity });
+    const server = await fakeNode(
+      { machine: { Logs: logs } },
+      { host: address, port: 50_000, identity, maintenance },
+    );
     onTestFinished(() => server.stop());
     await fail(() => Promise.reject(new Error("second has failed")));
     const loaded = await load();
     const nodes = loaded.castle.nodes.flatMap((node) => [node, { ...node, name: "second", address }]);
     const context = { ...loaded, castle: { ...loaded.castle, nodes } };
+    const { certificate } = maintenance ? createSelfSigned("other", "DNS:other", 1) : identity;
     const config = talosconfig("fortress")
       .reveal()
-      .replace(/ ca: .*/, ` ca: ${btoa(identity.certificate)}`);
+      .replace(/ ca: .*/, ` ca: ${btoa(certificate)}`);
     await openSecretStore(context).put({ talosconfig: new Secret(config) });
     await writeReport(context, await approveReportFile(context, "report.md"));
     const text = await readReport();
