@@ -1,7 +1,7 @@
-import { createHash } from "node:crypto";
 import { mkdir, readdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { openScratch } from "../../support/scratch-folder.ts";
+import { sha256 } from "../../support/sha256.ts";
 import type { RemoteName } from "./failure.ts";
 
 /** Git itself packs a repository once one of its 256 object folders has this many files (gc.auto: 6700). */
@@ -15,10 +15,7 @@ export async function acquireClone(root: string, { url, branch }: RemoteName) {
   await mkdir(root, { recursive: true, mode: 0o700 });
   const scratch = await openScratch("manifests", root);
   const folder = join(scratch.path, "manifests.git");
-  const kept = join(
-    root,
-    `${createHash("sha256").update(`${url}\n${branch}`).digest("hex").slice(0, 16)}.git`,
-  );
+  const kept = join(root, `${sha256(`${url}\n${branch}`).slice(0, 16)}.git`);
   // There is none yet, or another run has it.
   await rename(kept, folder).catch(() => undefined);
   return {

@@ -39,16 +39,8 @@ export async function commitToTip<Stop = never>(
       return { kind: "unchanged", commit: tip.commit };
     }
     const answer = await pushAndVerify(repository, tip, commit);
-    switch (answer.kind) {
-      case "accepted":
-        return { kind: "pushed", commit, parent: tip.commit };
-      case "declined":
-        return { kind: "refused", reason: answer.reason };
-      case "behind":
-        break;
-      default:
-        answer satisfies never;
-    }
+    if (answer.kind === "accepted") return { kind: "pushed", commit, parent: tip.commit };
+    if (answer.kind === "declined") return { kind: "refused", reason: answer.reason };
   }
   const { url, branch } = repository.remote;
   return {

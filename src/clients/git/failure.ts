@@ -114,26 +114,14 @@ export function toRemoteError(remote: RemoteName, result: GitResult): CastleErro
   const stderr = result.stderr.trim();
   const meaning = KNOWN_FAILURES.find(({ pattern }) => pattern.test(stderr));
   const last = quoteReason(stderr, meaning?.pattern);
+  const name = `${remote.url} (branch ${remote.branch})`;
   const details = { remote: remote.url, branch: remote.branch, exitCode: result.exitCode };
-  if (result.late) {
-    return new CastleError("gitops/unreachable", {
-      message: `${remote.url} (branch ${remote.branch}) did not respond in time${last === "" ? "" : `: ${last}`}`,
-      hint: lsRemoteCommand(remote),
-      details,
-    });
-  }
-  if (meaning === undefined) {
-    return new CastleError("gitops/failed", {
-      message: `Git failed on ${remote.url} (branch ${remote.branch}): ${last === "" ? "no output" : last}`,
-      hint: lsRemoteCommand(remote),
-      details,
-    });
-  }
-  return new CastleError(meaning.code, {
-    message: `${remote.url} (branch ${remote.branch}) ${meaning.description}: ${last}`,
-    hint: meaning.hint(remote),
-    details,
-  });
+  const toError = (code: ErrorCode, message: string, hint = lsRemoteCommand(remote)) =>
+    new CastleError(code, { message, hint, details });
+  if (result.late)
+    return toError("gitops/unreachable", `${name} did not respond in time${last === "" ? "" : `: ${last}`}`);
+  if (meaning === undefined) return toError("gitops/failed", `Git failed on ${name}: ${last || "no output"}`);
+  return toError(meaning.code, `${name} ${meaning.description}: ${last}`, meaning.hint(remote));
 }
 
 /**

@@ -90,35 +90,33 @@ export async function planFolder(
   }
   const there = new Set(entries.map(({ path }) => path));
   await folder.check?.([...there]);
-  const files = new Map<string, Uint8Array | undefined>([
-    ...(await renaming(repository, renamed)),
-    ...[...folderChanges(folder.files, inside)].map(([path, content]) => [prefix + path, content] as const),
-  ]);
+  const files = new Map<string, Uint8Array | undefined>();
+  const moved = await repository.contents([...renamed.values()].map(({ id }) => id));
+  for (const [path, entry] of renamed) files.set(path, moved.get(entry.id)).set(entry.path, undefined);
+  for (const [path, content] of folderChanges(folder.files, inside)) files.set(prefix + path, content);
   for (const [path, content] of folder.scaffolds) if (!there.has(path)) files.set(path, content);
   return files.size === 0
     ? { kind: "unchanged" }
     : { kind: "change", change: { files, message: options.message } };
 }
 
-/** The files to move into a folder that castle has not written yet, by their new paths. */
+/**
+ * The files to move into a folder that castle has not written yet, by their new paths. If a new path exists already,
+ * both files stay where they are.
+ */
 export function findMovedFiles(
-  { path, renamed }: GeneratedFolder,
+  { path, renamed = new Map<string, string>() }: GeneratedFolder,
   present: readonly TreeEntry[],
 ): ReadonlyMap<string, TreeEntry> {
-  const isNew = !present.some((entry) => entry.path === `${path}/${RECORD_FILE}`);
-  return renamed !== undefined && isNew ? findRenamedFiles(present, renamed) : new Map();
-}
-
-async function renaming(
-  repository: Repository,
-  renamed: ReadonlyMap<string, TreeEntry>,
-): Promise<FileChanges> {
-  const contents = await repository.contents([...renamed.values()].map(({ id }) => id));
+  const there = new Set(present.map((entry) => entry.path));
+  if (there.has(`${path}/${RECORD_FILE}`)) return new Map();
   return new Map(
-    [...renamed].flatMap(([path, entry]) => [
-      [path, contents.get(entry.id)] as const,
-      [entry.path, undefined] as const,
-    ]),
+    [...renamed].flatMap(([from, to]) =>
+      present
+        .filter((entry) => isFile(entry) && entry.path.startsWith(`${from}/`))
+        .map((entry) => [`${to}${entry.path.slice(from.length)}`, entry] as const)
+        .filter(([target]) => !there.has(target)),
+    ),
   );
 }
 
@@ -210,19 +208,3 @@ async function diffHandEdits(
 
 /** Maps the old path of each folder to its new one, from the repository's root and without slashes at the ends. */
 export type RenamedFolders = ReadonlyMap<string, string>;
-
-/** Returns the files to move, by their new paths. If a new path exists already, both files stay where they are. */
-function findRenamedFiles(
-  entries: readonly TreeEntry[],
-  folders: RenamedFolders,
-): ReadonlyMap<string, TreeEntry> {
-  const there = new Set(entries.map(({ path }) => path));
-  return new Map(
-    [...folders].flatMap(([from, to]) =>
-      entries
-        .filter((entry) => isFile(entry) && entry.path.startsWith(`${from}/`))
-        .map((entry) => [`${to}${entry.path.slice(from.length)}`, entry] as const)
-        .filter(([path]) => !there.has(path)),
-    ),
-  );
-}

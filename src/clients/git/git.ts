@@ -1,6 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { type GitCredentials, withCredentials } from "./credentials.ts";
+import { type RemoteName, toRemoteError } from "./failure.ts";
 import { type GitResult, spawnGit } from "./spawn.ts";
 
 export interface GitOptions {
@@ -87,6 +88,13 @@ export class Git {
       hint: `the folder is only a copy: remove it and run the command again`,
       details: { exitCode: result.exitCode },
     });
+  }
+
+  /** For calls to the remote. @throws CastleError gitops/…, command/missing, command/interrupted */
+  async remote(remote: RemoteName, args: readonly string[], call: GitCall = {}): Promise<string> {
+    const result = await this.call(args, { ...call, remote: true });
+    if (result.exitCode !== 0) throw toRemoteError(remote, result);
+    return result.stdout.toString("utf8");
   }
 
   /** As `bytes`, without the last line feed. */

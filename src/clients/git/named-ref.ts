@@ -40,10 +40,8 @@ export class NamedRef {
   /** Undefined: the ref is not there. @throws CastleError gitops/… */
   async read(): Promise<RefContent | undefined> {
     const { url, ref } = this.#options;
-    const found = await this.#git.call(["ls-remote", "--", url, ref], REMOTE_CALL);
-    if (found.exitCode !== 0) throw toRemoteError(this.#remote, found);
-    const [commit] = found.stdout.toString("utf8").split("\t");
-    if (commit === undefined || commit === "") return undefined;
+    const found = await this.#git.remote(this.#remote, ["ls-remote", "--", url, ref], REMOTE_CALL);
+    if (found === "") return undefined;
     const flags = ["--quiet", "--no-tags", "--no-write-fetch-head", "--depth=1"];
     const fetched = await this.#git.call(["fetch", ...flags, "--", url, `+${ref}:${ref}`], REMOTE_CALL);
     if (/couldn't find remote ref/i.test(fetched.stderr)) return undefined;

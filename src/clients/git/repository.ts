@@ -70,8 +70,8 @@ export class Repository {
   async fetchTip(): Promise<Tip> {
     const known = await this.#knownTip();
     // An empty copy fetches without listing the branches first. If that fails, the listing reports why.
-    const fetched = known === undefined ? this.#fetch(ANSWER_TIMEOUT_MS).catch(() => undefined) : undefined;
-    const commit = await fetched;
+    const commit =
+      known === undefined ? await this.#fetch(ANSWER_TIMEOUT_MS).catch(() => undefined) : undefined;
     if (commit !== undefined) return { commit };
     const heads = await this.#heads();
     const wanted = heads.get(`refs/heads/${this.remote.branch}`);
@@ -131,10 +131,11 @@ export class Repository {
     const removed: TreeEntry[] = [];
     for (const [path, content] of files) {
       const entry = there.get(path);
-      if (content !== undefined && !(entry !== undefined && isFile(entry) && entry.id === blobId(content))) {
+      if (content === undefined) {
+        if (entry !== undefined) removed.push({ path, mode: "0", id: "0".repeat(40) });
+      } else if (entry?.id !== blobId(content) || !isFile(entry)) {
         written.push({ path, content });
       }
-      if (content === undefined && entry !== undefined) removed.push({ path, mode: "0", id: "0".repeat(40) });
     }
     if (written.length === 0 && removed.length === 0) return undefined;
     const ids = await this.#writeBlobs(written.map(({ content }) => content));
@@ -155,22 +156,8 @@ export class Repository {
    * Moves the branch from the tip to the commit, if it still is at the tip.
    * @throws CastleError gitops/unreachable (the push may have arrived all the same), gitops/credentials …
    */
-  async push({ commit: expected }: Tip, commit: string): Promise<PushResult> {
-    const { url, branch } = this.remote;
-    const ref = `refs/heads/${branch}`;
-    const result = await this.#git.call(
-      [
-        "push",
-        "--porcelain",
-        "--no-verify",
-        `--force-with-lease=${ref}:${expected ?? ""}`,
-        "--",
-        url,
-        `${commit}:${ref}`,
-      ],
-      { remote: true, timeout: TRANSFER_TIMEOUT_MS },
-    );
-    return parsePushResult(this.remote, result);
+  push({ commit: expected }: Tip, commit: string): Promise<PushResult> {
+    return this.#push(commit, `--force-with-lease=refs/heads/${this.remote.branch}:${expected ?? ""}`);
   }
 
   /**
@@ -178,11 +165,7 @@ export class Repository {
    * @throws CastleError gitops/credentials, gitops/unreachable …
    */
   async checkWritable({ commit }: Tip): Promise<void> {
-    if (commit === undefined) return;
-    const { url, branch } = this.remote;
-    const refspec = `${commit}:refs/heads/${branch}`;
-    const args = ["push", "--dry-run", "--porcelain", "--no-verify", "--", url, refspec];
-    parsePushResult(this.remote, await this.#git.call(args, { remote: true, timeout: TRANSFER_TIMEOUT_MS }));
+    if (commit !== undefined) await this.#push(commit, "--dry-run");
   }
 
   /** Whether the copy has both commits and the one is the other, or before it. */
@@ -203,13 +186,17 @@ export class Repository {
     return parseFileLog(await this.#git.text([...FILE_LOG_ARGS, commit, "--", path]));
   }
 
+  async #push(commit: string, flag: string): Promise<PushResult> {
+    const { url, branch } = this.remote;
+    const args = ["push", "--porcelain", "--no-verify", flag, "--", url, `${commit}:refs/heads/${branch}`];
+    const result = await this.#git.call(args, { remote: true, timeout: TRANSFER_TIMEOUT_MS });
+    return parsePushResult(this.remote, result);
+  }
+
   async #heads(): Promise<ReadonlyMap<string, string>> {
-    const result = await this.#git.call(["ls-remote", "--heads", "--", this.remote.url], {
-      remote: true,
-      timeout: ANSWER_TIMEOUT_MS,
-    });
-    if (result.exitCode !== 0) throw toRemoteError(this.remote, result);
-    const lines = result.stdout.toString("utf8").split("\n").filter(Boolean);
+    const args = ["ls-remote", "--heads", "--", this.remote.url];
+    const output = await this.#git.remote(this.remote, args, { timeout: ANSWER_TIMEOUT_MS });
+    const lines = output.split("\n").filter(Boolean);
     return new Map(
       lines.map((line) => [line.slice(line.indexOf("\t") + 1), line.slice(0, line.indexOf("\t"))]),
     );

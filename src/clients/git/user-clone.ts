@@ -2,7 +2,6 @@ import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
-import { toRemoteError } from "./failure.ts";
 import { Git } from "./git.ts";
 import { configureRemote, type UserRemote } from "./user-remote.ts";
 
@@ -20,15 +19,9 @@ export interface CloneOptions {
  * @throws CastleError command/usage for a folder that holds something else; gitops/…
  */
 export async function ensureClone({ folder, remote, environment, signal }: CloneOptions): Promise<boolean> {
-  const { url, branch, username, password } = remote;
-  const gitFolder = join(folder, ".git");
-  const git = new Git({
-    folder: gitFolder,
-    environment,
-    signal,
-    credentials: { kind: "password", username, password },
-  });
-  const isNew = !(await exists(gitFolder));
+  const { url, branch } = remote;
+  const git = openWorkTree({ remote, environment, signal }, folder);
+  const isNew = !(await exists(join(folder, ".git")));
   const env = { GIT_WORK_TREE: folder };
   if (isNew ? (await readdir(folder).catch(() => [])).length > 0 : !(await isCloneOf(git, url))) {
     throw new CastleError("command/usage", {
@@ -43,11 +36,18 @@ export async function ensureClone({ folder, remote, environment, signal }: Clone
   await configureRemote(git, folder, remote);
   if ((await git.call(["rev-parse", "--verify", "--quiet", "HEAD"])).exitCode === 0) return false;
   const tip = `refs/remotes/origin/${branch}`;
-  const args = ["fetch", "--quiet", "--", "origin", `+refs/heads/${branch}:${tip}`];
-  const fetched = await git.call(args, { remote: true });
-  if (fetched.exitCode !== 0) throw toRemoteError(remote, fetched);
+  await git.remote(remote, ["fetch", "--quiet", "--", "origin", `+refs/heads/${branch}:${tip}`]);
   await git.bytes(["reset", "--quiet", "--hard", tip], { env });
   return true;
+}
+
+/** Git on a work tree, with the server's login. */
+export function openWorkTree(
+  { remote: { username, password }, ...options }: Omit<CloneOptions, "folder">,
+  folder: string,
+): Git {
+  const credentials = { kind: "password", username, password } as const;
+  return new Git({ ...options, folder: join(folder, ".git"), credentials });
 }
 
 /** Whether its remote is that repository: a lab's server comes back on another port. */

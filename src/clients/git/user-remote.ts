@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { quoteAlways } from "../../support/quote.ts";
 import type { Secret } from "../../support/secret.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { Git } from "./git.ts";
@@ -37,6 +38,5 @@ export async function configureRemote(
     ["credential.helper", ""],
   ];
   for (const [key = "", value = ""] of settings) await git.bytes(["config", "--replace-all", key, value]);
-  const helper = `store --file='${file.replaceAll("'", String.raw`'\''`)}'`;
-  await git.bytes(["config", "--add", "credential.helper", helper]);
+  await git.bytes(["config", "--add", "credential.helper", `store --file=${quoteAlways(file)}`]);
 }

@@ -109,17 +109,10 @@ const document = z.looseObject({
 });
 
 /** A base image with nginx: castle's own, nginx's official one or its unprivileged variant. */
-export interface BaseImage {
-  readonly digest: string;
-  readonly layers: readonly Layer[];
-  /** The complete configuration: entry point, user and environment stay unchanged. */
-  readonly document: z.infer<typeof document>;
-  /** Port of its own nginx. */
-  readonly port: number;
-}
+export type BaseImage = Awaited<ReturnType<typeof readBaseImage>>;
 
 /** @throws CastleError build/base, image/layout-broken */
-export async function readBaseImage(folder: string): Promise<BaseImage> {
+export async function readBaseImage(folder: string) {
   const image = await readLayoutImage(folder);
   const { digest } = image.manifest.descriptor;
   const text = await readFile(blobFile(folder, image.config.digest), "utf8");
@@ -140,7 +133,14 @@ export async function readBaseImage(folder: string): Promise<BaseImage> {
       throw baseImageError(digest, "its configuration lists fewer layers than its manifest");
     return { descriptor, diffId, file: blobFile(folder, descriptor.digest) };
   });
-  return { digest, layers, document: parsed.data, port };
+  return {
+    digest,
+    layers,
+    /** The complete configuration: entry point, user and environment stay unchanged. */
+    document: parsed.data,
+    /** Port of its own nginx. */
+    port,
+  };
 }
 
 /** The TCP ports that an image's configuration declares. */

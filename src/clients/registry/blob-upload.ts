@@ -3,7 +3,7 @@ import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { Descriptor } from "./descriptor.ts";
 import { assertStatus, headerText } from "./registry-response.ts";
 import type { RegistryHttp } from "./registry-http.ts";
-import { type RetryOptions, withRetries } from "./registry-retry.ts";
+import type { RetryOptions } from "./registry-retry.ts";
 
 export interface BlobUpload extends RetryOptions {
   readonly repository: string;
@@ -21,11 +21,7 @@ export type UploadOutcome = "uploaded" | "mounted";
  * every registry takes: GHCR refuses chunks over 4 MiB, Google's Artifact Registry all of them.
  * @throws CastleError image/registry-*, image/digest-mismatch
  */
-export function uploadBlob(http: RegistryHttp, upload: BlobUpload): Promise<UploadOutcome> {
-  return withRetries(() => uploadOnce(http, upload), upload);
-}
-
-async function uploadOnce(http: RegistryHttp, upload: BlobUpload): Promise<UploadOutcome> {
+export async function uploadBlob(http: RegistryHttp, upload: BlobUpload): Promise<UploadOutcome> {
   const { repository, blob, content } = upload;
   const opened = await openUpload(http, upload);
   if (opened === "mounted") return opened;
@@ -45,30 +41,25 @@ async function uploadOnce(http: RegistryHttp, upload: BlobUpload): Promise<Uploa
 /** @returns the address that the bytes go to */
 async function openUpload(http: RegistryHttp, upload: BlobUpload): Promise<string> {
   const { repository, blob, mountFrom } = upload;
+  const path = `/v2/${repository}/blobs/uploads/`;
+  const post = async (query: string, scope: string) => {
+    const response = await http.send({ method: "POST", path: `${path}${query}`, scope });
+    await assertStatus(response, [201, 202], { host: http.host, what: nameOf(upload) });
+    await response.body.dump();
+    const location = headerText(response.headers["location"]);
+    // 201 means that the blob was mounted, but some registries also return it for a new upload.
+    return response.statusCode === 201 && !location.includes("uploads/")
+      ? "mounted"
+      : http.locate(location, path);
+  };
   if (mountFrom !== undefined) {
     const query = new URLSearchParams({ mount: blob.digest, from: mountFrom }).toString();
     const scope = `${pushScope(repository)} repository:${mountFrom}:pull`;
     // Credentials that may not read there may still push here.
-    const opened = await post(http, upload, { query: `?${query}`, scope }).catch(ignoreFailure);
+    const opened = await post(`?${query}`, scope).catch(ignoreFailure);
     if (opened !== undefined) return opened;
   }
-  return post(http, upload, { query: "", scope: pushScope(repository) });
-}
-
-async function post(
-  http: RegistryHttp,
-  upload: BlobUpload,
-  { query, scope }: { readonly query: string; readonly scope: string },
-): Promise<string> {
-  const path = `/v2/${upload.repository}/blobs/uploads/`;
-  const response = await http.send({ method: "POST", path: `${path}${query}`, scope });
-  await assertStatus(response, [201, 202], { host: http.host, what: nameOf(upload) });
-  await response.body.dump();
-  const location = headerText(response.headers["location"]);
-  // 201 means that the blob was mounted, but some registries also return it for a new upload.
-  return response.statusCode === 201 && !location.includes("uploads/")
-    ? "mounted"
-    : http.locate(location, path);
+  return post("", pushScope(repository));
 }
 
 function pushScope(repository: string): string {

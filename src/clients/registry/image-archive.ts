@@ -9,7 +9,7 @@ import { parseJson } from "../../support/json.ts";
 import { hashFile } from "../../support/partial-file.ts";
 import { sha256 } from "../../support/sha256.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
-import { descriptorShape } from "./layout-image.ts";
+import { descriptorShape, manifestShape } from "./layout-image.ts";
 import type { RegistryManifest } from "./registry-client.ts";
 import { MAX_DOCUMENT_BYTES } from "./registry-response.ts";
 import { type UnpackOptions, unpackArchive } from "./unpack-archive.ts";
@@ -36,7 +36,7 @@ export interface ImageArchive {
 const MAX_DOCUMENTS = 2_000;
 const entryShape = descriptorShape.extend({ annotations: z.record(z.string(), z.string()).default({}) });
 const indexShape = z.object({ manifests: z.array(entryShape).min(1) });
-const manifestShape = z.object({ config: descriptorShape, layers: z.array(descriptorShape) });
+
 const configShape = z.object({
   os: z.string().default("unknown"),
   architecture: z.string().default("unknown"),

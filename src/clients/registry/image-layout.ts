@@ -4,6 +4,7 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
 import type { Layer } from "./layer.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { blobFile } from "./layout-image.ts";
 
 /** How the image runs. */
 export interface ImageRuntime {
@@ -48,7 +49,7 @@ export async function writeConfiguredLayout(
   const blobs = join(folder, "blobs", "sha256");
   await mkdir(blobs, { recursive: true });
   for (const layer of layers) {
-    const target = join(blobs, hex(layer.descriptor.digest));
+    const target = blobFile(folder, layer.descriptor.digest);
     if (target === layer.file) continue;
     await rm(target, { force: true });
     // No link is possible across file systems, on some of them, or to a file of another user.
@@ -62,10 +63,15 @@ export async function writeConfiguredLayout(
     layers: layers.map((layer) => layer.descriptor),
     annotations: documents.annotations,
   });
+  await writeIndex(folder, manifest);
+  return manifest;
+}
+
+/** Completes a layout whose blobs are written. */
+export async function writeIndex(folder: string, manifest: Descriptor): Promise<void> {
   const index = { schemaVersion: 2, mediaType: mediaTypes.index, manifests: [manifest] };
   await writeFileAtomic(join(folder, "index.json"), JSON.stringify(index), 0o644);
   await writeFileAtomic(join(folder, "oci-layout"), '{"imageLayoutVersion":"1.0.0"}', 0o644);
-  return manifest;
 }
 
 function imageConfig(layers: readonly Layer[], runtime: ImageRuntime): object {
@@ -94,11 +100,7 @@ const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/b
 /** Adds a JSON document to a folder of blobs. */
 export async function writeBlob(blobs: string, mediaType: string, content: object): Promise<Descriptor> {
   const bytes = Buffer.from(JSON.stringify(content));
-  const digest = `sha256:${sha256(bytes)}`;
-  await writeFileAtomic(join(blobs, hex(digest)), bytes, 0o644);
-  return { mediaType, digest, size: bytes.byteLength };
-}
-
-function hex(digest: string): string {
-  return digest.slice("sha256:".length);
+  const hash = sha256(bytes);
+  await writeFileAtomic(join(blobs, hash), bytes, 0o644);
+  return { mediaType, digest: `sha256:${hash}`, size: bytes.byteLength };
 }

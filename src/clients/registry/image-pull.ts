@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
+import { writeIndex } from "./image-layout.ts";
 import { blobFile, parseManifest, selectPlatform } from "./layout-image.ts";
 import type { RegistryClient, RegistryManifest } from "./registry-client.ts";
 
@@ -36,9 +37,7 @@ export async function pullImage(registry: RegistryClient, options: PullOptions):
   const { descriptor } = manifest;
   await writeFileAtomic(blobFile(folder, descriptor.digest), manifest.bytes, 0o644);
   const annotated = { ...descriptor, annotations: { "org.opencontainers.image.ref.name": repository } };
-  const index = { schemaVersion: 2, mediaType: mediaTypes.index, manifests: [annotated] };
-  await writeFileAtomic(join(folder, "index.json"), JSON.stringify(index), 0o644);
-  await writeFileAtomic(join(folder, "oci-layout"), '{"imageLayoutVersion":"1.0.0"}', 0o644);
+  await writeIndex(folder, annotated);
   return descriptor;
 }
 

@@ -14,10 +14,8 @@ const pattern =
 
 /** @throws CastleError image/reference-invalid */
 export function parseImageReference(text: string): ImageReference {
-  const groups = pattern.exec(text)?.groups;
-  const registry = groups?.["registry"];
-  const repository = groups?.["repository"];
-  const reference = groups?.["tag"] ?? groups?.["digest"];
+  const { registry, repository, tag, digest } = pattern.exec(text)?.groups ?? {};
+  const reference = tag ?? digest;
   // Without a dot or a port the first word is a folder of Docker's own registry, which is never meant here.
   const isHost = registry !== undefined && (/[.:]/.test(registry) || registry === "localhost");
   if (!isHost || repository === undefined || reference === undefined) {

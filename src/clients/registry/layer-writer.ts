@@ -25,28 +25,20 @@ export async function writeLayer(
 ): Promise<Layer> {
   await mkdir(blobs, { recursive: true });
   const temporary = join(blobs, `.${randomBytes(6).toString("hex")}.tmp`);
+  const isPacked = compression === "gzip";
   const plain = meter();
   const packed = meter();
   const source = Readable.from(tarStream(entries), { objectMode: false, highWaterMark: 1 << 20 });
   const sink = createWriteStream(temporary, { mode: 0o644 });
   try {
-    if (compression === "gzip") {
-      await pipeline(source, plain.through, createGzip({ level: 6 }), packed.through, sink, { signal });
-    } else {
-      await pipeline(source, packed.through, sink, { signal });
-    }
+    const gzip = isPacked ? [plain.through, createGzip({ level: 6 })] : [];
+    await pipeline([source, ...gzip, packed.through, sink], { signal });
     const digest = packed.digest();
     const file = join(blobs, digest.slice("sha256:".length));
     await rename(temporary, file);
-    return {
-      descriptor: {
-        mediaType: compression === "gzip" ? mediaTypes.gzipLayer : mediaTypes.tarLayer,
-        digest,
-        size: packed.size(),
-      },
-      diffId: compression === "gzip" ? plain.digest() : digest,
-      file,
-    };
+    const mediaType = isPacked ? mediaTypes.gzipLayer : mediaTypes.tarLayer;
+    const diffId = isPacked ? plain.digest() : digest;
+    return { descriptor: { mediaType, digest, size: packed.size() }, diffId, file };
   } catch (error) {
     await rm(temporary, { force: true });
     throw error;

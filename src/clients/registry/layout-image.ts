@@ -11,7 +11,7 @@ export const descriptorShape = z.object({
   size: z.number().int().nonnegative(),
 });
 const index = z.object({ manifests: z.array(descriptorShape).min(1) });
-const manifest = z.object({ config: descriptorShape, layers: z.array(descriptorShape) });
+export const manifestShape = z.object({ config: descriptorShape, layers: z.array(descriptorShape) });
 
 /**
  * The one image of an OCI layout on disk.
@@ -24,7 +24,7 @@ export async function readLayoutImage(folder: string) {
     const bytes = await readFile(blobFile(folder, entry.digest));
     const found = `sha256:${sha256(bytes)}`;
     if (found !== entry.digest) throw new Error(`the manifest's hash is ${found}, expected ${entry.digest}`);
-    const { config, layers } = manifest.parse(JSON.parse(bytes.toString("utf8")));
+    const { config, layers } = parseManifest(bytes);
     return { manifest: { descriptor: entry, bytes }, config, layers };
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
@@ -42,7 +42,7 @@ export function blobFile(folder: string, digest: string): string {
 
 /** Reads a manifest's bytes, from a registry. @throws ZodError */
 export function parseManifest(bytes: Uint8Array): { config: Descriptor; layers: Descriptor[] } {
-  return manifest.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+  return manifestShape.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
 }
 
 const platformIndex = z.object({

@@ -2,6 +2,7 @@ import { buffer, text } from "node:stream/consumers";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
+import { loadHttpClient } from "../../support/http.ts";
 import { receiveFile, type Transfer } from "../../support/partial-file.ts";
 import { type BlobUpload, type UploadOutcome, uploadBlob } from "./blob-upload.ts";
 import { type Descriptor, mediaTypes } from "./descriptor.ts";
@@ -54,8 +55,8 @@ export class RegistryClient {
   }
 
   /** Loads what the first call needs, while the caller waits for something else. */
-  prepare(): Promise<void> {
-    return this.#http.prepare();
+  async prepare(): Promise<void> {
+    await loadHttpClient();
   }
 
   /**
@@ -171,7 +172,7 @@ export class RegistryClient {
 
   /** @throws CastleError image/registry-*, image/digest-mismatch */
   pushBlob(upload: BlobUpload): Promise<UploadOutcome> {
-    return uploadBlob(this.#http, upload);
+    return withRetries(() => uploadBlob(this.#http, upload), upload);
   }
 
   /**

@@ -69,9 +69,7 @@ function configFiles(env: CredentialSearch["environment"]): readonly string[] {
   if (authFile !== undefined && authFile !== "") return [authFile];
   const { HOME: home, DOCKER_CONFIG: docker, XDG_RUNTIME_DIR: runtime, XDG_CONFIG_HOME: config } = env;
   return [
-    docker !== undefined && docker !== ""
-      ? join(docker, "config.json")
-      : home && join(home, ".docker/config.json"),
+    docker ? join(docker, "config.json") : home && join(home, ".docker/config.json"),
     runtime && join(runtime, "containers/auth.json"),
     config ? join(config, "containers/auth.json") : home && join(home, ".config/containers/auth.json"),
   ].filter((path): path is string => path !== undefined && path !== "");
@@ -118,11 +116,11 @@ async function inConfig(
   const keys = keysOf(search);
   for (const key of keys) {
     const helper = config.credHelpers?.[key];
-    if (helper !== undefined) return runCredentialHelper(helper, key, { path, search });
+    if (helper !== undefined) return runCredentialHelper(helper, key, path, search);
   }
   if (config.credsStore !== undefined && config.credsStore !== "") {
     for (const key of keys.filter((key) => !key.includes("/") || key.includes("://"))) {
-      const found = await runCredentialHelper(config.credsStore, key, { path, search });
+      const found = await runCredentialHelper(config.credsStore, key, path, search);
       if (found !== undefined) return found;
     }
   }
@@ -150,8 +148,7 @@ function fromEntry(
   { auth, username, password, identitytoken }: z.infer<typeof entryShape>,
   path: string,
 ): RegistryCredentials | undefined {
-  if (identitytoken !== undefined && identitytoken !== "")
-    return { identityToken: new Secret(identitytoken) };
+  if (identitytoken) return { identityToken: new Secret(identitytoken) };
   if (username !== undefined && password !== undefined) return { username, password: new Secret(password) };
   if (auth === undefined || auth === "") return undefined;
   const [name, ...rest] = Buffer.from(auth, "base64").toString("utf8").replace(/\0+$/, "").split(":");
@@ -160,15 +157,11 @@ function fromEntry(
   return { username: name, password: new Secret(rest.join(":")) };
 }
 
-interface Place {
-  readonly path: string;
-  readonly search: CredentialSearch;
-}
-
 async function runCredentialHelper(
   helper: string,
   key: string,
-  { path, search }: Place,
+  path: string,
+  search: CredentialSearch,
 ): Promise<FoundCredentials | undefined> {
   const program = `docker-credential-${helper}`;
   const source = `${program} (configured in ${path})`;

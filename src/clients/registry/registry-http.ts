@@ -3,14 +3,9 @@ import { text } from "node:stream/consumers";
 import type { Dispatcher } from "undici";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
-import {
-  describeNetworkError,
-  type Environment,
-  type HttpRequest,
-  loadHttpClient,
-  sendRequest,
-} from "../../support/http.ts";
+import { describeNetworkError, type Environment, type HttpRequest, sendRequest } from "../../support/http.ts";
 import { parseJson } from "../../support/json.ts";
+import { memoize } from "../../support/memoize.ts";
 import { parseRegistryChallenge, type RegistryChallenge } from "./registry-challenge.ts";
 import type { FoundCredentials, RegistryCredentials } from "./registry-credentials.ts";
 import {
@@ -95,11 +90,6 @@ export class RegistryHttp {
     return url.href;
   }
 
-  /** Loads what the first request needs, while the caller waits for something else. */
-  async prepare(): Promise<void> {
-    await loadHttpClient();
-  }
-
   /** @throws CastleError image/registry-unreachable */
   async ping(): Promise<void> {
     const url = new URL("/v2/", this.#access.endpoint);
@@ -163,13 +153,9 @@ export class RegistryHttp {
   async #renew(challenge: RegistryChallenge, scope: string, used: string | undefined): Promise<string> {
     const known = this.#authorization.get(scope);
     if (known !== undefined && known !== used) return known;
-    const pending =
-      this.#pendingAuthorizations.get(scope) ??
-      this.#authorize(challenge, scope).finally(() => {
-        this.#pendingAuthorizations.delete(scope);
-      });
-    this.#pendingAuthorizations.set(scope, pending);
-    const fresh = await pending;
+    const fresh = await memoize(this.#pendingAuthorizations, scope, () =>
+      this.#authorize(challenge, scope).finally(() => this.#pendingAuthorizations.delete(scope)),
+    );
     this.#authorization.set(scope, fresh);
     return fresh;
   }

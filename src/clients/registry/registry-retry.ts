@@ -24,12 +24,12 @@ const TRANSIENT_ERRORS: ReadonlySet<string> = new Set([
  * jitter, so that clients that were refused together do not come back together.
  */
 export async function withRetries<T>(
-  work: (attempt: number) => Promise<T>,
+  work: () => Promise<T>,
   { attempts = MAX_ATTEMPTS, signal }: RetryOptions = {},
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await work(attempt);
+      return await work();
     } catch (error) {
       if (!(error instanceof CastleError && TRANSIENT_ERRORS.has(error.code)) || attempt >= attempts)
         throw error;

@@ -23,10 +23,10 @@ export function tarHeader(entry: TarEntry): Uint8Array {
   if (Buffer.byteLength(target) > NAME) pax.push(paxRecord("linkpath", target));
   if (size > OCTAL_LIMIT) pax.push(paxRecord("size", String(size)));
   const header = block({
-    ...(split ?? { prefix: "", name: cut(path) }),
+    ...(split ?? { name: cut(path) }),
     mode,
     size: size > OCTAL_LIMIT ? 0 : size,
-    modified: entry.type === "file" ? (entry.modified ?? 0) : 0,
+    modified: entry.type === "file" ? entry.modified : 0,
     flag: typeFlag[entry.type],
     target: cut(target),
   });
@@ -46,28 +46,28 @@ export function tarEnd(): Uint8Array {
 }
 
 interface HeaderFields {
-  readonly prefix: string;
+  readonly prefix?: string;
   readonly name: string;
   readonly mode: number;
   readonly size: number;
-  readonly modified: number;
+  readonly modified?: number | undefined;
   readonly flag: string;
-  readonly target: string;
+  readonly target?: string;
 }
 
-function block(fields: HeaderFields): Buffer {
+function block({ prefix = "", name, mode, size, modified = 0, flag, target = "" }: HeaderFields): Buffer {
   const header = Buffer.alloc(BLOCK_BYTES);
-  header.write(fields.name, 0, NAME, "utf8");
-  header.write(octal(fields.mode & 0o7777, 7), 100, "latin1");
+  header.write(name, 0, NAME, "utf8");
+  header.write(octal(mode & 0o7777, 7), 100, "latin1");
   header.write(octal(0, 7), 108, "latin1");
   header.write(octal(0, 7), 116, "latin1");
-  header.write(octal(fields.size, 11), 124, "latin1");
-  header.write(octal(fields.modified, 11), 136, "latin1");
+  header.write(octal(size, 11), 124, "latin1");
+  header.write(octal(modified, 11), 136, "latin1");
   header.write(" ".repeat(8), 148, "latin1");
-  header.write(fields.flag, 156, "latin1");
-  header.write(fields.target, 157, NAME, "utf8");
+  header.write(flag, 156, "latin1");
+  header.write(target, 157, NAME, "utf8");
   header.write("ustar\u000000", 257, "latin1");
-  header.write(fields.prefix, 345, PREFIX, "utf8");
+  header.write(prefix, 345, PREFIX, "utf8");
   let sum = 0;
   for (const byte of header) sum += byte;
   header.write(`${sum.toString(8).padStart(6, "0")}\u0000 `, 148, "latin1");
@@ -76,15 +76,7 @@ function block(fields: HeaderFields): Buffer {
 
 function paxBlocks(records: string): Buffer {
   const content = Buffer.from(records);
-  const header = block({
-    prefix: "",
-    name: "pax",
-    mode: 0o644,
-    size: content.byteLength,
-    modified: 0,
-    flag: "x",
-    target: "",
-  });
+  const header = block({ name: "pax", mode: 0o644, size: content.byteLength, flag: "x" });
   return Buffer.concat([header, content, tarPadding(content.byteLength)]);
 }
 

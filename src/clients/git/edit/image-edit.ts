@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { type ImagePlace, placeText, type PlaceRule } from "./image-place.ts";
+import { type ImagePlace, type PlaceRule, placeText, type Span } from "./image-place.ts";
 import { findImagePlaces } from "./image-places.ts";
 import { findDecidingPlaces } from "./kustomize-images.ts";
 import { parseYamlText, type YamlText } from "./yaml-text.ts";
@@ -121,23 +121,9 @@ function placesOf({ path, bytes }: YamlFile): readonly ImagePlace[] {
   return text === undefined ? [] : findImagePlaces(text);
 }
 
-function spanText(
-  holds: ImagePlace["spans"][number]["holds"],
-  name: string,
-  { tag, digest }: Release,
-): string {
-  switch (holds) {
-    case "reference":
-      return tag === "" ? `${name}@${digest}` : `${name}:${tag}@${digest}`;
-    case "tag-and-digest":
-      return `${tag}@${digest}`;
-    case "tag":
-      return tag;
-    case "digest":
-      return digest;
-    default:
-      return holds satisfies never;
-  }
+function spanText(holds: Span["holds"], name: string, { tag, digest }: Release): string {
+  const reference = tag === "" ? `${name}@${digest}` : `${name}:${tag}@${digest}`;
+  return { reference, "tag-and-digest": `${tag}@${digest}`, tag, digest }[holds];
 }
 
 /** Guards against a bug in castle: the documents must be equal except for the replaced values. */

@@ -19,9 +19,7 @@ import { type ReferenceParts, splitReference } from "../../registry/image-name.t
  * Kustomization (Flux' own too), and `image: { repository, tag }` as Helm's values have it.
  */
 export function findImagePlaces(file: YamlText): readonly ImagePlace[] {
-  const found = file.documents.flatMap((document) =>
-    new Finder(file, document, documentRule(file, document)).places(),
-  );
+  const found = file.documents.flatMap((document) => new Finder(file, document).places());
   const broken = file.documents.find(({ errors }) => errors.length > 0);
   if (broken === undefined || found.length > 0) return found;
   return roughPlaces(file, documentRule(file, broken));
@@ -34,10 +32,10 @@ class Finder {
   readonly #aliased: ReadonlySet<string>;
   readonly #object: Pick<ImagePlace, "object">;
 
-  constructor(file: YamlText, document: Document.Parsed, rule: PlaceRule | undefined) {
+  constructor(file: YamlText, document: Document.Parsed) {
     this.#file = file;
     this.#document = document;
-    this.#rule = rule;
+    this.#rule = documentRule(file, document);
     this.#aliased = aliasedAnchors(document);
     this.#object = objectOf(document);
   }
@@ -83,7 +81,7 @@ class Finder {
       const rule = around ?? (isAlias(item) ? "alias" : undefined);
       if (name === undefined) return [];
       const selects = this.#text(entry, "name");
-      return this.#tagged("kustomize", entry, { name, tagKey: "newTag", rule }).map((place) =>
+      return this.#tagged("kustomize", entry, { name, rule }).map((place) =>
         selects === undefined ? place : { ...place, selects },
       );
     });
@@ -94,20 +92,19 @@ class Finder {
     if (repository === undefined) return [];
     const registry = this.#text(map, "registry");
     const name = registry === undefined || registry === "" ? repository : `${registry}/${repository}`;
-    return this.#tagged("values", map, { name, tagKey: "tag", rule });
+    return this.#tagged("values", map, { name, rule });
   }
 
   /** A place with separate fields for tag and digest, as in Helm's values. One with neither is ignored. */
   #tagged(
     kind: "kustomize" | "values",
     map: YAMLMap,
-    {
-      name,
-      tagKey,
-      rule,
-    }: { readonly name: string; readonly tagKey: string; readonly rule: PlaceRule | undefined },
+    { name, rule }: Pick<ScalarPlace, "name" | "rule">,
   ): ImagePlace[] {
-    const [tagPair, digestPair] = [pairOf(map, tagKey), pairOf(map, "digest")];
+    const [tagPair, digestPair] = [
+      pairOf(map, kind === "kustomize" ? "newTag" : "tag"),
+      pairOf(map, "digest"),
+    ];
     const [tag, digest] = [this.#scalar(tagPair), this.#scalar(digestPair)];
     const first = tag === undefined ? digestPair : tagPair;
     if (first === undefined || (tag === undefined && digest === undefined)) return [];

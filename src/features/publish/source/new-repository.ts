@@ -1,23 +1,18 @@
 import { randomBytes } from "node:crypto";
 import { cp, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { type CloneOptions, openWorkTree } from "../../../clients/git/user-clone.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { authorEnvironment, CASTLE_AUTHOR, Git } from "../../../clients/git/git.ts";
-import { type RemoteName, toRemoteError } from "../../../clients/git/failure.ts";
-import { configureRemote } from "../../../clients/git/user-remote.ts";
+import { authorEnvironment, CASTLE_AUTHOR } from "../../../clients/git/git.ts";
+import { configureRemote, type UserRemote } from "../../../clients/git/user-remote.ts";
 import { exists } from "../../../support/exists.ts";
-import type { Secret } from "../../../support/secret.ts";
 
-interface NewRepository {
-  /** Folder of the work tree. */
-  readonly folder: string;
+interface NewRepository extends Omit<CloneOptions, "remote"> {
   /** Folder with the content of the first commit. */
   readonly from: string;
-  readonly remote: { readonly url: string; readonly username: string; readonly password: Secret };
+  readonly remote: Omit<UserRemote, "branch">;
   /** Adds missing files before the first commit. */
   readonly complete: (workTree: string) => Promise<void>;
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  readonly signal: AbortSignal;
 }
 
 interface RepositoryResult {
@@ -36,37 +31,20 @@ const BRANCH = "main";
  * @throws CastleError source/not-a-repository, gitops/…
  */
 export async function ensureRepository(options: NewRepository): Promise<RepositoryResult> {
-  const { folder, remote } = options;
+  const { folder } = options;
+  const remote = { ...options.remote, branch: BRANCH };
   const made = !(await exists(join(folder, ".git")));
-  if (made) await createRepository(options);
-  const git = openGit(options, folder);
-  await configureRemote(git, folder, { ...remote, branch: BRANCH });
-  const name: RemoteName = { url: remote.url, branch: BRANCH };
+  if (made) await createRepository({ ...options, remote });
+  const git = openWorkTree({ ...options, remote }, folder);
+  await configureRemote(git, folder, remote);
   const ref = `refs/heads/${BRANCH}`;
-  const listed = await git.call(["ls-remote", "--heads", "--", "origin", ref], { remote: true });
-  if (listed.exitCode !== 0) throw toRemoteError(name, listed);
-  const pushed = listed.stdout.length === 0;
-  if (pushed) {
-    const answer = await git.call(["push", "--quiet", "--no-verify", "--", "origin", `HEAD:${ref}`], {
-      remote: true,
-    });
-    if (answer.exitCode !== 0) throw toRemoteError(name, answer);
-  }
+  const pushed = (await git.remote(remote, ["ls-remote", "--heads", "--", "origin", ref])) === "";
+  if (pushed) await git.remote(remote, ["push", "--quiet", "--no-verify", "--", "origin", `HEAD:${ref}`]);
   return { commit: await git.text(["rev-parse", "HEAD"]), made, pushed };
 }
 
-function openGit({ remote, environment, signal }: NewRepository, folder: string): Git {
-  const { username, password } = remote;
-  return new Git({
-    folder: join(folder, ".git"),
-    environment,
-    signal,
-    credentials: { kind: "password", username, password },
-  });
-}
-
 /** Creates it in a temporary folder and moves it, so that a killed run leaves a complete repository or none. */
-async function createRepository(options: NewRepository): Promise<void> {
+async function createRepository(options: NewRepository & CloneOptions): Promise<void> {
   const { folder, from, complete } = options;
   const there = await readdir(folder).catch((): string[] => []);
   if (there.length > 0) {
@@ -81,7 +59,7 @@ async function createRepository(options: NewRepository): Promise<void> {
     await mkdir(dirname(folder), { recursive: true });
     await cp(from, draft, { recursive: true, filter: (path) => path !== own });
     await complete(draft);
-    const git = openGit(options, draft);
+    const git = openWorkTree(options, draft);
     const env = {
       GIT_WORK_TREE: draft,
       ...authorEnvironment(CASTLE_AUTHOR),
