@@ -93,23 +93,11 @@ async function buildPages(
   folders: BuildFolders,
   program: string,
 ): Promise<BuiltPages> {
-  const { source, environment, lock, host, signal } = options;
+  const { source, environment, lock, signal } = options;
   const env = buildEnvironment(environment, source, folders.home);
   const { build, hugo: version = "" } = lock;
-  if (build.kind === "hugo") {
-    const { cache } = options;
-    return buildWithHugo({
-      program,
-      version,
-      source,
-      folders,
-      env,
-      cache,
-      host,
-      remote: lock.remote,
-      signal,
-    });
-  }
+  if (build.kind === "hugo")
+    return buildWithHugo({ ...options, program, version, folders, env, remote: lock.remote });
   if (build.kind === "command") {
     if (isAbsolute(program)) env["PATH"] = `${dirname(program)}${delimiter}${env["PATH"]}`;
     const [file = "", ...args] = build.command;

@@ -79,17 +79,13 @@ EXPOSE ${ports.join(" ")}
 
 /** The image with the site's build tools; another one with them works as well. */
 function chooseBuilderImage({ build, hugo }: SiteLock): string {
-  switch (build.kind) {
-    case "hugo":
-      // The extended edition, like castle's own Hugo: the tags with std- cannot compile Sass.
-      return `docker.io/hugomods/hugo:${hugo ?? ""}`;
-    case "none":
-      return "docker.io/library/busybox:1.36.1";
-    case "command":
-      return `docker.io/library/${/^(?:sh -c )?(?:node|npm|npx|yarn|pnpm)\b/.test(build.command.join(" ")) ? "node:20.19.5-bookworm" : "buildpack-deps:bookworm"}`;
-    default:
-      return build satisfies never;
+  if (build.kind === "hugo") {
+    // The extended edition, like castle's own Hugo: the tags with std- cannot compile Sass.
+    return `docker.io/hugomods/hugo:${hugo ?? ""}`;
   }
+  if (build.kind === "none") return "docker.io/library/busybox:1.36.1";
+  const usesNode = /^(?:sh -c )?(?:node|npm|npx|yarn|pnpm)\b/.test(build.command.join(" "));
+  return `docker.io/library/${usesNode ? "node:20.19.5-bookworm" : "buildpack-deps:bookworm"}`;
 }
 
 function renderBuildStep({ build }: SiteLock): string {

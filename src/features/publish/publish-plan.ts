@@ -2,7 +2,9 @@ import { readLayoutImage } from "../../clients/registry/layout-image.ts";
 import { ignoreCode } from "../../support/errors/failure.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { adoptPushedImage, compareFiles } from "./delivery/pushed-image.ts";
+import { uniqueBlobs } from "./delivery/registry-push.ts";
 import { readReleaseFacts, type ReleaseFacts } from "./delivery/release-facts.ts";
+import { REGISTRY_STEP } from "./delivery/run.ts";
 import { type PublishOptions, runBuildPhase, startRun } from "./publish.ts";
 import type { PackedRelease } from "./release.ts";
 import type { PublishPlan } from "./documents.ts";
@@ -21,9 +23,7 @@ export async function planRelease(
   const liveFacts = name && (await readReleaseFacts(delivery, name).catch(ignoreCode("image/not-found")));
   const packed = await runBuildPhase(delivery, run, live, options);
   const current = preflight.current === undefined ? undefined : liveFacts;
-  const push = await run.phase({ phase: "registry", step: "registry", title: "Registry" }, () =>
-    planPush(delivery, packed, current),
-  );
+  const push = await run.phase(REGISTRY_STEP, () => planPush(delivery, packed, current));
   const { digest, files, pages = packed.pages } = push.facts;
   return {
     site: delivery.site.name,
@@ -49,7 +49,7 @@ async function planPush(delivery: Delivery, packed: PackedRelease, current: Rele
   const tagged = (await registry.digest(image.repository, packed.tag)) ?? packed.digest;
   if (tagged !== packed.digest) return { ...nothing, ...(await adoptPushedImage(delivery, packed, tagged)) };
   const { config } = await readLayoutImage(packed.layout);
-  const all = [...new Map([...packed.layers, config].map((blob) => [blob.digest, blob])).values()];
+  const all = uniqueBlobs([...packed.layers, config]);
   const present = await Promise.all(all.map(({ digest }) => registry.hasBlob(image.repository, digest)));
   const blobs = all.filter((_, index) => present[index] !== true);
   return { facts: packed, blobs, warnings: [], detail: `${blobs.length} of ${all.length} blobs are missing` };

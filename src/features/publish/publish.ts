@@ -18,7 +18,7 @@ import {
   type ReleaseFacts,
   toReleaseFacts,
 } from "./delivery/release-facts.ts";
-import { DeliveryRun } from "./delivery/run.ts";
+import { DeliveryRun, GITOPS_STEP, REGISTRY_STEP } from "./delivery/run.ts";
 import { type PackedRelease, releaseTag, sortableTag } from "./release.ts";
 import { rollBackFailed } from "./rollback.ts";
 import type { Receipt } from "./documents.ts";
@@ -43,13 +43,7 @@ export interface PublishOptions extends PreflightOptions {
 export async function publish(delivery: Delivery, options: PublishOptions): Promise<Receipt> {
   const { source } = options;
   const { run, preflight } = await startRun(delivery, options);
-  const {
-    release,
-    facts,
-    pushed,
-    warnings: built,
-  } = await ensureInRegistry(delivery, run, preflight, options);
-  const warnings = [...preflight.warnings, ...built];
+  const { release, facts, pushed, warnings } = await ensureInRegistry(delivery, run, preflight, options);
   if (options.pushOnly === true) {
     const tagged = { ...release, tag: sortableTag(delivery.site.name, source) };
     await run.phase({ phase: "registry", step: "tag", title: "Sortable tag" }, () =>
@@ -131,7 +125,7 @@ async function retryPulls(
 /** The preflight has just read the commit, so there is no need to read it again. */
 function reuseCommit(run: DeliveryRun, { current, tip, live }: PreflightResult): ManifestCommit | undefined {
   if (current === undefined || tip === undefined) return undefined;
-  run.skip({ phase: "gitops", step: "gitops", title: "GitOps repository" }, "already up to date");
+  run.skip(GITOPS_STEP, "already up to date");
   run.progress.committed = tip;
   return { commit: tip, pushed: false, file: live.place.file, place: live.place };
 }
@@ -140,7 +134,7 @@ interface PushedRelease {
   readonly release: ReleaseName;
   readonly facts: Promise<ReleaseFacts>;
   readonly pushed: PushSummary | undefined;
-  /** Warnings of the build, which were reported already. */
+  /** Warnings of the preflight and the build, which were reported already. */
   readonly warnings: readonly string[];
 }
 
@@ -156,25 +150,22 @@ async function ensureInRegistry(
     run.progress.pushed = current.tag;
     const facts = readReleaseFacts(delivery, current);
     facts.catch(() => {});
-    return { release: current, facts, pushed: undefined, warnings: [] };
+    return { release: current, facts, pushed: undefined, warnings: preflight.warnings };
   }
   const packed = await runBuildPhase(delivery, run, preflight.live, options);
-  const { adopted, ...pushed } = await run.phase(
-    { phase: "registry", step: "registry", title: "Registry" },
-    async () => {
-      const { tagged, ...done } = await pushRelease(delivery, packed, {
-        mountFrom: options.mountFrom,
-        onProgress: (done, total) =>
-          delivery.report({ type: "progress", id: "publish-registry", message: "bytes", done, total }),
-      });
-      const adopted = tagged === packed.digest ? undefined : await adoptPushedImage(delivery, packed, tagged);
-      return { ...done, adopted, detail: describePush(done) };
-    },
-  );
+  const { adopted, ...pushed } = await run.phase(REGISTRY_STEP, async () => {
+    const { tagged, ...done } = await pushRelease(delivery, packed, {
+      mountFrom: options.mountFrom,
+      onProgress: (done, total) =>
+        delivery.report({ type: "progress", id: "publish-registry", message: "bytes", done, total }),
+    });
+    const adopted = tagged === packed.digest ? undefined : await adoptPushedImage(delivery, packed, tagged);
+    return { ...done, adopted, detail: describePush(done) };
+  });
   run.progress.pushed = packed.tag;
   const { config } = await readLayoutImage(packed.layout);
   const facts = adopted?.facts ?? toReleaseFacts(packed, config.digest);
-  const warnings = [...packed.warnings, ...(adopted?.warnings ?? [])];
+  const warnings = [...preflight.warnings, ...packed.warnings, ...(adopted?.warnings ?? [])];
   return { release: facts, facts: Promise.resolve(facts), pushed, warnings };
 }
 

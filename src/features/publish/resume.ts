@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Delivery } from "./delivery/delivery.ts";
 import { proveRelease } from "./delivery/prove-rollout.ts";
 import { createReceipt } from "./delivery/receipt.ts";
-import { DeliveryRun } from "./delivery/run.ts";
+import { DeliveryRun, GITOPS_STEP } from "./delivery/run.ts";
 import { readReleaseHistory } from "./history.ts";
 import type { Receipt } from "./documents.ts";
 
@@ -12,23 +12,20 @@ import type { Receipt } from "./documents.ts";
  */
 export async function proveCurrentRelease(delivery: Delivery): Promise<Receipt> {
   const run = new DeliveryRun(delivery, "the current release");
-  const { release, committed } = await run.phase(
-    { phase: "gitops", step: "gitops", title: "GitOps repository" },
-    async () => {
-      const { tip, live, releases } = await readReleaseHistory(delivery);
-      const { tag, digest, commit } = live;
-      if (digest === undefined || tip.commit === undefined) {
-        throw new CastleError("publish/unknown-release", {
-          message: `The manifests do not pin a release of ${delivery.site.name} by digest, so there is nothing to verify`,
-          hint: "castle publish",
-        });
-      }
-      const past = releases.find((one) => one.tag === tag);
-      const name = { commit: past?.commit ?? commit ?? "", tag: tag ?? "", digest };
-      const place = { commit: tip.commit, pushed: false, file: live.place.file, place: live.place };
-      return { release: name, committed: place, detail: name.tag };
-    },
-  );
+  const { release, committed } = await run.phase(GITOPS_STEP, async () => {
+    const { tip, live, releases } = await readReleaseHistory(delivery);
+    const { tag, digest, commit } = live;
+    if (digest === undefined || tip.commit === undefined) {
+      throw new CastleError("publish/unknown-release", {
+        message: `The manifests do not pin a release of ${delivery.site.name} by digest, so there is nothing to verify`,
+        hint: "castle publish",
+      });
+    }
+    const past = releases.find((one) => one.tag === tag);
+    const name = { commit: past?.commit ?? commit ?? "", tag: tag ?? "", digest };
+    const place = { commit: tip.commit, pushed: false, file: live.place.file, place: live.place };
+    return { release: name, committed: place, detail: name.tag };
+  });
   run.progress.committed = committed.commit;
   if (delivery.cluster === undefined) {
     const message = "There is no kubeconfig, so the release cannot be checked";

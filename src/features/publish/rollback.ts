@@ -80,20 +80,20 @@ function chooseRelease(history: ReleaseHistory, digits: string | undefined): Pas
   const found = releases.filter(
     ({ commit }) => commit !== "" && (commit.startsWith(wanted) || wanted.startsWith(commit)),
   );
-  const [match] = found;
+  // If a commit has an old and a new tag, the newer one has a digest.
+  const match = found.at(-1);
   if (match === undefined)
     throw unknownReleaseError(`The GitOps history has no release of ${digits}`, releases);
   if (found.length > 1 && new Set(found.map(({ commit }) => commit.slice(0, 7))).size > 1) {
     throw unknownReleaseError(`${digits} matches ${found.length} releases`, found);
   }
-  // If a commit has an old and a new tag, the newer one has a digest.
-  return found.at(-1) ?? match;
+  return match;
 }
 
 function unknownReleaseError(what: string, releases: readonly PastRelease[]): CastleError {
-  const list = releases.slice(-8).map(({ tag, digest, at }) => `  ${tag || digest} ${at}`);
+  const list = releases.slice(-8).map(({ tag, digest, at }) => `\n  ${tag || digest} ${at}`);
   return new CastleError("publish/unknown-release", {
-    message: `${what}${list.length === 0 ? "" : "; available releases:"}${list.map((line) => `\n${line}`).join("")}`,
+    message: `${what}${list.length === 0 ? "" : "; available releases:"}${list.join("")}`,
     hint: "castle releases",
   });
 }

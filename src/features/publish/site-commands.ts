@@ -112,13 +112,11 @@ function withRelease<T>(
   { timeout, allowFewerPages, autoRollback, pushOnly }: ReleaseRequest,
   work: (target: PublishTarget, options: PublishOptions) => Promise<T>,
 ): Promise<T> {
-  const publication = {
-    ...site,
-    target: openTarget(context, site, { timeout, fetchTip: true }),
-    allowFewerPages,
-  };
-  return withSource(createHost(context, site), publication, (target, options) =>
-    work(target, { ...options, autoRollback, pushOnly }),
+  const opening = openTarget(context, site, { timeout, fetchTip: true });
+  return withSource(
+    createHost(context, site),
+    { ...site, target: opening, allowFewerPages },
+    (target, options) => work(target, { ...options, autoRollback, pushOnly }),
   );
 }
 

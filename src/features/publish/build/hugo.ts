@@ -56,10 +56,8 @@ export async function buildWithHugo(build: HugoBuild): Promise<BuiltPages> {
   const known = findPlainBaseURL(texts);
   const asking = known === undefined || maySetUnpublished(texts) ? run(["config"]) : undefined;
   asking?.catch(() => undefined);
-  const { all } = await run(["--destination", output, "--minify", "--noBuildLock"]).catch(
-    async (error: unknown) => {
-      throw await withHint(error, build);
-    },
+  const { all } = await run(["--destination", output, "--minify", "--noBuildLock"]).catch((error: unknown) =>
+    throwWithHint(error, build),
   );
   const settings = asking === undefined ? undefined : parseHugoSettings((await asking).stdout);
   if (settings !== undefined) {
@@ -103,21 +101,15 @@ export async function createPageLister(
     (await runSiteProgram({ file, args: ["list", "all"], tree, env: settings, signal })).stdout;
 }
 
-/** @returns the error with a hint */
-async function withHint(error: unknown, { folders, version }: HugoBuild): Promise<unknown> {
-  if (!(error instanceof CastleError && error.code === "build/failed")) return error;
+async function throwWithHint(error: unknown, { folders, version }: HugoBuild): Promise<never> {
+  if (!(error instanceof CastleError && error.code === "build/failed")) throw error;
   const { code, message, details } = error;
   const hint = await hugoHint({ message, tree: folders.tree, version });
-  return new CastleError(code, { message, hint, cause: error, details });
+  throw new CastleError(code, { message, hint, cause: error, details });
 }
 
-async function castleSettings({
-  folders,
-  cache,
-  version,
-  source,
-  remote,
-}: HugoBuild): Promise<Record<string, string>> {
+async function castleSettings(build: HugoBuild): Promise<Record<string, string>> {
+  const { folders, cache, version, source, remote } = build;
   return {
     // Compiling Hugo's tools for pictures takes as long as building a hundred pages. Modules are cached here as well.
     HUGO_CACHEDIR: join(cache, "hugo-programs", version),

@@ -1,6 +1,7 @@
 import { readdir, readFile, realpath } from "node:fs/promises";
 import { join, sep } from "node:path";
 import { unescape } from "node:querystring";
+import { memoize } from "../../../support/memoize.ts";
 import { ANY_HOST, findReference, LOADED, moveIntoFolder } from "./site-address.ts";
 
 /**
@@ -82,8 +83,7 @@ function findCommonPrefix(urls: readonly URL[], paths: ReadonlySet<string>): [st
       const rest = parts.slice(length).join("/");
       if (!paths.has(rest.replace(/^index\.html$/, "")) && !paths.has(`${rest}.html`)) continue;
       const prefix = parts.slice(0, length).join("/");
-      if (!matches.has(prefix)) matches.set(prefix, []);
-      matches.get(prefix)?.push(url);
+      memoize(matches, prefix, () => []).push(url);
     }
   }
   return [...matches].toSorted(([a, one], [b, other]) => other.length - one.length || a.length - b.length)[0];

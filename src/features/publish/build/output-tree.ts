@@ -1,5 +1,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
+import { listParentFolders } from "../../../clients/git/tree-entry.ts";
+import { byBytes } from "../../../clients/registry/tree-entries.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { ErrorCode } from "../../../support/errors/catalogue.ts";
 import { sha1 } from "../../../support/sha1.ts";
@@ -202,9 +204,7 @@ export function findCollisions(paths: readonly string[]): { problems: OutputProb
   const problems = new Map<string, OutputProblem>();
   const folders = new Set<string>();
   for (const path of paths) {
-    const parts = path.split("/");
-    for (let length = 1; length <= parts.length; length += 1) {
-      const name = parts.slice(0, length).join("/");
+    for (const name of [...listParentFolders(path), path]) {
       const folded = name.normalize("NFC").toLowerCase();
       const other = seen.get(folded) ?? name;
       seen.set(folded, other);
@@ -223,10 +223,6 @@ export function findCollisions(paths: readonly string[]): { problems: OutputProb
 
 function byPath(a: { readonly path: string }, b: { readonly path: string }): number {
   return byBytes(a.path, b.path);
-}
-
-function byBytes(a: string, b: string): number {
-  return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
 /** A file that must not be published. */

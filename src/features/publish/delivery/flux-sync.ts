@@ -116,22 +116,14 @@ export async function waitForFluxSync(
   remote: RemoteName,
   file: string,
 ): Promise<FluxSync> {
-  let known: FluxObjects | undefined = objects;
-  let refusal: CastleError | undefined;
-  return poll(
-    async () => {
-      const found = findFluxSync(known ?? (await readFluxObjects(cluster, signal)), remote, file, tip);
-      known = undefined;
-      refusal = found.refusal;
-      return refusal === undefined ? found : undefined;
-    },
-    {
-      interval: 500,
-      timeout: RECOVERY_TIMEOUT_MS,
-      signal,
-      onTimeout: () => refusal ?? new Error("the Flux check failed without a reason"),
-    },
-  );
+  let found: FluxSync | undefined;
+  const check = async () => {
+    const current = found === undefined ? objects : await readFluxObjects(cluster, signal);
+    found = findFluxSync(current, remote, file, tip);
+    return found.refusal === undefined ? found : undefined;
+  };
+  const onTimeout = () => found?.refusal ?? new Error("the Flux check failed without a reason");
+  return poll(check, { interval: 500, timeout: RECOVERY_TIMEOUT_MS, signal, onTimeout });
 }
 
 /** The sources of the repository's branch, else one of another branch. */

@@ -5,7 +5,7 @@ import { recordEdit } from "../../../clients/git/folder-record.ts";
 import type { Tip } from "../../../clients/git/repository.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
 import { type LiveRelease, readLiveRelease } from "./live-release.ts";
-import type { DeliveryRun } from "./run.ts";
+import { type DeliveryRun, GITOPS_STEP } from "./run.ts";
 
 interface CommitRequest {
   readonly release: ReleaseName;
@@ -83,8 +83,7 @@ function commitMessage(
 ): string {
   const { commit, tag, digest } = release;
   const title = kind === "publish" ? `${name}: release ${tag}` : `${name}: back to ${tag || digest}`;
-  const about =
-    subject === undefined || subject === "" ? "" : `${subject.replaceAll(/\s+/g, " ").slice(0, 200)}\n\n`;
+  const about = !subject ? "" : `${subject.replaceAll(/\s+/g, " ").slice(0, 200)}\n\n`;
   const trailers = [
     `${TRAILERS.site}: ${name}`,
     ...(commit === "" ? [] : [`${TRAILERS.source}: ${commit}`]),
@@ -106,16 +105,10 @@ export async function runCommitPhase(
   run: DeliveryRun,
   request: CommitRequest,
 ): Promise<ManifestCommit> {
-  const committed = await run.phase(
-    { phase: "gitops", step: "gitops", title: "GitOps repository" },
-    async () => {
-      const done = await commitRelease(delivery, request);
-      return {
-        ...done,
-        detail: done.pushed ? `commit ${done.commit.slice(0, 12)}` : "already up to date",
-      };
-    },
-  );
+  const committed = await run.phase(GITOPS_STEP, async () => {
+    const done = await commitRelease(delivery, request);
+    return { ...done, detail: done.pushed ? `commit ${done.commit.slice(0, 12)}` : "already up to date" };
+  });
   run.progress.committed = committed.commit;
   return committed;
 }

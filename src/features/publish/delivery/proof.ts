@@ -78,24 +78,15 @@ export async function provePublic(
 ): Promise<PublicProof | undefined> {
   if (endpoints.length === 0) return undefined;
   let lastError: CastleError | undefined;
-  return poll(
-    async () => {
-      try {
-        return await proveFirst(endpoints, facts, signal);
-      } catch (error) {
-        if (!isFailure(error)) throw error;
-        // The ingress gets new pods a moment after they are ready.
-        lastError = error;
-        return undefined;
-      }
-    },
-    {
-      interval: POLL_INTERVAL_MS,
-      timeout: PROOF_TIMEOUT_MS,
-      signal,
-      onTimeout: () => lastError ?? new Error("no request was sent"),
-    },
-  );
+  const attempt = () =>
+    proveFirst(endpoints, facts, signal).catch((error: unknown) => {
+      if (!isFailure(error)) throw error;
+      // The ingress gets new pods a moment after they are ready.
+      lastError = error;
+      return undefined;
+    });
+  const onTimeout = () => lastError ?? new Error("no request was sent");
+  return poll(attempt, { interval: POLL_INTERVAL_MS, timeout: PROOF_TIMEOUT_MS, signal, onTimeout });
 }
 
 /** The first URL that answers must serve the release. Others may only redirect to one that did not answer. */

@@ -1,3 +1,4 @@
+import { formatCount } from "../../../support/format.ts";
 import { queryCluster } from "./cluster-poll.ts";
 import type { Delivery, ReleaseName } from "./delivery.ts";
 import { findFluxSync, type FluxSync, readFluxObjects } from "./flux-sync.ts";
@@ -29,7 +30,7 @@ export async function proveRelease(
   run: DeliveryRun,
   { release, committed: { commit, file, place }, sync, facts }: CommittedRelease,
 ) {
-  const { cluster } = delivery;
+  const { cluster, manifests, signal } = delivery;
   const step = { phase: "rollout", step: "rollout", title: "Rollout" } as const;
   if (cluster === undefined) {
     run.skip(step, "there is no kubeconfig: the release is committed, not verified");
@@ -41,22 +42,14 @@ export async function proveRelease(
   let workloads: readonly RolledOutWorkload[] = [];
   await run.phase(step, async () => {
     const tracker = trackRelease(delivery, release, commit);
-    const found =
-      sync ??
-      (await queryCluster(
-        async () =>
-          findFluxSync(
-            await readFluxObjects(cluster, delivery.signal),
-            delivery.manifests.repository.remote,
-            file,
-          ),
-        delivery.signal,
-      ));
+    const readSync = async () =>
+      findFluxSync(await readFluxObjects(cluster, signal), manifests.repository.remote, file);
+    const found = sync ?? (await queryCluster(readSync, signal));
     await waitForSource(delivery, cluster, found, tracker);
     await waitForKustomizations(delivery, cluster, found, tracker);
     workloads = await waitForRollout(delivery, cluster, { release, place, sync: found, tracker });
     const pods = workloads.reduce((sum, one) => sum + one.pods.length, 0);
-    return { detail: `${pods} ${pods === 1 ? "pod" : "pods"}` };
+    return { detail: formatCount(pods, "pod") };
   });
   return run.phase({ phase: "proof", step: "proof", title: "Verification" }, async () => {
     const found = await pendingFacts;
@@ -66,10 +59,6 @@ export async function proveRelease(
     run.progress.isServed = true;
     const publicProof = await provingPublic;
     const where = publicProof === undefined ? "" : `, ${publicProof.url}`;
-    return {
-      pods,
-      public: publicProof,
-      detail: `${pods.length} ${pods.length === 1 ? "pod" : "pods"}${where}`,
-    };
+    return { pods, public: publicProof, detail: `${formatCount(pods.length, "pod")}${where}` };
   });
 }

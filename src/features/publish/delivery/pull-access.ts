@@ -1,3 +1,4 @@
+import { formatId } from "../../../clients/kubernetes/model/meta.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { isFailure } from "../../../support/errors/failure.ts";
 import { pullScope } from "../../../clients/registry/image-name.ts";
@@ -60,7 +61,8 @@ export async function ensurePullAccess(
     const warning = await writePullSecrets(cluster, places, login, delivery.signal);
     if (warning !== undefined) report({ type: "warning", message: warning });
     return {
-      detail: warning === undefined ? places.map(formatPlace).join(", ") : "not created",
+      detail:
+        warning === undefined ? places.map((metadata) => formatId({ metadata })).join(", ") : "not created",
       incomplete: warning !== undefined,
     };
   });
@@ -83,10 +85,6 @@ async function writePullSecrets(
     if (!(error instanceof CastleError) || error.details["status"] !== 403) throw error;
     return `The image is private, but this kubeconfig is not allowed to write its pull secret: ${error.message}`;
   }
-}
-
-function formatPlace({ namespace, name }: PullSecretTarget): string {
-  return `${namespace}/${name}`;
 }
 
 /** Registries may answer 404 for private images. @returns undefined if the registry does not answer */
@@ -113,13 +111,12 @@ async function findPullPlaces(
   { place: { object } }: LiveRelease,
 ): Promise<readonly PullSecretTarget[]> {
   const name = pullSecretName(site.name);
-  const named = object?.namespace === undefined ? undefined : { ...object, namespace: object.namespace };
   const found =
-    named === undefined
+    object?.namespace === undefined
       ? await findWorkloads(api, site.image, signal)
-      : [await find(api, Deployments, { ...named, signal })].filter((one) => one !== undefined);
-  if (found.length === 0 && named !== undefined) {
-    return [{ namespace: named.namespace, account: DEFAULT_ACCOUNT, name }];
+      : [await find(api, Deployments, { ...object, signal })].filter((one) => one !== undefined);
+  if (found.length === 0 && object?.namespace !== undefined) {
+    return [{ namespace: object.namespace, account: DEFAULT_ACCOUNT, name }];
   }
   const places = found
     .filter((one) => usesDefaultPullSecrets(one, name))

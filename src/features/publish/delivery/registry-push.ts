@@ -118,7 +118,7 @@ async function pushBase(
     await pushImage(registry, base, { repository, tag });
 }
 
-function uniqueBlobs(blobs: readonly Descriptor[]): readonly Descriptor[] {
+export function uniqueBlobs(blobs: readonly Descriptor[]): readonly Descriptor[] {
   return [...new Map(blobs.map((blob) => [blob.digest, blob])).values()];
 }
 
@@ -156,20 +156,9 @@ async function pushSbom(delivery: RegistryDelivery, release: PackedRelease): Pro
   }
 }
 
-interface Referrer extends Descriptor {
-  readonly artifactType: string;
-  readonly annotations?: Readonly<Record<string, string>>;
-}
-
-function toReferrer(sbom: Descriptor, manifest: Uint8Array): Referrer {
-  const { artifactType, config, annotations } = referrerShape.parse(
-    JSON.parse(Buffer.from(manifest).toString("utf8")),
-  );
-  return {
-    ...sbom,
-    artifactType: artifactType ?? config.mediaType,
-    ...(annotations === undefined ? {} : { annotations }),
-  };
+function toReferrer(sbom: Descriptor, manifest: Buffer) {
+  const { artifactType, config, annotations } = referrerShape.parse(JSON.parse(manifest.toString("utf8")));
+  return { ...sbom, artifactType: artifactType ?? config.mediaType, annotations };
 }
 
 /**
@@ -180,7 +169,7 @@ function toReferrer(sbom: Descriptor, manifest: Uint8Array): Referrer {
 async function appendReferrer(
   { registry, image: { repository } }: RegistryDelivery,
   subject: string,
-  referrer: Referrer,
+  referrer: Descriptor,
 ): Promise<void> {
   const tag = subject.replace(":", "-");
   const others = (await readReferrers(registry, repository, tag)).filter(

@@ -110,12 +110,7 @@ export async function rolloutError(
       pod === undefined
         ? `kubectl -n ${namespace} describe replicasets`
         : `${fix ?? `kubectl -n ${namespace} describe pod ${pod.metadata.name}`}; to undo the release: castle rollback`,
-    details: {
-      reason,
-      namespace,
-      deployment: name,
-      ...(pod === undefined ? {} : { pod: pod.metadata.name }),
-    },
+    details: { reason, namespace, deployment: name, ...(pod && { pod: pod.metadata.name }) },
   });
 }
 

@@ -15,6 +15,7 @@ import { hasFinished, type Pod, type PodSpec } from "../../../clients/kubernetes
 import { find, get } from "../../../clients/kubernetes/model/read.ts";
 import { assessRollout, findMissedDeadline, isObserved } from "../../../clients/kubernetes/model/rollout.ts";
 import { type Deployment, Deployments } from "../../../clients/kubernetes/model/workload.ts";
+import { memoize } from "../../../support/memoize.ts";
 import { pollCluster } from "./cluster-poll.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery.ts";
 import type { FluxSync } from "./flux-sync.ts";
@@ -97,11 +98,11 @@ class RolloutWatcher {
       this.#workloads(),
       this.#isAway ? this.#findFluxFailure() : undefined,
     ]);
-    const current = workloads.filter((workload) => this.#isCurrent(workload.spec.template.spec));
-    this.#isAway = current.length === 0 || current.length < workloads.length;
+    this.#isAway =
+      workloads.length === 0 || !workloads.every(({ spec }) => this.#isCurrent(spec.template.spec));
     if (workloads.length === 0) return { message: "no Deployment runs the site's image yet", failure };
     if (this.#isAway) return { message: "Flux has not updated the Deployment yet", failure };
-    const all = await Promise.all(current.map((workload) => this.#one(workload)));
+    const all = await Promise.all(workloads.map((workload) => this.#one(workload)));
     const message = all.map(({ progress }) => progress).join(", ");
     return all.every(({ isDone }) => isDone) ? { result: all, message } : { message, failure };
   }
@@ -147,9 +148,9 @@ class RolloutWatcher {
     const { signal } = this.#delivery;
     const listed = await listPods(api, workload, signal);
     const { uid } = workload.metadata;
-    const leftovers =
-      this.#leftovers.get(uid) ?? listed.filter(hasFinished).map(({ metadata }) => metadata.uid);
-    this.#leftovers.set(uid, leftovers);
+    const leftovers = memoize(this.#leftovers, uid, () =>
+      listed.filter(hasFinished).map(({ metadata }) => metadata.uid),
+    );
     const watched = listed.filter(
       ({ metadata, spec }) => this.#isCurrent(spec) && !leftovers.includes(metadata.uid),
     );
@@ -182,8 +183,7 @@ class RolloutWatcher {
       this.#missed.set(uid, late.lastUpdateTime);
     }
     if (!hasProblem(workload, ours)) {
-      const scheduling = this.#scheduling.get(uid) ?? new SchedulingWatcher();
-      this.#scheduling.set(uid, scheduling);
+      const scheduling = memoize(this.#scheduling, uid, () => new SchedulingWatcher());
       return scheduling.diagnose(this.#cluster.api, ours, this.#delivery.signal);
     }
     const newest = await findNewestReplicaSet(this.#cluster.api, workload, this.#delivery.signal);

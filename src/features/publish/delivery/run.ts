@@ -52,6 +52,9 @@ interface PhaseStep {
   readonly title: string;
 }
 
+export const REGISTRY_STEP: PhaseStep = { phase: "registry", step: "registry", title: "Registry" };
+export const GITOPS_STEP: PhaseStep = { phase: "gitops", step: "gitops", title: "GitOps repository" };
+
 /** Runs the phases of a publication: reports and times each, and adds phase and state to their errors. */
 export class DeliveryRun {
   readonly times: PhaseTime[];

@@ -67,13 +67,9 @@ export function createWebEndpoint({
         agent,
         timeout: idleTimeout,
         signal: abortAfter(signal, RESPONSE_TIMEOUT_MS),
-        ...(secure
-          ? {
-              rejectUnauthorized: verified,
-              ...(isIP(host) === 0 ? { servername: host } : {}),
-              ...(ca === undefined ? {} : { ca }),
-            }
-          : {}),
+        rejectUnauthorized: verified,
+        ...(isIP(host) === 0 ? { servername: host } : {}),
+        ca,
       });
       const fail = (cause: Error) =>
         reject(

@@ -91,10 +91,7 @@ export function parseSiteLock(text: string): ParsedLock {
   const parsed = shape.safeParse(document.toJS());
   if (!parsed.success) {
     const problems = parsed.error.issues.map(({ path, message }) => {
-      const node: unknown = document.getIn(
-        path.map((key) => (typeof key === "number" ? key : String(key))),
-        true,
-      );
+      const node: unknown = document.getIn(path, true);
       return {
         line: isNode(node) && node.range ? lines.linePos(node.range[0]).line : 1,
         message: `${path.join(".") || "the file"}: ${message}`,

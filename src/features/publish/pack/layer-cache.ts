@@ -1,9 +1,9 @@
-import { mkdir, readdir, readFile, rm, stat, utimes } from "node:fs/promises";
+import { mkdir, readdir, rm, stat, utimes } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { mediaTypes } from "../../../clients/registry/descriptor.ts";
 import type { Layer } from "../../../clients/registry/layer.ts";
-import { parseJson } from "../../../support/json.ts";
+import { tryReadJson } from "../../../support/json.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import { writeFileAtomic } from "../../../support/write-file.ts";
 import { hashFile } from "../../../support/partial-file.ts";
@@ -65,19 +65,12 @@ export class LayerCache {
   }
 
   async #read(path: string): Promise<Layer | undefined> {
-    const text = await readFile(path, "utf8").catch(() => "{}");
-    const { success, data } = record.safeParse(parseJson(text));
+    const { success, data } = record.safeParse(await tryReadJson(path));
     if (!success) return undefined;
-    const file = join(this.#blobs, data.digest.slice("sha256:".length));
-    if ((await digestFile(file)) !== data.digest) return undefined;
+    const hash = data.digest.slice("sha256:".length);
+    const file = join(this.#blobs, hash);
+    if ((await hashFile(file).catch(() => undefined)) !== hash) return undefined;
     const { digest, diffId, size } = data;
     return { descriptor: { mediaType: mediaTypes.gzipLayer, digest, size }, diffId, file };
   }
-}
-
-function digestFile(file: string): Promise<string | undefined> {
-  return hashFile(file).then(
-    (hash) => `sha256:${hash}`,
-    () => undefined,
-  );
 }

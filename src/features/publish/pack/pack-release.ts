@@ -2,6 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type Descriptor, mediaTypes } from "../../../clients/registry/descriptor.ts";
 import { writeBlob, writeConfiguredLayout } from "../../../clients/registry/image-layout.ts";
+import type { Layer } from "../../../clients/registry/layer.ts";
 import { sha256 } from "../../../support/sha256.ts";
 import type { OutputTree } from "../build/output-tree.ts";
 import {
@@ -50,15 +51,8 @@ export async function packRelease(options: PackOptions): Promise<Omit<PackedRele
   const spdx = await writeBlob(join(layout, "blobs", "sha256"), SPDX, document);
   const annotations = buildAnnotations(options, { tag, pages, spdx });
   const all = layers.map(({ layer }) => layer);
-  const manifest = await writeConfiguredLayout(layout, all, {
-    config: buildConfig(base, {
-      annotations,
-      ports,
-      committedAt: source.committedAt,
-      diffIds: all.map(({ diffId }) => diffId),
-    }),
-    annotations,
-  });
+  const config = buildConfig(base, { annotations, ports }, source.committedAt, all);
+  const manifest = await writeConfiguredLayout(layout, all, { config, annotations });
   const referrer = await writeReferrer(layout, manifest, spdx);
   return {
     commit: source.commit,
@@ -113,8 +107,7 @@ function* textEntries(texts: Readonly<Record<string, string>>): Generator<LayerE
   const known = new Set<string>();
   for (const [path, text] of Object.entries(texts)) {
     yield* parentFolders(path, known);
-    const content = Buffer.from(text);
-    yield { entry: { type: "file", path, mode: 0o644, content }, content };
+    yield { entry: { type: "file", path, mode: 0o644, content: Buffer.from(text) } };
   }
   // nginx needs the folder even if the release has no files of a kind.
   yield* parentFolders(`${SITE_ROOT}/`, known);
@@ -142,17 +135,12 @@ function buildAnnotations(
   };
 }
 
-interface ConfigFacts {
-  readonly annotations: Readonly<Record<string, string>>;
-  readonly ports: readonly number[];
-  readonly committedAt: string;
-  readonly diffIds: readonly string[];
-}
-
 /** The base image's configuration with the site's layers; entry point, user and environment stay unchanged. */
 function buildConfig(
   { document, layers }: BaseImage,
-  { annotations, ports, committedAt, diffIds }: ConfigFacts,
+  { annotations, ports }: Pick<PackedRelease, "annotations" | "ports">,
+  committedAt: string,
+  all: readonly Layer[],
 ): object {
   const { history = [], config } = document;
   return {
@@ -166,10 +154,10 @@ function buildConfig(
       },
       Labels: { ...config.Labels, ...annotations },
     },
-    rootfs: { type: "layers", diff_ids: diffIds },
+    rootfs: { type: "layers", diff_ids: all.map(({ diffId }) => diffId) },
     history: [
       ...history,
-      ...diffIds.slice(layers.length).map(() => ({ created: committedAt, created_by: "castle publish" })),
+      ...all.slice(layers.length).map(() => ({ created: committedAt, created_by: "castle publish" })),
     ],
   };
 }

@@ -14,9 +14,7 @@ export function gzip(content: Uint8Array, level: 0 | 6 = 6): Uint8Array {
 
 /** An entry of a layer, whose content is loaded when needed. */
 export interface LayerEntry {
-  /** Size of a file's content. */
-  readonly entry: TarEntry;
-  readonly content?: Uint8Array;
+  readonly entry: TarEntry & { readonly content?: Uint8Array };
   /** The content as a separate gzip stream, if it exists already. */
   readonly packed?: Uint8Array;
   /** Pictures and similar files do not get smaller. */
@@ -74,7 +72,8 @@ function* toMembers(entries: Iterable<LayerEntry>): Generator<readonly [Uint8Arr
     weight = 0;
     return [bytes, gzip(bytes)] as const;
   };
-  for (const { entry, content, packed, incompressible } of entries) {
+  for (const { entry, packed, incompressible } of entries) {
+    const { content } = entry;
     share(tarHeader(entry));
     if (content === undefined) continue;
     const member = packed ?? (incompressible === true ? gzip(content, 0) : undefined);

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { listParentFolders } from "../../../clients/git/tree-entry.ts";
 import { contentTime } from "../../../clients/registry/site-image.ts";
 import type { OutputTree } from "../build/output-tree.ts";
 import type { LayerKind, ReleaseFile } from "../release.ts";
@@ -35,18 +36,14 @@ export function* siteEntries(folder: string, { files, links }: SiteContent): Gen
       modified: contentTime(sha256),
     } as const;
     if (!isCompressible(path, bytes)) {
-      yield { entry, content, incompressible: layerKind(path) === "assets" };
+      yield { entry, incompressible: layerKind(path) === "assets" };
       continue;
     }
     const packed = gzip(content);
-    yield { entry, content, packed };
+    yield { entry, packed };
     // The site may contain its own compressed copy.
     if (names.has(`${path}.gz`)) continue;
-    yield {
-      entry: { ...entry, path: `${entry.path}.gz`, content: packed },
-      content: packed,
-      incompressible: true,
-    };
+    yield { entry: { ...entry, path: `${entry.path}.gz`, content: packed }, incompressible: true };
   }
   for (const { path, target } of links) {
     yield* parentFolders(`${SITE_ROOT}/${path}`, known);
@@ -56,8 +53,7 @@ export function* siteEntries(folder: string, { files, links }: SiteContent): Gen
 
 /** The parent folders of a path, from the top and each once, because unpackers differ if they are missing. */
 export function* parentFolders(path: string, known: Set<string>): Generator<LayerEntry> {
-  for (let at = path.indexOf("/"); at > 0; at = path.indexOf("/", at + 1)) {
-    const folder = path.slice(0, at);
+  for (const folder of listParentFolders(path)) {
     if (known.has(folder)) continue;
     known.add(folder);
     yield { entry: { type: "directory", path: folder, mode: 0o755 } };

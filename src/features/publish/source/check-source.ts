@@ -6,8 +6,7 @@ import {
   checkOperations,
   checkPushed,
   checkWorkTree,
-  findTrackedBranch,
-  readUpstream,
+  findUpstream,
   warnOfHiddenEdits,
 } from "./unpublished-work.ts";
 
@@ -86,15 +85,13 @@ async function checkBranch(
     const message = `HEAD is detached at ${commit.slice(0, 12)}`;
     return { problems: [{ code: "source/detached", message, hint: "git switch BRANCH" }] };
   }
-  const followed = await findTrackedBranch(repository, name);
-  if (followed === undefined) {
+  const upstream = await findUpstream(repository, name);
+  if (upstream === undefined) {
     const message = `its branch ${name} has no upstream`;
     const hint = `git push -u origin ${name}`;
     return { problems: [{ code: "source/no-upstream", message, hint }] };
   }
-  const upstream = readUpstream(repository, followed);
-  const problems = await checkPushed(repository, commit, upstream, followed);
-  return { upstream: await upstream, problems };
+  return { upstream, problems: await checkPushed(repository, commit, upstream) };
 }
 
 async function checkContent(

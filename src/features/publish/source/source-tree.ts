@@ -31,21 +31,16 @@ interface SourceTrees {
   readonly skipped: readonly string[];
 }
 
-/** Lists the site's commit and all submodules, from the folders where Git stores them. */
+/** Lists the site's commit and all submodules, from the folders where Git stores them. @param at a submodule's path */
 export async function listSourceTrees(
   repository: SourceRepository,
   commit: string,
   access: SourceAccess,
+  at = "",
 ): Promise<SourceTrees> {
-  return collectTrees({ repository, commit, at: "" }, repository.prefix, access);
-}
-
-async function collectTrees(
-  { repository, commit, at }: Omit<SourceTree, "entries">,
-  prefix: string,
-  access: SourceAccess,
-): Promise<SourceTrees> {
-  const all = await listCommitEntries(repository, commit, prefix);
+  const prefix = at === "" ? repository.prefix : "";
+  const tree = prefix === "" ? commit : `${commit}:${prefix.replace(/\/$/, "")}`;
+  const all = parseSizedTree(await runGit(repository, ["ls-tree", "-r", "-z", "-l", "--full-tree", tree]));
   const pieces: SourceTree[] = [
     { repository, commit, at, entries: all.filter(({ mode }) => mode !== SUBMODULE) },
   ];
@@ -72,7 +67,7 @@ async function collectTrees(
       });
       continue;
     }
-    const below = await collectTrees({ repository: submodule, commit: id, at: `${place}/` }, "", access);
+    const below = await listSourceTrees(submodule, id, access, `${place}/`);
     pieces.push(...below.pieces);
     skipped.push(...below.skipped);
     problems.push(...below.problems, ...(await checkPushed(submodule, id, place)));
@@ -146,16 +141,6 @@ async function checkPushed(
       paths: [place],
     },
   ];
-}
-
-/** All files of a commit. @param prefix the site's folder in it */
-async function listCommitEntries(
-  repository: SourceRepository,
-  commit: string,
-  prefix: string,
-): Promise<readonly SizedEntry[]> {
-  const tree = prefix === "" ? commit : `${commit}:${prefix.replace(/\/$/, "")}`;
-  return parseSizedTree(await runGit(repository, ["ls-tree", "-r", "-z", "-l", "--full-tree", tree]));
 }
 
 /** Reads the content of entries in their order. @throws CastleError source/failed */

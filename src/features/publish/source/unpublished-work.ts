@@ -1,7 +1,5 @@
 import { join } from "node:path";
 import { CastleError } from "../../../support/errors/castle-error.ts";
-import { toRemoteError } from "../../../clients/git/failure.ts";
-import type { GitResult } from "../../../clients/git/spawn.ts";
 import { exists } from "../../../support/exists.ts";
 import type { SourceFacts } from "../release.ts";
 import { formatPaths, type SourceProblem } from "./source-problem.ts";
@@ -83,17 +81,13 @@ export async function warnOfHiddenEdits(repository: SourceRepository): Promise<s
 }
 
 type Upstream = SourceFacts["upstream"];
-type TrackedBranch = Omit<Upstream, "url">;
 
 /** Milliseconds. */
 const ANSWER_TIMEOUT_MS = 15_000;
 const TRANSFER_TIMEOUT_MS = 120_000;
 
 /** The remote branch that the branch tracks; undefined: none, or one of this repository. */
-export async function findTrackedBranch(
-  { git }: SourceRepository,
-  branch: string,
-): Promise<TrackedBranch | undefined> {
+export async function findUpstream({ git }: SourceRepository, branch: string): Promise<Upstream | undefined> {
   // Each is "KEY, a line feed, VALUE, a zero": one call reads both settings.
   const { stdout } = await git.call(["config", "-z", "--get-regexp", String.raw`^branch\.`]);
   const records = stdout.toString("utf8").split("\0");
@@ -101,14 +95,10 @@ export async function findTrackedBranch(
   const remote = settings.get(`branch.${branch}.remote`);
   const merge = settings.get(`branch.${branch}.merge`);
   if (remote === undefined || merge === undefined || remote === ".") return undefined;
-  return { remote, branch: merge.replace(/^refs\/heads\//, "") };
-}
-
-export async function readUpstream({ git }: SourceRepository, followed: TrackedBranch): Promise<Upstream> {
-  const named = await git.call(["remote", "get-url", "--", followed.remote]);
+  const named = await git.call(["remote", "get-url", "--", remote]);
   // A branch may track a URL instead of a named remote.
-  const url = named.exitCode === 0 ? named.stdout.toString("utf8").trim() : followed.remote;
-  return { ...followed, url: withoutPassword(url) };
+  const url = named.exitCode === 0 ? named.stdout.toString("utf8").trim() : remote;
+  return { remote, branch: merge.replace(/^refs\/heads\//, ""), url: withoutPassword(url) };
 }
 
 /** Removes the password, so that no message or receipt contains it. */
@@ -120,12 +110,10 @@ function withoutPassword(url: string): string {
 export async function checkPushed(
   repository: SourceRepository,
   commit: string,
-  upstreamLookup: Promise<Upstream>,
-  followed: TrackedBranch,
+  upstream: Upstream,
 ): Promise<SourceProblem[]> {
-  const [answer, upstream] = await Promise.all([queryRemote(repository, followed), upstreamLookup]);
   try {
-    const tip = parseRemoteTip(answer, upstream);
+    const tip = await readRemoteTip(repository, upstream);
     if (tip === commit) return [];
     if (tip !== undefined && (await isInUpstream(repository, commit, { tip, upstream }))) return [];
     const { remote, branch } = upstream;
@@ -149,19 +137,16 @@ export async function checkPushed(
   }
 }
 
-function queryRemote({ git, root }: SourceRepository, { remote, branch }: TrackedBranch): Promise<GitResult> {
+async function readRemoteTip(
+  { git, root }: SourceRepository,
+  upstream: Upstream,
+): Promise<string | undefined> {
+  const ref = `refs/heads/${upstream.branch}`;
   // Uses the remote's name, because the URL may contain a password and other users can read arguments. Runs in the
   // root, because the URL may be a relative path.
-  const args = ["-C", root, "ls-remote", "--", remote, `refs/heads/${branch}`];
-  return git.call(args, { remote: true, timeout: ANSWER_TIMEOUT_MS });
-}
-
-function parseRemoteTip(result: GitResult, upstream: Upstream): string | undefined {
-  if (result.exitCode !== 0) throw toRemoteError(upstream, result);
-  const line = result.stdout
-    .toString("utf8")
-    .split("\n")
-    .find((text) => text.endsWith(`\trefs/heads/${upstream.branch}`));
+  const args = ["-C", root, "ls-remote", "--", upstream.remote, ref];
+  const output = await git.remote(upstream, args, { timeout: ANSWER_TIMEOUT_MS });
+  const line = output.split("\n").find((text) => text.endsWith(`\t${ref}`));
   return line?.slice(0, line.indexOf("\t"));
 }
 
@@ -174,11 +159,8 @@ async function isInUpstream(
   const here = await git.call(["cat-file", "-e", `${tip}^{commit}`]);
   if (here.exitCode !== 0) {
     const flags = ["--quiet", "--refmap=", "--no-tags", "--no-write-fetch-head", "--no-recurse-submodules"];
-    const fetched = await git.call(
-      ["-C", root, "fetch", ...flags, "--", upstream.remote, `refs/heads/${upstream.branch}`],
-      { remote: true, timeout: TRANSFER_TIMEOUT_MS },
-    );
-    if (fetched.exitCode !== 0) throw toRemoteError(upstream, fetched);
+    const args = ["-C", root, "fetch", ...flags, "--", upstream.remote, `refs/heads/${upstream.branch}`];
+    await git.remote(upstream, args, { timeout: TRANSFER_TIMEOUT_MS });
   }
   return (await git.call(["merge-base", "--is-ancestor", commit, tip])).exitCode === 0;
 }
