@@ -10,7 +10,7 @@ export interface Check {
   /** The result is unknown if none of these nodes responded. */
   readonly requires?: "nodes" | "control planes";
   /** By default, a check applies to every cluster. */
-  readonly appliesTo?: (castle: Examination["castle"]) => boolean;
+  readonly appliesTo?: (examination: Examination) => boolean;
   /** Why the check has nothing to judge. Unlike with `appliesTo`, it is still listed. */
   readonly explainSkip?: (examination: Examination) => string | false;
   /** What the verdict does not cover. It is shown with any verdict, and does not change it. */

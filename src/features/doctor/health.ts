@@ -77,13 +77,7 @@ export interface Health {
 /** Runs all checks on an examination. */
 export function judgeHealth(examination: Examination): Health {
   const { maintenance = new Map<string, string>() } = examination;
-  const applicable = checks
-    .filter((check) => check !== quorumHosts || examination.hosts !== undefined)
-    .filter((check) => check !== proxmoxJobs || examination.machineProblems !== undefined)
-    .filter(
-      (check) => (check !== volumeHolds && check !== volumeBackups) || examination.volumes !== undefined,
-    )
-    .filter(({ appliesTo }) => appliesTo?.(examination.castle) ?? true);
+  const applicable = checks.filter(({ appliesTo }) => appliesTo?.(examination) ?? true);
   const results = applicable.map((check): CheckResult => {
     const { id, requires, explainSkip, explainLimit, describe, judge } = check;
     const title = [check.title, describe?.(examination) ?? []].flat().join("; ");

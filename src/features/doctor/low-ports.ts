@@ -10,7 +10,7 @@ import {
 } from "../../manifests/read/objects/pods.ts";
 
 /** The first port that any user may listen on, by the kernel's own default. */
-const FIRST_FREE_PORT = 1024;
+export const FIRST_FREE_PORT = 1024;
 const SYSCTL = "net.ipv4.ip_unprivileged_port_start";
 
 /** Why a non-root container cannot bind a port; undefined if it can. */
@@ -22,7 +22,7 @@ export function explainRefusedPort(
 ): string | undefined {
   if (port >= FIRST_FREE_PORT || !isNonRoot(pod, container) || mayBindLowPorts(container)) return undefined;
   const reason = explainPort(input, pod, port);
-  return reason === undefined || isPortOpenInPods(input, pod, port) === true ? undefined : reason;
+  return reason === undefined || isPortOpenInPods(input, pod, port) ? undefined : reason;
 }
 
 function explainPort(input: DoctorInput, { spec }: PodTemplate, port: number): string | undefined {

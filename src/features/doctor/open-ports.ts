@@ -4,7 +4,7 @@ import { measureAge } from "./age.ts";
 import type { DoctorInput } from "./rule.ts";
 import type { Examination } from "./examination.ts";
 import { endpointsOf } from "../../manifests/read/objects/endpoints.ts";
-import { parseObject } from "../../manifests/read/objects/live-objects.ts";
+import { parseObject, selectObjects } from "../../manifests/read/objects/live-objects.ts";
 import { type PodTemplate, declaresPort } from "../../manifests/read/objects/pods.ts";
 import type { ServiceObject } from "../../manifests/read/objects/services.ts";
 
@@ -78,25 +78,20 @@ export function isStillOpening(
   return manifest !== undefined && age < OPENING_MS && declaresPort(manifest, port);
 }
 
-/** Whether a pod created from this template listens on the port, if known. */
-export function isPortOpenInPods(
-  input: DoctorInput,
-  template: PodTemplate,
-  port: number,
-): boolean | undefined {
+/** Whether a pod created from this template is known to listen on the port. */
+export function isPortOpenInPods(input: DoctorInput, template: PodTemplate, port: number): boolean {
   const { examination, manifests } = input;
-  if (examination === undefined) return undefined;
-  const openPortsOfPods = manifests.flatMap((manifest) => {
-    if (manifest.kind !== "Pod" || manifest.namespace !== template.manifest.namespace) return [];
-    if (!hasLabels(manifest.labels, template.labels)) return [];
-    const pod = parseObject(manifest, Pods);
-    if (pod === undefined) return [];
+  if (examination === undefined) return false;
+  const peers = manifests.filter(
+    ({ namespace, labels }) =>
+      namespace === template.manifest.namespace && hasLabels(labels, template.labels),
+  );
+  return selectObjects(peers, Pods).some(({ manifest, spec, status }) => {
     const location = {
       pod: `${manifest.namespace}/${manifest.name}`,
-      node: pod.spec.nodeName,
-      address: pod.status.podIP,
+      node: spec.nodeName,
+      address: status.podIP,
     };
-    return listOpenPorts(examination, location) ?? [];
+    return listOpenPorts(examination, location)?.includes(port) === true;
   });
-  return openPortsOfPods.length === 0 ? undefined : openPortsOfPods.includes(port);
 }

@@ -11,7 +11,7 @@ const KUBECTL = `castle kubectl -- -n ${STORAGE_NAMESPACE}`;
 export const backupSchedule: Check = {
   id: "backup-schedule",
   title: "Scheduled backups succeed",
-  appliesTo: ({ backup }) => backup?.schedule !== undefined,
+  appliesTo: ({ castle }) => castle.backup?.schedule !== undefined,
   judge: ({ castle: { backup }, at, schedule: status }) => {
     if (backup === undefined) return [];
     if (status === undefined) return warn("is not installed", "castle up");

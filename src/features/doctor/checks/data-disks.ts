@@ -9,7 +9,7 @@ export const dataDisks: Check = {
   id: "data-disks",
   title: "Every data disk is mounted and has free space",
   requires: "nodes",
-  appliesTo: (castle) => listStorageNodes(castle).length > 0,
+  appliesTo: ({ castle }) => listStorageNodes(castle).length > 0,
   judge: (examination) => {
     const nodes = reachableNodes(examination).filter(({ node }) => node.storage !== undefined);
     const findings = nodes.flatMap(({ node: { name: object }, dataDisk }): Finding | [] => {

@@ -34,13 +34,12 @@ export const dns: Check = {
 function checkClusterDns({ castle, objects, nameServers }: Examination): readonly Finding[] {
   if (objects.unreachable !== undefined || objects.unread.has("EndpointSlice")) return [];
   // The user's own name server may have another Service.
-  if (!castle.network.coreDns && findClusterDns(objects.objects) === undefined) return [];
+  if (findClusterDns(objects.objects) === undefined)
+    return castle.network.coreDns ? [criticalFinding(CLUSTER_DNS_SERVICE, "it does not exist", FIX)] : [];
   if (listReadyDnsPods(objects.objects).length === 0) {
-    const message =
-      findClusterDns(objects.objects) === undefined
-        ? "it does not exist"
-        : "no CoreDNS pod is ready, so pods cannot resolve names";
-    return [criticalFinding(CLUSTER_DNS_SERVICE, message, FIX)];
+    return [
+      criticalFinding(CLUSTER_DNS_SERVICE, "no CoreDNS pod is ready, so pods cannot resolve names", FIX),
+    ];
   }
   return findWrongAnswers(objects.objects, nameServers).map(({ server, message }) =>
     criticalFinding(server, message, FIX),

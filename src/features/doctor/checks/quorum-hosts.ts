@@ -8,7 +8,8 @@ import type { Check } from "../check.ts";
 export const quorumHosts: Check = {
   id: "quorum-hosts",
   title: "etcd keeps its quorum if one host fails",
-  appliesTo: (castle) => controlPlanes(castle).length >= 3 && castle.hypervisor.kind !== "none",
+  appliesTo: ({ castle, hosts }) =>
+    hosts !== undefined && controlPlanes(castle).length >= 3 && castle.hypervisor.kind !== "none",
   explainSkip: ({ castle, hosts }) => {
     const planned = findQuorumHost(controlPlanes(castle), ({ host }) => host);
     if (planned !== undefined) return `castle.yaml places the quorum on ${planned}`;

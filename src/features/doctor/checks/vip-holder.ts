@@ -7,7 +7,7 @@ export const vipHolder: Check = {
   id: "vip-holder",
   title: "Exactly one control plane holds the VIP",
   requires: "nodes",
-  appliesTo: ({ network }) => network.vip !== undefined,
+  appliesTo: ({ castle }) => castle.network.vip !== undefined,
   judge: (examination) => {
     const vip = apiAddress(examination.castle);
     const reachable = reachableNodes(examination);

@@ -10,6 +10,7 @@ const UNREAD = { unreachable: "the claims were not read" };
 export const volumeHolds: Check = {
   id: "volume-holds",
   title: "No volume waits for an unfinished command",
+  appliesTo: ({ volumes }) => volumes !== undefined,
   judge: ({ volumes = UNREAD }) =>
     "unreachable" in volumes ? { unknown: volumes.unreachable } : volumes.holds.map(describeHold),
 };
@@ -29,6 +30,7 @@ export function describeHold({ claim, command, recovery }: Hold): Finding & { re
 export const volumeBackups: Check = {
   id: "volume-backups",
   title: "Every claim is selected for backups or excluded, and none is known to have lost data",
+  appliesTo: ({ volumes }) => volumes !== undefined,
   explainSkip: (examination) => listLosses(examination).length === 0 && explainSkip(examination),
   explainLimit: (examination) => {
     const { at, volumes = UNREAD } = examination;

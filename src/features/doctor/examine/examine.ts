@@ -23,6 +23,8 @@ import { isFailure } from "../../../support/errors/failure.ts";
 /** The timeout per query. It is shorter for health, so that a dead node does not slow it down. */
 const QUESTION_TIMEOUT_MS = { health: 4_000, diagnosis: 15_000 } as const;
 
+const NO_KUBECONFIG = { unreachable: "the secret store has no kubeconfig" } as const;
+
 /** Queries the nodes, the API, the network, Git and the secret store in parallel, and marks unresponsive sources. */
 export function examine(probes: Probes): Promise<Examination> {
   const { kubeconfig } = probes;
@@ -34,19 +36,16 @@ export function examine(probes: Probes): Promise<Examination> {
 async function querySources(probes: Probes, api: KubernetesApi | undefined): Promise<Examination> {
   const { castle, at, talos, kubeconfig, git, store, thorough, signal } = probes;
   const timeout = questionTimeout(probes);
-  const objects =
-    api === undefined
-      ? Promise.resolve({ unreachable: "the secret store has no kubeconfig" })
-      : examineCluster(api, probes);
+  const objects = api === undefined ? Promise.resolve(NO_KUBECONFIG) : examineCluster(api, probes);
   const [nodes, clusterObjects, nameServers, lan, servers, gitState, storeState, schedule] =
     await Promise.all([
       Promise.all(castle.nodes.map((node) => queryNode(probes, node))),
       objects,
       api === undefined ? [] : queryNameServers(api, objects, { signal, timeout }, findPatchedDomain(castle)),
-      answerInTime<LanExamination>({ signal, timeout }, (until) => examineLan(probes, objects, until)),
+      answerInTime<LanExamination>(probes, (until) => examineLan(probes, objects, until)),
       examineServers(probes, timeout),
-      git === undefined ? undefined : answerInTime({ signal, timeout }, git),
-      thorough ? answerInTime({ signal, timeout }, store) : { unreachable: "it was not queried" },
+      git === undefined ? undefined : answerInTime(probes, git),
+      thorough ? answerInTime(probes, store) : { unreachable: "it was not queried" },
       examineSchedule(probes, api),
     ]);
   const cluster = clusterObjects.unreachable === undefined ? clusterState(clusterObjects) : clusterObjects;
@@ -95,23 +94,17 @@ async function queryNode(probes: Probes, node: CastleNode): Promise<NodeExaminat
   });
 }
 
-async function examineSchedule(
-  probes: Probes,
-  api: KubernetesApi | undefined,
-): Promise<Examination["schedule"]> {
-  const { castle, signal } = probes;
-  if (castle.backup?.schedule === undefined) return undefined;
-  if (api === undefined) return { unreachable: "the secret store has no kubeconfig" };
-  const limit = { signal, timeout: questionTimeout(probes) };
-  return answerInTime(limit, (until) => readScheduleStatus(api, until));
+async function examineSchedule(probes: Probes, api: KubernetesApi | undefined) {
+  if (probes.castle.backup?.schedule === undefined) return undefined;
+  return api === undefined ? NO_KUBECONFIG : answerInTime(probes, (until) => readScheduleStatus(api, until));
 }
 
 /** Reads the bound claims of every class, and the holds on them. */
 export async function examineClaims(probes: Pick<Probes, "castle" | "kubeconfig" | "thorough" | "signal">) {
-  const { castle, kubeconfig, signal } = probes;
-  if (kubeconfig === undefined) return { unreachable: "the secret store has no kubeconfig" };
+  const { castle, kubeconfig } = probes;
+  if (kubeconfig === undefined) return NO_KUBECONFIG;
   return withApi(kubeconfig, (api) =>
-    answerInTime({ signal, timeout: questionTimeout(probes) }, async (until) => {
+    answerInTime(probes, async (until) => {
       const [claims, holds] = await Promise.all([
         surveyClaims(api, castle.backup?.volumes, until),
         listHolds(api, until),
@@ -126,17 +119,17 @@ export async function examineCluster(
   api: KubernetesApi,
   { at, thorough, signal }: Pick<Probes, "at" | "thorough" | "signal">,
 ): Promise<ClusterObjects | { readonly unreachable: string }> {
-  const timeout = questionTimeout({ thorough });
-  const read = await answerInTime({ signal, timeout }, (until) => readObjects(api, until, thorough));
+  const read = await answerInTime({ signal, thorough }, (until) => readObjects(api, until, thorough));
   if (!thorough || read.unreachable !== undefined) return read;
   return { ...read, details: await readPodDetails(api, { manifests: read.objects, at }, signal) };
 }
 
 /** Marks a query that fails or times out as `unreachable`. Rethrows internal errors and interruptions. */
 async function answerInTime<T extends object | undefined>(
-  { signal, timeout }: { readonly signal: AbortSignal; readonly timeout: number },
+  { signal, thorough }: Pick<Probes, "thorough" | "signal">,
   ask: (signal: AbortSignal) => Promise<T>,
 ): Promise<T | { readonly unreachable: string }> {
+  const timeout = questionTimeout({ thorough });
   const deadline = AbortSignal.timeout(timeout);
   try {
     return await ask(AbortSignal.any([signal, deadline]));

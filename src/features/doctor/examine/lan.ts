@@ -112,8 +112,8 @@ async function probeArp(
     const holders = new Map(first);
     for (let time = 0; time < PROBE_RETRIES; time += 1) {
       const unreachable = held.filter((address) => holders.get(address)?.length === 0);
-      const found =
-        unreachable.length === 0 ? undefined : await lan.holders(unreachable, abortAfter(until, lan.timeout));
+      if (unreachable.length === 0) break;
+      const found = await lan.holders(unreachable, abortAfter(until, lan.timeout));
       if (found === undefined) break;
       for (const [address, macs] of found) holders.set(address, macs);
     }
@@ -135,10 +135,10 @@ function listIngressPorts(castle: Castle): readonly KnownPort[] {
     castle.gitops === undefined || castle.ingress === undefined ? undefined : ingressAddress(castle);
   if (address === undefined) return [];
   const service = `${TRAEFIK_NAMESPACE}/${TRAEFIK_SERVICE}`;
-  const tls = castle.ingress?.tls !== undefined;
+  if (castle.ingress?.tls === undefined) return [{ service, address, port: plain.port, pages: "plain" }];
   return [
-    { service, address, port: plain.port, ...(tls ? {} : { pages: "plain" as const }) },
-    ...(tls ? [{ service, address, port: secure.port, pages: "secure" as const }] : []),
+    { service, address, port: plain.port },
+    { service, address, port: secure.port, pages: "secure" },
   ];
 }
 
@@ -168,15 +168,11 @@ async function probePort(
 ): Promise<ExposedPort> {
   const { service, address, port, pages } = known;
   const refused = await tryConnect(lan, { address, port }, signal);
-  const responses =
-    refused !== undefined || pages === undefined
-      ? []
-      : await Promise.all(
-          (castle.sites ?? []).map(({ host }) =>
-            requestPage(lan, { address, port, host, secure: pages === "secure" }, signal),
-          ),
-        );
-  return { service, address, port, refused, pages: responses };
+  const sites = refused === undefined && pages !== undefined ? (castle.sites ?? []) : [];
+  const requests = sites.map(({ host }) =>
+    requestPage(lan, { address, port, host, secure: pages === "secure" }, signal),
+  );
+  return { service, address, port, refused, pages: await Promise.all(requests) };
 }
 
 async function resolveHost(

@@ -41,7 +41,7 @@ export async function examineNode(
     const running = await getVersion(client, settings);
     const [state, etcd, dataDisk] = await Promise.all([
       readNodeState(client, settings),
-      node.role === "controlplane" ? examineEtcd(client, settings) : undefined,
+      node.role === "controlplane" ? examineEtcd(client, settings).catch(ignoreFailure) : undefined,
       node.storage &&
         readDiskSpace(client, DISK_PATH, settings).then(
           (space) => space ?? ("not mounted" as const),
@@ -102,21 +102,18 @@ function toClockState(time: { synced: boolean; syncDisabled: boolean } | undefin
   return time.synced ? "synchronized" : "not synchronized";
 }
 
-/** Returns undefined if etcd does not respond. The service state shows why. */
+/** Fails if etcd does not respond. The service state shows why. */
 async function examineEtcd(
   client: TalosClient,
   { thorough, ...settings }: ExamineSettings,
-): Promise<EtcdExamination | undefined> {
-  const query = async (): Promise<EtcdExamination> => {
-    const [status, members, alarms, slow] = await Promise.all([
-      etcdStatus(client, settings),
-      etcdMembers(client, { ...settings, local: true }),
-      etcdAlarms(client, settings),
-      thorough ? readSlowDiskLines(client, settings).catch(ignoreFailure) : undefined,
-    ]);
-    return { status, members, alarms: alarmsRaisedBy(status, alarms), slow: slow ?? [] };
-  };
-  return query().catch(ignoreFailure);
+): Promise<EtcdExamination> {
+  const [status, members, alarms, slow] = await Promise.all([
+    etcdStatus(client, settings),
+    etcdMembers(client, { ...settings, local: true }),
+    etcdAlarms(client, settings),
+    thorough ? readSlowDiskLines(client, settings).catch(ignoreFailure) : undefined,
+  ]);
+  return { status, members, alarms: alarmsRaisedBy(status, alarms), slow: slow ?? [] };
 }
 
 /** How many log lines are read, and how long their messages stay relevant. */

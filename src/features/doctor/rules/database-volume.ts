@@ -34,9 +34,7 @@ export const databaseVolume: Rule = {
   diagnose: (input) =>
     input.manifests.flatMap((workload) =>
       listContainerMounts(workload).flatMap(({ container, mounts }) =>
-        hasKnownFolder(input, workload, container, mounts)
-          ? checkFolder(input, workload, container, mounts)
-          : [],
+        checkFolder(input, workload, container, mounts),
       ),
     ),
 };
@@ -47,6 +45,7 @@ function checkFolder(
   container: unknown,
   mounts: readonly ContainerMount[],
 ): readonly FindingBody[] {
+  if (!hasKnownFolder(input, workload, container, mounts)) return [];
   const found = findMisplacedVolume(container, mounts);
   if (found === undefined) return [];
   const { database, mount, rightPath, isHidden } = found;

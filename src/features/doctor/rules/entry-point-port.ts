@@ -1,11 +1,10 @@
 import { z } from "zod";
 import type { Rule, FindingBody } from "../rule.ts";
 import { collectHelmValues } from "../helm-values.ts";
-import { explainRefusedPort } from "../low-ports.ts";
+import { explainRefusedPort, FIRST_FREE_PORT } from "../low-ports.ts";
 import { Security, mayBindLowPorts, podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
 
-const FIRST_UNPRIVILEGED_PORT = 1024;
 const WEB_PORTS: ReadonlySet<number> = new Set([80, 443]);
 
 /**
@@ -33,14 +32,10 @@ export const entryPointPort: Rule = {
           const port = Number(found?.[2]);
           const reason = found === null ? undefined : explainRefusedPort(input, pod, container, port);
           if (reason === undefined) return [];
-          const { kind, namespace, name, origin } = pod.manifest;
-          return {
-            ...lowPortFinding(`${kind} ${namespace}/${name}`, found?.[1] ?? "", port, [
-              `${origin}: ${argument}`,
-              reason,
-            ]),
-            command: editCommand(input, pod.manifest),
-          };
+          const evidence = [`${pod.manifest.origin}: ${argument}`, reason];
+          const { kind, namespace, name } = pod.manifest;
+          const finding = lowPortFinding(`${kind} ${namespace}/${name}`, found?.[1] ?? "", port, evidence);
+          return { ...finding, command: editCommand(input, pod.manifest) };
         }),
       ),
     ),
@@ -57,13 +52,9 @@ function checkValues(values: unknown, origin: string): FindingBody[] {
   const isRoot = (securityContext?.runAsUser ?? podSecurityContext?.runAsUser) === 0;
   const mayListen = !hostNetwork || isRoot || mayBindLowPorts({ securityContext });
   return Object.entries(ports).flatMap(([name, { port, exposedPort }]): FindingBody[] => {
+    if (port === undefined) return [];
     const object = `Helm values, ports.${name}`;
-    if (
-      exposedPort !== undefined &&
-      port !== undefined &&
-      WEB_PORTS.has(port) &&
-      exposedPort >= FIRST_UNPRIVILEGED_PORT
-    ) {
+    if (exposedPort !== undefined && WEB_PORTS.has(port) && exposedPort >= FIRST_FREE_PORT) {
       return [
         {
           severity: "critical",
@@ -74,7 +65,7 @@ function checkValues(values: unknown, origin: string): FindingBody[] {
         },
       ];
     }
-    if (port === undefined || port >= FIRST_UNPRIVILEGED_PORT || mayListen) return [];
+    if (port >= FIRST_FREE_PORT || mayListen) return [];
     return [
       lowPortFinding(object, name, port, [
         `${origin}: ports.${name}.port ${port}`,

@@ -62,21 +62,20 @@ function isExplainedByStore({ examination }: DoctorInput, kustomization: FluxObj
 function diagnoseBranch(input: DoctorInput, source: FluxObject): FindingBody | undefined {
   const wanted = input.examination?.castle.gitops?.branch;
   const { branch, object, manifest, revision } = source;
-  if (wanted !== undefined && branch !== undefined && branch !== wanted && isCastleSource(input, source)) {
-    return {
-      severity: "critical",
-      object,
-      cause: object,
-      message: `it tracks branch ${branch}, but castle.yaml specifies ${wanted}`,
-      evidence: [
-        `${object}: spec.ref.branch ${branch}, fetched ${revision ?? "nothing"}`,
-        `castle.yaml: gitops.branch ${wanted}`,
-      ],
-      fix: addGitHint(input, manifest, `set the branch to ${wanted}`),
-      command: patchCommand(input, manifest, { type: "merge", value: { spec: { ref: { branch: wanted } } } }),
-    };
-  }
-  return undefined;
+  if (wanted === undefined || branch === undefined || branch === wanted || !isCastleSource(input, source))
+    return undefined;
+  return {
+    severity: "critical",
+    object,
+    cause: object,
+    message: `it tracks branch ${branch}, but castle.yaml specifies ${wanted}`,
+    evidence: [
+      `${object}: spec.ref.branch ${branch}, fetched ${revision ?? "nothing"}`,
+      `castle.yaml: gitops.branch ${wanted}`,
+    ],
+    fix: addGitHint(input, manifest, `set the branch to ${wanted}`),
+    command: patchCommand(input, manifest, { type: "merge", value: { spec: { ref: { branch: wanted } } } }),
+  };
 }
 
 /** The user's own sources may track other repositories. */

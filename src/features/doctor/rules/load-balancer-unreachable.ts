@@ -8,9 +8,9 @@ import { podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { type ServiceObject, podsOf, services } from "../../../manifests/read/objects/services.ts";
 import { findHolders } from "../address-holders.ts";
 import { IGNORES_EXCLUSION, METALLB_NAMESPACE } from "../../../manifests/platform/metallb-workloads.ts";
-import { parseAddress } from "../../../spec/address.ts";
 import { kubectlCommand } from "../../../manifests/read/remedy.ts";
 import { objectName } from "../../../manifests/read/objects/manifest.ts";
+import { poolContains } from "./pool-clash.ts";
 
 const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -48,10 +48,8 @@ function findNoResponse(input: DoctorInput, address: string): NoResponse | undef
       : undefined;
   }
   const lan = input.examination?.lan;
-  const exposed =
-    lan?.unreachable === undefined
-      ? (lan?.exposedPorts ?? []).filter((refusing) => refusing.address === address)
-      : [];
+  if (lan === undefined || lan.unreachable !== undefined) return undefined;
+  const exposed = lan.exposedPorts.filter((port) => port.address === address);
   if (exposed.length === 0 || exposed.some(({ refused }) => refused === undefined)) return undefined;
   return { proved: false, evidence: exposed.map(({ port, refused }) => `${address}:${port}: ${refused}`) };
 }
@@ -72,9 +70,7 @@ const ADVICE = {
   },
 };
 
-type Cause = Pick<FindingBody, "object" | "message" | "fix" | "command" | "explainedBy"> & {
-  evidence: readonly string[];
-};
+type Cause = Omit<FindingBody, "severity">;
 
 /** Finds the first problem between the pool and the node that should announce the address. */
 function findCause(
@@ -86,10 +82,7 @@ function findCause(
   const { manifest, externalTrafficPolicy } = service;
   const name = objectName(manifest);
   const observations = [`${name}: ${address}, externalTrafficPolicy ${externalTrafficPolicy}`, ...evidence];
-  const pool = addressPools(input.manifests).find(({ ranges }) => {
-    const number = parseAddress(address) ?? -1;
-    return ranges.some(({ first, last }) => first <= number && number <= last);
-  });
+  const pool = addressPools(input.manifests).find((one) => poolContains(one, address));
   const provider = readProvider(input);
   if (provider === undefined && pool !== undefined && !isAdvertised(pool, input.manifests)) {
     return {
@@ -121,12 +114,13 @@ function findCause(
     const message = `${address} does not respond, although the Service has ready pods`;
     return { object: name, message, evidence: observations, fix, command: kubectlCommand(input, args) };
   }
+  const allNodes = input.manifests.filter(({ kind }) => kind === "Node");
   const endpointNodes = new Set(
     externalTrafficPolicy === "Local"
       ? ready.flatMap(({ node }) => node ?? [])
-      : input.manifests.flatMap((one) => (one.kind === "Node" ? [one.name] : [])),
+      : allNodes.map((one) => one.name),
   );
-  const nodes = input.manifests.filter((one) => one.kind === "Node" && endpointNodes.has(one.name));
+  const nodes = allNodes.filter((one) => endpointNodes.has(one.name));
   const pods = selectObjects(input.manifests, Pods).filter(
     (pod) => pod.manifest.namespace === METALLB_NAMESPACE,
   );

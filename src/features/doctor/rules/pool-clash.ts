@@ -45,19 +45,18 @@ function findOverlaps(input: DoctorInput, pools: readonly AddressPool[]): readon
   );
 }
 
-/** Finds pools that contain a node, VIP or gateway address. */
-function findSpecClashes(
-  input: DoctorInput,
-  pool: AddressPool,
-  { castle }: Examination,
-): readonly FindingBody[] {
-  const { nodes, network } = castle;
-  const taken = [
+/** The addresses that castle.yaml assigns. */
+function listTaken({ castle: { nodes, network } }: Examination) {
+  return [
     ...nodes.map(({ name, address }) => ({ who: name, address })),
     ...(network.vip === undefined ? [] : [{ who: "the VIP", address: network.vip }]),
     { who: "the gateway", address: network.gateway },
   ];
-  return taken
+}
+
+/** Finds pools that contain a node, VIP or gateway address. */
+function findSpecClashes(input: DoctorInput, pool: AddressPool, examination: Examination): FindingBody[] {
+  return listTaken(examination)
     .filter(({ address }) => poolContains(pool, address))
     .map(({ who, address }) => ({
       severity: "critical",
@@ -76,13 +75,9 @@ function findForeignHolders(
   examination: Examination,
   assigned: ReadonlySet<string>,
 ): readonly FindingBody[] {
-  const { lan, castle } = examination;
+  const { lan } = examination;
   if (lan.unreachable !== undefined) return [];
-  const known = new Set([
-    ...castle.nodes.map(({ address }) => address),
-    castle.network.vip,
-    castle.network.gateway,
-  ]);
+  const known = new Set(listTaken(examination).map(({ address }) => address));
   return [...(lan.holders?.keys() ?? [])].flatMap((address): FindingBody | [] => {
     const [mac, ...others] = findHolders(input, address) ?? [];
     // Multiple holders are reported by `address-conflict`.
@@ -103,7 +98,7 @@ function findForeignHolders(
   });
 }
 
-function poolContains({ ranges }: AddressPool, address: string): boolean {
+export function poolContains({ ranges }: AddressPool, address: string): boolean {
   const number = parseAddress(address);
   return number !== undefined && ranges.some(({ first, last }) => first <= number && number <= last);
 }

@@ -25,22 +25,7 @@ export const serviceRules: Rule = {
       const unreachable = exposedPorts.filter(
         (door) => door.refused !== undefined && objectName(service.manifest) === `Service ${door.service}`,
       );
-      const ways = unreachable.map((door) => {
-        const port = service.ports.find((one) => one.port === door.port);
-        return { door, hops: traceHops(examination, input.manifests, service, port) };
-      });
-      const way = ways.find(({ hops }) => hops.length > 0 && hops.every(isListening));
-      const taker = way === undefined ? undefined : findAnnouncingNode(input, examination, way.door);
-      return way === undefined || taker === undefined
-        ? []
-        : [
-            lostConnectionFinding(input, examination, {
-              service,
-              unreachable,
-              workingPath: way,
-              announcingNode: taker,
-            }),
-          ];
+      return diagnoseService(input, examination, service, unreachable);
     });
   },
 };
@@ -59,19 +44,21 @@ function findAnnouncingNode(
   return others.length === 0 ? castle.nodes.find(({ mac }) => mac === holder) : undefined;
 }
 
-interface LostConnection {
-  readonly service: ServiceObject;
-  readonly unreachable: readonly ExposedPort[];
-  /** The first port that is known to have listening pods. */
-  readonly workingPath: { readonly door: ExposedPort; readonly hops: readonly Hop[] };
-  readonly announcingNode: CastleNode;
-}
-
-function lostConnectionFinding(
+/** Follows the first unreachable port that is known to have listening pods. */
+function diagnoseService(
   input: DoctorInput,
   examination: Examination,
-  { service, unreachable, workingPath, announcingNode }: LostConnection,
-): FindingBody {
+  service: ServiceObject,
+  unreachable: readonly ExposedPort[],
+): FindingBody | [] {
+  const workingPath = unreachable
+    .map((door) => {
+      const port = service.ports.find((one) => one.port === door.port);
+      return { door, hops: traceHops(examination, input.manifests, service, port) };
+    })
+    .find(({ hops }) => hops.length > 0 && hops.every(isListening));
+  const announcingNode = workingPath && findAnnouncingNode(input, examination, workingPath.door);
+  if (workingPath === undefined || announcingNode === undefined) return [];
   const { address, port: outside } = workingPath.door;
   const { kubeProxy } = examination.castle.network;
   const proxy = findProxy(input, announcingNode, kubeProxy);

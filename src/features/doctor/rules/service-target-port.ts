@@ -1,7 +1,6 @@
 import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import { mayBePartial } from "../../../manifests/read/objects/partial-objects.ts";
-import { isStillOpening, traceHops } from "../open-ports.ts";
-import type { Endpoint } from "../../../manifests/read/objects/endpoints.ts";
+import { type Hop, isStillOpening, traceHops } from "../open-ports.ts";
 import { type PodTemplate, listDeclaredPorts, podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { type ServiceObject, podsOf, services } from "../../../manifests/read/objects/services.ts";
 import { editCommand, addGitHint, patchCommand } from "../../../manifests/read/remedy.ts";
@@ -61,7 +60,7 @@ function traceConnection(
           : `port ${port.port} goes to target port ${target}, which has no listener in ${pods(closed.length, hopList.length)}`,
       evidence: [
         `${formatEntry(service, port)}${objectName(service.manifest)}: port ${port.port}, targetPort ${wanted}`,
-        ...closed.flatMap((step) => formatHop(step.endpoint, step.target, step.open)),
+        ...closed.flatMap(formatHop),
       ],
       fix: addGitHint(
         input,
@@ -83,16 +82,12 @@ function traceConnection(
                 },
               ],
             }),
-      symptoms: listAddresses(service, port),
+      symptoms: service.addresses.map((address) => `${address}:${port.port}`),
     },
   ];
 }
 
-function formatHop(
-  endpoint: Endpoint,
-  target: number | undefined,
-  open: readonly number[],
-): readonly string[] {
+function formatHop({ endpoint, target, open }: Hop & { readonly open: readonly number[] }): string[] {
   return [
     `→ ${endpoint.slice}: ${target === undefined ? "no port of that name" : `${endpoint.address}:${target}`}`,
     `→ Pod ${endpoint.pod} on ${endpoint.node ?? "no node"}: listens on ${open.length === 0 ? "nothing" : open.join(", ")}`,
@@ -107,10 +102,6 @@ function formatEntry({ addresses }: ServiceObject, { port }: ServicePort): strin
   return addresses.length === 0
     ? ""
     : `LoadBalancer ${addresses.map((one) => `${one}:${port}`).join(", ")} → `;
-}
-
-function listAddresses({ addresses }: ServiceObject, { port }: ServicePort): readonly string[] {
-  return addresses.map((address) => `${address}:${port}`);
 }
 
 /**

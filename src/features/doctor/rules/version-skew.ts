@@ -1,5 +1,5 @@
 import { Nodes } from "../../../clients/kubernetes/model/core.ts";
-import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
+import type { FindingBody, Rule } from "../rule.ts";
 import { parseObject } from "../../../manifests/read/objects/live-objects.ts";
 import { podTemplates } from "../../../manifests/read/objects/pods.ts";
 import { editCommand } from "../../../manifests/read/remedy.ts";
@@ -14,8 +14,9 @@ export const versionSkew: Rule = {
   title: "A kubelet or kube-proxy is newer than the API server, or too old for it",
   requiredKinds: ["Node", "DaemonSet"],
   diagnose: (input) => {
-    const server = findServerVersion(input);
-    if (server === undefined) return [];
+    const cluster = input.examination?.cluster;
+    if (cluster === undefined || cluster.unreachable !== undefined) return [];
+    const server = cluster.version;
     return [
       ...input.manifests.flatMap((manifest) => diagnoseNode(manifest, server)),
       ...podTemplates(input.manifests).flatMap(({ manifest, spec }) =>
@@ -36,12 +37,6 @@ export const versionSkew: Rule = {
     ];
   },
 };
-
-/** The API server's version; undefined when checking files. */
-function findServerVersion({ examination }: DoctorInput): string | undefined {
-  const cluster = examination?.cluster;
-  return cluster === undefined || cluster.unreachable !== undefined ? undefined : cluster.version;
-}
 
 function diagnoseNode(manifest: Manifest, server: string): FindingBody[] {
   const info = parseObject(manifest, Nodes)?.status.nodeInfo;
