@@ -1,4 +1,3 @@
-import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
@@ -63,10 +62,8 @@ function openServer(
     },
     readLog: async (seconds) => {
       const path = `${own}/log?container=${name}&sinceSeconds=${seconds}&tailLines=500`;
-      return z
-        .string()
-        .catch("")
-        .parse((await api.call({ path, signal }).catch(ignoreFailure))?.body);
+      const response = await api.call({ path, signal }).catch(ignoreFailure);
+      return typeof response?.body === "string" ? response.body : "";
     },
     refresh: (now) =>
       patchObject(

@@ -79,23 +79,11 @@ export async function testAlerts(context: CastleContext, timeout: number): Promi
     (castle.backup?.schedule === undefined
       ? async () => [describePing(await probePing(ping, signal), "this machine")]
       : inCluster(async (api) => [await testScheduledPing(run, api, ping)]));
+  const testManagedStack = inCluster((api) => testManaged(run, api, store));
+  const testOwnStack = inCluster((api) => testStack(run, api, true));
   const results = await Promise.all([
-    managed
-      ? runTest(
-          run,
-          "receivers",
-          "Receivers",
-          inCluster((api) => testManaged(run, api, store)),
-        )
-      : [],
-    own
-      ? runTest(
-          run,
-          "alertmanager",
-          "Your Prometheus and Alertmanager",
-          inCluster((api) => testStack(run, api, true)),
-        )
-      : [],
+    managed ? runTest(run, "receivers", "Receivers", testManagedStack) : [],
+    own ? runTest(run, "alertmanager", "Your Prometheus and Alertmanager", testOwnStack) : [],
     testPing ? runTest(run, "ping", "Backup ping", testPing) : [],
   ]);
   return results.flat();

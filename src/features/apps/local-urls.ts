@@ -22,10 +22,8 @@ export async function openLocalUrls(
   if (address === undefined || pages.length === 0) return new Map();
   const secure = castle.ingress?.tls !== undefined;
   const sites = new Map(castle.sites?.map(({ name, host }) => [host, { name, host, address, secure }]));
-  for (const {
-    name,
-    parts: { host, protocol },
-  } of pages) {
+  for (const { name, parts } of pages) {
+    const { host, protocol } = parts;
     if (sites.has(host)) continue;
     const isFree = /^[-a-z\d]+$/.test(name) && ![...sites.values()].some((site) => site.name === name);
     sites.set(host, { name: isFree ? name : host, host, address, secure: protocol === "https:" });

@@ -67,12 +67,8 @@ export function assertClaimsKept(
 /** @throws CastleError volume/no-storage */
 export async function assertDefaultClass({ api, signal }: AppRun): Promise<void> {
   const classes = await list(api, StorageClasses, { signal });
-  if (
-    classes.some(
-      ({ metadata }) => metadata.annotations["storageclass.kubernetes.io/is-default-class"] === "true",
-    )
-  )
-    return;
+  const annotation = "storageclass.kubernetes.io/is-default-class";
+  if (classes.some(({ metadata }) => metadata.annotations[annotation] === "true")) return;
   throw new CastleError("volume/no-storage", {
     message: "--volume needs a default storage class, and the cluster has none",
     hint: 'add "storage: { size: 100GiB }" to castle.yaml, then: castle up',

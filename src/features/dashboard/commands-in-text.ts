@@ -28,9 +28,7 @@ export interface TextPart {
 export function splitCommands(hint: string, file?: string): readonly TextPart[] {
   const parts: TextPart[] = [];
   let rest = hint.replaceAll("`", "");
-  for (;;) {
-    const found = START.exec(rest);
-    if (found === null) break;
+  for (let found = START.exec(rest); found !== null; found = START.exec(rest)) {
     if (found.index > 0) parts.push({ text: rest.slice(0, found.index), isCommand: false });
     const [, variables = ""] = found;
     const start = found.index + variables.length;

@@ -92,8 +92,12 @@ async function queryRange(
   { kind, query, label }: Query,
   { first, last, signal }: Range,
 ): Promise<readonly Value[]> {
-  const [start, end] = [first, last].map((minute) => String((minute * MINUTE_MS) / 1_000));
-  const search = new URLSearchParams({ query, start: start ?? "", end: end ?? "", step: "60" });
+  const search = new URLSearchParams({
+    query,
+    start: String(first * 60),
+    end: String(last * 60),
+    step: "60",
+  });
   const { status, body } = await api.call({ path: `${PROXY}/query_range?${search.toString()}`, signal });
   const { data } = responseShape.safeParse(body);
   if (data === undefined) {

@@ -42,19 +42,15 @@ export function createVisitor(): (
       sites.map(async (site, index): Promise<[string, PageReading]> => {
         const { name, host } = site;
         const request = await openSite(context, infrastructure, site);
-        const { page, text } =
-          request === undefined
-            ? { page: { failed: "the ingress has no address" } }
-            : await visit(request, signal);
         const url = urls[index];
-        const located = url === undefined ? page : { ...page, url };
-        const path = text === undefined ? undefined : findPicture(text, host);
-        if (path === undefined || request === undefined) return [name, { page: located }];
-        const picture = await fetchPicture(name, path, request, signal);
-        return [
-          name,
-          picture === undefined ? { page: located } : { page: { ...located, picture: path }, picture },
-        ];
+        const located = url === undefined ? {} : { url };
+        if (request === undefined)
+          return [name, { page: { failed: "the ingress has no address", ...located } }];
+        const { page, text = "" } = await visit(request, signal);
+        const path = findPicture(text, host);
+        const picture = path === undefined ? undefined : await fetchPicture(name, path, request, signal);
+        if (picture === undefined) return [name, { page: { ...page, ...located } }];
+        return [name, { page: { ...page, ...located, picture: path }, picture }];
       }),
     );
     return new Map(pages);

@@ -85,13 +85,10 @@ const TYPES: Readonly<Record<string, string>> = {
 /** Reads the page's files, which scripts/bundle.js writes next to the bundle. */
 async function readPage(): Promise<ReadonlyMap<string, DashboardFile>> {
   const folder = fileURLToPath(new URL("dashboard/", import.meta.url));
-  const names = (await readdir(folder)).filter((name) => extname(name) in TYPES);
-  return new Map(
-    await Promise.all(
-      names.map(async (name) => {
-        const type = TYPES[extname(name)] ?? "application/octet-stream";
-        return [`/${name}`, { type, content: await readFile(join(folder, name)) }] as const;
-      }),
-    ),
-  );
+  const files = new Map<string, DashboardFile>();
+  for (const name of await readdir(folder)) {
+    const type = TYPES[extname(name)];
+    if (type !== undefined) files.set(`/${name}`, { type, content: await readFile(join(folder, name)) });
+  }
+  return files;
 }

@@ -12,36 +12,20 @@ export function observeFacts(
   { known, now }: { readonly known: readonly Fact[]; readonly now: Date },
 ): readonly Fact[] {
   const at = now.toISOString();
-  switch (source) {
-    case "machines":
-      return [...(readings.machines.value ?? [])]
-        .filter(([, { power }]) => power !== "unknown")
-        .map(([object, { power }]) => ({
-          at,
-          kind: "power",
-          object,
-          value: power,
-        }));
-    case "status":
-      return observeStatus(readings, now);
-    case "boots":
-      return [...(readings.boots.value ?? [])].map(([object, booted]) => ({
-        at: booted.toISOString(),
-        kind: "boot",
-        object,
-        value: "booted",
-      }));
-    case "health":
-      return observeHealth(readings, known, now);
-    case "spec":
-    case "pages":
-    case "apps":
-    case "runs":
-    case "metrics":
-      return [];
-    default:
-      return source satisfies never;
+  if (source === "status") return observeStatus(readings, now);
+  if (source === "health") return observeHealth(readings, known, now);
+  if (source === "machines") {
+    return [...(readings.machines.value ?? [])]
+      .filter(([, { power }]) => power !== "unknown")
+      .map(([object, { power }]) => ({ at, kind: "power", object, value: power }));
   }
+  if (source !== "boots") return [];
+  return [...(readings.boots.value ?? [])].map(([object, booted]) => ({
+    at: booted.toISOString(),
+    kind: "boot",
+    object,
+    value: "booted",
+  }));
 }
 
 function observeStatus({ status, runs }: Readings, now: Date): readonly Fact[] {
@@ -76,7 +60,7 @@ function observeHealth({ health, runs }: Readings, known: readonly Fact[], now: 
   return [
     ...[...releases].map(([object, value]): Fact => ({ at, kind: "release", object, value })),
     ...(isCalm(runs.value, now) ? found : []),
-    ...findGone({ known, found, checks, at }),
+    ...findGone(known, found, checks).map((fact) => ({ ...fact, at, value: "" })),
   ];
 }
 
@@ -91,15 +75,8 @@ function isCalm(runs: Readings["runs"]["value"] = [], now: Date): boolean {
   );
 }
 
-interface FoundAgain {
-  readonly known: readonly Fact[];
-  readonly found: readonly Fact[];
-  readonly checks: readonly CheckResult[];
-  readonly at: string;
-}
-
 /** Finds earlier findings that their check no longer reports. Checks without a result are ignored. */
-function findGone({ known, found, checks, at }: FoundAgain): readonly Fact[] {
+function findGone(known: readonly Fact[], found: readonly Fact[], checks: readonly CheckResult[]): Fact[] {
   const open = new Map<string, Fact>();
   for (const fact of known) {
     if (fact.kind !== "finding") continue;
@@ -108,9 +85,7 @@ function findGone({ known, found, checks, at }: FoundAgain): readonly Fact[] {
   }
   for (const fact of found) open.delete(subjectOf(fact));
   const unreachable = new Set(checks.flatMap(({ id, verdict }) => (verdict === "unknown" ? [id] : [])));
-  return [...open.values()]
-    .filter(({ check = "" }) => !unreachable.has(check))
-    .map((fact) => ({ ...fact, at, value: "" }));
+  return [...open.values()].filter(({ check = "" }) => !unreachable.has(check));
 }
 
 /** Extracts the chart values from a source's latest reading. */

@@ -37,9 +37,7 @@ export function dropNewestRuns(lines: readonly JournalLine[], count: number): re
 }
 
 export function listUnfinished(lines: readonly JournalLine[]): readonly UnfinishedRun[] {
-  return splitRuns(lines)
-    .filter((run) => run.lines.at(-1)?.type !== "run-ended")
-    .map(({ pid, started }) => ({ pid, started }));
+  return splitRuns(lines).filter((run) => run.lines.at(-1)?.type !== "run-ended");
 }
 
 /** Finds the active run. It may not be the newest, because publishing can overlap with another run. */

@@ -1,3 +1,4 @@
+import { memoize } from "../../support/memoize.ts";
 import { MINUTE_MS } from "../../support/units.ts";
 import type { DashboardChart } from "./documents.ts";
 
@@ -41,8 +42,7 @@ export function describeCharts(
   for (const [minute, values] of samples) {
     const index = Math.floor((minute - start) / step);
     for (const [line, value] of Object.entries(values)) {
-      const means = sums.get(line) ?? [];
-      sums.set(line, means);
+      const means = memoize(sums, line, () => []);
       const { sum, count } = means[index] ?? { sum: 0, count: 0 };
       means[index] = { sum: sum + value, count: count + 1 };
     }

@@ -2,7 +2,7 @@ import { groupBy } from "../../support/group-by.ts";
 import { type Fact, subjectOf } from "./facts.ts";
 import { minuteOf, type Samples } from "./samples.ts";
 import { DAY_MS, MINUTE_MS } from "../../support/units.ts";
-import type { DashboardEvent, DashboardEventKind, DashboardRun } from "./documents.ts";
+import type { DashboardEvent, DashboardRun } from "./documents.ts";
 
 interface Witnessed {
   readonly facts: readonly Fact[];
@@ -19,12 +19,7 @@ const PAUSE_MINUTES = 3;
 /** Milliseconds. */
 const SEEN_LATE_MS = 5_000;
 const RUN_STATES = { done: "good", failed: "bad", killed: "warning", running: "working" } as const;
-const RUN_TEXTS = {
-  done: "done",
-  failed: "failed",
-  killed: "interrupted",
-  running: "running",
-} as const;
+
 const RELEASES = new Set(["publish", "rollback"]);
 
 /** The events of the last day, the newest first. */
@@ -51,13 +46,14 @@ function joinSimultaneous(events: readonly DashboardEvent[]): readonly Dashboard
 }
 
 function describeRun({ verb, started, ended, state, error }: DashboardRun): DashboardEvent {
+  const outcome = state === "killed" ? "interrupted" : state;
   return {
     at: started,
     until: ended,
     ...(state === "running" ? { ongoing: true } : {}),
     kind: RELEASES.has(verb) ? "release" : "run",
     object: `castle ${verb}`,
-    text: error === undefined ? RUN_TEXTS[state] : `failed: ${error}`,
+    text: error === undefined ? outcome : `failed: ${error}`,
     state: RUN_STATES[state],
   };
 }
@@ -89,11 +85,7 @@ function describeFacts({ facts, samples, runs }: Witnessed): readonly DashboardE
   return [...events, ...lasting.values()];
 }
 
-interface Told {
-  readonly kind: DashboardEventKind;
-  readonly object: string;
-  readonly text: string;
-  readonly state: DashboardEvent["state"];
+interface Told extends Pick<DashboardEvent, "kind" | "object" | "text" | "state"> {
   /** The event continues until the next fact with the same subject. */
   readonly lasts: boolean;
 }

@@ -129,24 +129,18 @@ function judgeLoss(castle: Castle, off: readonly DashboardNode[]): DashboardVerd
     return { state: "warning", text: `${names} ${verb} off`, ...since, fix: "castle up" };
   }
   const votes = `${planes - lost} of ${planes} control planes running`;
-  if (spare < 0) {
-    return {
-      state: "critical",
-      text: `${votes}: ${names} ${verb} off`,
-      ...since,
-      consequence: "etcd has lost quorum, so Kubernetes cannot accept changes",
-      fix: "castle up",
-    };
-  }
-  const consequence =
-    spare === 0
-      ? "one more failure will stop the Kubernetes API"
-      : `the Kubernetes API can tolerate losing ${spare} more`;
   return {
-    state: spare === 0 ? "critical" : "warning",
+    state: spare > 0 ? "warning" : "critical",
     text: `${votes}: ${names} ${verb} off`,
     ...since,
-    consequence,
+    consequence: describeMargin(spare),
     fix: "castle up",
   };
+}
+
+/** @param spare the running control planes beyond the quorum */
+function describeMargin(spare: number): string {
+  if (spare < 0) return "etcd has lost quorum, so Kubernetes cannot accept changes";
+  if (spare === 0) return "one more failure will stop the Kubernetes API";
+  return `the Kubernetes API can tolerate losing ${spare} more`;
 }
