@@ -8,8 +8,16 @@ import { slimDefinition } from "./definition.ts";
 import { CERT_MANAGER, clusterIssuer, ISSUER_KIND, listIssuers, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { renderBinding, renderNamespace, renderService } from "./objects.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
+import {
+  allow,
+  annotateMetrics,
+  exposeField,
+  renderBinding,
+  renderDeployment,
+  renderNamespace,
+  renderService,
+} from "./objects.ts";
+import { restrictedContainer } from "./pod.ts";
 import { relabel } from "./upstream.ts";
 
 const NAME = CERT_MANAGER;
@@ -133,66 +141,45 @@ function workload(wanted: Workload): readonly Manifest[] {
   const { name, image, config, memory, probe, ports = [], hostAliases } = wanted;
   const metadata = { name, namespace, labels: labels(NAME, name) };
   const text = stringify(config, { lineWidth: 0 });
-  const matchLabels = selector(NAME, name);
   const httpGet = probe && { path: probe.path, port: probe.port.name };
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata },
     { apiVersion: "v1", kind: "ConfigMap", metadata, data: { "config.yaml": text } },
-    {
-      apiVersion: "apps/v1",
-      kind: "Deployment",
-      metadata,
-      spec: {
-        progressDeadlineSeconds: 120,
-        replicas: 1,
-        selector: { matchLabels },
-        template: {
-          metadata: {
-            annotations: {
-              // A mounted file takes minutes to update; a new pod sees the change immediately.
-              "castle.dev/config": sha256(text).slice(0, 16),
-              "prometheus.io/port": String(METRICS.containerPort),
-              "prometheus.io/scrape": "true",
-            },
-            labels: labels(NAME, name),
-          },
-          spec: {
-            containers: [
-              {
-                name,
-                image,
-                args: [`--config=${CONFIG_FOLDER}/config.yaml`],
-                env: [
-                  { name: "POD_NAMESPACE", valueFrom: { fieldRef: { fieldPath: "metadata.namespace" } } },
-                ],
-                ports: [
-                  METRICS,
-                  ...ports,
-                  ...(probe === undefined ? [] : [{ ...probe.port, protocol: "TCP" }]),
-                ],
-                ...(httpGet && {
-                  livenessProbe: {
-                    failureThreshold: 8,
-                    httpGet,
-                    initialDelaySeconds: 10,
-                    timeoutSeconds: 15,
-                  },
-                  readinessProbe: { httpGet, periodSeconds: 2, timeoutSeconds: 5 },
-                }),
-                resources: { limits: { memory }, requests: { cpu: "10m", memory: "32Mi" } },
-                securityContext: restrictedContainer,
-                volumeMounts: [{ name: "config", mountPath: CONFIG_FOLDER, readOnly: true }],
-              },
-            ],
-            ...(hostAliases === undefined ? {} : { hostAliases }),
-            securityContext: restrictedPod,
-            serviceAccountName: name,
-            tolerations: deadNodeTolerations,
-            volumes: [{ name: "config", configMap: { name } }],
-          },
-        },
+    renderDeployment(metadata, {
+      progressDeadlineSeconds: 120,
+      matchLabels: selector(NAME, name),
+      annotations: {
+        // A mounted file takes minutes to update; a new pod sees the change immediately.
+        "castle.dev/config": sha256(text).slice(0, 16),
+        ...annotateMetrics(METRICS.containerPort),
       },
-    },
+      pod: {
+        containers: [
+          {
+            name,
+            image,
+            args: [`--config=${CONFIG_FOLDER}/config.yaml`],
+            env: [exposeField("POD_NAMESPACE", "metadata.namespace")],
+            ports: [METRICS, ...ports, ...(probe === undefined ? [] : [{ ...probe.port, protocol: "TCP" }])],
+            ...(httpGet && {
+              livenessProbe: {
+                failureThreshold: 8,
+                httpGet,
+                initialDelaySeconds: 10,
+                timeoutSeconds: 15,
+              },
+              readinessProbe: { httpGet, periodSeconds: 2, timeoutSeconds: 5 },
+            }),
+            resources: { limits: { memory }, requests: { cpu: "10m", memory: "32Mi" } },
+            securityContext: restrictedContainer,
+            volumeMounts: [{ name: "config", mountPath: CONFIG_FOLDER, readOnly: true }],
+          },
+        ],
+        ...(hostAliases === undefined ? {} : { hostAliases }),
+        serviceAccountName: name,
+        volumes: [{ name: "config", configMap: { name } }],
+      },
+    }),
   ];
 }
 
@@ -223,11 +210,8 @@ function ownRole(account: string, purpose: string, kind: "ClusterRole" | "Role",
 
 /** RBAC cannot restrict `create` by resource name. */
 function oneObject(apiGroup: string, resource: string, name: string): readonly object[] {
-  const [apiGroups, resources] = [[apiGroup], [resource]];
-  return [
-    { apiGroups, resources, verbs: ["create"] },
-    { apiGroups, resourceNames: [name], resources, verbs: ["get", "list", "patch", "update", "watch"] },
-  ];
+  const change = allow(apiGroup, [resource], ["get", "list", "patch", "update", "watch"]);
+  return [allow(apiGroup, [resource], ["create"]), { ...change, resourceNames: [name] }];
 }
 
 function election(account: string, lease: string): readonly Manifest[] {
@@ -258,7 +242,7 @@ function webhookObjects(images: References<typeof IMAGES>): readonly Manifest[] 
     }),
     ...ownRole(WEBHOOK, "dynamic-serving", "Role", oneObject("", "secrets", WEBHOOK_CA)),
     ...ownRole(WEBHOOK, "subjectaccessreviews", "ClusterRole", [
-      { apiGroups: ["authorization.k8s.io"], resources: ["subjectaccessreviews"], verbs: ["create"] },
+      allow("authorization.k8s.io", ["subjectaccessreviews"], ["create"]),
     ]),
     renderService(metadata, port.name, 443, selector(NAME, WEBHOOK)),
     webhookConfiguration("Mutating", "/mutate", {

@@ -23,30 +23,17 @@ function stripVersion(version: unknown): unknown {
   };
 }
 
-/**
- * Keywords that contain subschemas: a single one, a list, or a map. All other keywords hold values and are not changed.
- */
-const SCHEMAS: ReadonlyMap<string, (inside: unknown) => unknown> = new Map([
-  ["additionalProperties", stripDescriptions],
-  ["allOf", stripList],
-  ["anyOf", stripList],
-  ["items", stripDescriptions],
-  ["not", stripDescriptions],
-  ["oneOf", stripList],
-  ["patternProperties", stripNamed],
-  ["properties", stripNamed],
-]);
+/** Keywords that contain subschemas: a single one, a list, or a map. All other keywords hold values and are not changed. */
+const SINGLE = new Set(["additionalProperties", "items", "not"]);
+const LISTED = new Set(["allOf", "anyOf", "oneOf"]);
+const NAMED = new Set(["patternProperties", "properties"]);
 
 function stripDescriptions(schema: unknown): unknown {
   if (!isMapping(schema)) return schema;
   const { description: _, ...rest } = schema;
-  return mapValues(rest, (inside, key) => SCHEMAS.get(key)?.(inside) ?? inside);
-}
-
-function stripList(schemas: unknown): unknown {
-  return Array.isArray(schemas) ? schemas.map(stripDescriptions) : schemas;
-}
-
-function stripNamed(schemas: unknown): unknown {
-  return isMapping(schemas) ? mapValues(schemas, stripDescriptions) : schemas;
+  return mapValues(rest, (inside, key) => {
+    if (LISTED.has(key) && Array.isArray(inside)) return inside.map(stripDescriptions);
+    if (NAMED.has(key) && isMapping(inside)) return mapValues(inside, stripDescriptions);
+    return SINGLE.has(key) ? stripDescriptions(inside) : inside;
+  });
 }

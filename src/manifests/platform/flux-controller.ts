@@ -1,7 +1,7 @@
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { renderService } from "./objects.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
+import { annotateMetrics, renderDeployment, renderService } from "./objects.ts";
+import { restrictedContainer } from "./pod.ts";
 
 export const FLUX_NAMESPACE = "flux-system";
 export const FLUX_METRICS_PORT = 8080;
@@ -23,27 +23,13 @@ export function fluxController(controller: FluxController): Manifest[] {
   const { component, name, artifacts } = controller;
   const metadata = { name, namespace: FLUX_NAMESPACE, labels: labels(component, name) };
   return [
-    {
-      apiVersion: "apps/v1",
-      kind: "Deployment",
-      metadata,
-      spec: {
-        replicas: 1,
-        selector: { matchLabels: { app: name } },
-        // Two at once would share neither artifacts nor the lease.
-        strategy: { type: "Recreate" },
-        template: {
-          metadata: {
-            annotations: {
-              "prometheus.io/port": String(FLUX_METRICS_PORT),
-              "prometheus.io/scrape": "true",
-            },
-            labels: { ...metadata.labels, app: name },
-          },
-          spec: podSpec(controller),
-        },
-      },
-    },
+    renderDeployment(metadata, {
+      matchLabels: { app: name },
+      // Two at once would share neither artifacts nor the lease.
+      strategy: { type: "Recreate" },
+      annotations: annotateMetrics(FLUX_METRICS_PORT),
+      pod: podSpec(controller),
+    }),
     ...(artifacts ? [renderService(metadata, ARTIFACTS.name, 80, { app: name })] : []),
   ];
 }
@@ -91,10 +77,8 @@ function podSpec({ name, image, args, memoryLimit = "1Gi", artifacts }: FluxCont
         volumeMounts: Object.entries(volumes).map(([name, mountPath]) => ({ name, mountPath })),
       },
     ],
-    securityContext: restrictedPod,
     serviceAccountName: name,
     terminationGracePeriodSeconds: artifacts ? 10 : 60,
-    tolerations: deadNodeTolerations,
     volumes: Object.keys(volumes).map((name) => ({ name, emptyDir: {} })),
   };
 }

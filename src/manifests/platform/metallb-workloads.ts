@@ -1,7 +1,8 @@
 import type { Castle } from "../../spec/castle.ts";
 import { labels } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
+import { annotateMetrics, exposeField, renderDeployment } from "./objects.ts";
+import { restrictedContainer } from "./pod.ts";
 import { listPlatformNodes } from "../../spec/workload-nodes.ts";
 
 export const METALLB_NAMESPACE = "metallb-system";
@@ -16,11 +17,7 @@ function podLabels(component: string) {
   return { app: "metallb", component };
 }
 
-const scraped = {
-  "prometheus.io/port": String(MONITORING.containerPort),
-  "prometheus.io/scheme": "https",
-  "prometheus.io/scrape": "true",
-};
+const scraped = { ...annotateMetrics(MONITORING.containerPort), "prometheus.io/scheme": "https" };
 
 function buildProbes(address: { readonly host?: string } = {}) {
   const get = (path: string) => ({ httpGet: { ...address, path, port: HEALTH_PORT } });
@@ -31,46 +28,40 @@ function buildProbes(address: { readonly host?: string } = {}) {
 }
 
 export function controllerDeployment(image: string): Manifest {
-  const matchLabels = podLabels("controller");
-  return {
-    apiVersion: "apps/v1",
-    kind: "Deployment",
-    metadata: { name: "controller", namespace: METALLB_NAMESPACE, labels: labels("metallb", "controller") },
-    spec: {
-      replicas: 1,
-      revisionHistoryLimit: 3,
-      selector: { matchLabels },
-      template: {
-        metadata: { annotations: scraped, labels: { ...labels("metallb", "controller"), ...matchLabels } },
-        spec: {
-          containers: [
-            {
-              name: "controller",
-              image,
-              args: [`--port=${MONITORING.containerPort}`, "--log-level=info"],
-              env: [
-                field("METALLB_POD_NAME", "metadata.name"),
-                { name: "METALLB_ML_SECRET_NAME", value: "memberlist" },
-                { name: "METALLB_DEPLOYMENT", value: "controller" },
-              ],
-              ports: [MONITORING, { name: "webhook-server", containerPort: 9443 }],
-              ...buildProbes(),
-              resources: { requests: { cpu: "20m", memory: "48Mi" } },
-              securityContext: restrictedContainer,
-              volumeMounts: [
-                { name: "cert", mountPath: "/tmp/k8s-webhook-server/serving-certs", readOnly: true },
-              ],
-            },
-          ],
-          securityContext: restrictedPod,
-          serviceAccountName: "controller",
-          terminationGracePeriodSeconds: 0,
-          tolerations: deadNodeTolerations,
-          volumes: [{ name: "cert", secret: { secretName: "metallb-webhook-cert" } }],
-        },
-      },
-    },
+  const metadata = {
+    name: "controller",
+    namespace: METALLB_NAMESPACE,
+    labels: labels("metallb", "controller"),
   };
+  return renderDeployment(metadata, {
+    revisionHistoryLimit: 3,
+    matchLabels: podLabels("controller"),
+    annotations: scraped,
+    pod: {
+      containers: [
+        {
+          name: "controller",
+          image,
+          args: [`--port=${MONITORING.containerPort}`, "--log-level=info"],
+          env: [
+            exposeField("METALLB_POD_NAME", "metadata.name"),
+            { name: "METALLB_ML_SECRET_NAME", value: "memberlist" },
+            { name: "METALLB_DEPLOYMENT", value: "controller" },
+          ],
+          ports: [MONITORING, { name: "webhook-server", containerPort: 9443 }],
+          ...buildProbes(),
+          resources: { requests: { cpu: "20m", memory: "48Mi" } },
+          securityContext: restrictedContainer,
+          volumeMounts: [
+            { name: "cert", mountPath: "/tmp/k8s-webhook-server/serving-certs", readOnly: true },
+          ],
+        },
+      ],
+      serviceAccountName: "controller",
+      terminationGracePeriodSeconds: 0,
+      volumes: [{ name: "cert", secret: { secretName: "metallb-webhook-cert" } }],
+    },
+  });
 }
 
 /** Makes a speaker announce from nodes that a Talos label excludes from load balancing. */
@@ -102,9 +93,9 @@ export function speakerDaemonSet(image: string, castle: Castle): Manifest {
                 ...(usesControlPlanes ? [IGNORES_EXCLUSION] : []),
               ],
               env: [
-                field("METALLB_NODE_NAME", "spec.nodeName"),
-                field("METALLB_POD_NAME", "metadata.name"),
-                field("METALLB_ML_BIND_ADDR", "status.podIP"),
+                exposeField("METALLB_NODE_NAME", "spec.nodeName"),
+                exposeField("METALLB_POD_NAME", "metadata.name"),
+                exposeField("METALLB_ML_BIND_ADDR", "status.podIP"),
                 { name: "METALLB_ML_LABELS", value: "app=metallb,component=speaker" },
                 { name: "METALLB_ML_SECRET_KEY_PATH", value: "/etc/ml_secret_key" },
               ],
@@ -138,8 +129,4 @@ export function speakerDaemonSet(image: string, castle: Castle): Manifest {
       },
     },
   };
-}
-
-function field(name: string, fieldPath: string) {
-  return { name, valueFrom: { fieldRef: { fieldPath } } };
 }

@@ -1,8 +1,8 @@
 import type { Descriptor, ModuleFiles } from "./component.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { renderBinding, renderNamespace, renderService } from "./objects.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod } from "./pod.ts";
+import { allow, renderBinding, renderDeployment, renderNamespace, renderService } from "./objects.ts";
+import { restrictedContainer } from "./pod.ts";
 
 const NAME = "metrics-server";
 const VERSION = "v0.8.1";
@@ -67,15 +67,16 @@ export const metricsServer: Descriptor<typeof IMAGES> = {
     files: {
       "namespace.yaml": [renderNamespace(namespace, metadata.labels, "restricted")],
       "rbac.yaml": renderRoles(),
-      "deployment.yaml": [renderDeployment(images.metricsServer)],
+      "deployment.yaml": [renderServer(images.metricsServer)],
       "service.yaml": renderServices(),
     },
   }),
 };
 
+const readUsage = (group: string) => allow(group, ["nodes", "pods"], ["get", "list", "watch"]);
+
 function renderRoles(): readonly Manifest[] {
   const apiVersion = `${RBAC}/v1`;
-  const read = { resources: ["nodes", "pods"], verbs: ["get", "list", "watch"] };
   const bind = (kind: string, role: string, binding: Manifest["metadata"]) =>
     renderBinding({ ...binding, labels: metadata.labels }, { kind, name: role }, { name: NAME, namespace });
   return [
@@ -84,10 +85,7 @@ function renderRoles(): readonly Manifest[] {
       apiVersion,
       kind: "ClusterRole",
       metadata: { name: namespace, labels: metadata.labels },
-      rules: [
-        { apiGroups: [""], resources: ["nodes/metrics"], verbs: ["get"] },
-        { apiGroups: [""], ...read },
-      ],
+      rules: [allow("", ["nodes/metrics"], ["get"]), readUsage("")],
     },
     {
       apiVersion,
@@ -96,7 +94,7 @@ function renderRoles(): readonly Manifest[] {
         name: `${namespace}:reader`,
         labels: { ...metadata.labels, [`${RBAC}/aggregate-to-view`]: "true" },
       },
-      rules: [{ apiGroups: ["metrics.k8s.io"], ...read }],
+      rules: [readUsage("metrics.k8s.io")],
     },
     bind("ClusterRole", namespace, { name: namespace }),
     bind("ClusterRole", "system:auth-delegator", { name: `${namespace}:auth-delegator` }),
@@ -104,7 +102,7 @@ function renderRoles(): readonly Manifest[] {
   ];
 }
 
-function renderDeployment(image: string): Manifest {
+function renderServer(image: string): Manifest {
   const probe = (path: string) => ({
     httpGet: { path, port: HTTPS.name, scheme: "HTTPS" },
     timeoutSeconds: 5,
@@ -129,26 +127,15 @@ function renderDeployment(image: string): Manifest {
     securityContext: restrictedContainer,
     volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
   };
-  return {
-    apiVersion: "apps/v1",
-    kind: "Deployment",
-    metadata,
-    spec: {
-      replicas: 1,
-      selector: { matchLabels: selector(namespace, NAME) },
-      template: {
-        metadata: { labels: metadata.labels },
-        spec: {
-          containers: [container],
-          priorityClassName: "system-cluster-critical",
-          securityContext: restrictedPod,
-          serviceAccountName: NAME,
-          tolerations: deadNodeTolerations,
-          volumes: [{ name: "tmp", emptyDir: {} }],
-        },
-      },
+  return renderDeployment(metadata, {
+    matchLabels: selector(namespace, NAME),
+    pod: {
+      containers: [container],
+      priorityClassName: "system-cluster-critical",
+      serviceAccountName: NAME,
+      volumes: [{ name: "tmp", emptyDir: {} }],
     },
-  };
+  });
 }
 
 function renderServices(): readonly Manifest[] {

@@ -1,5 +1,5 @@
-import type { Manifest } from "./manifest.ts";
-import { podSecurity, type PodSecurity } from "./pod.ts";
+import type { Fields, Manifest } from "./manifest.ts";
+import { deadNodeTolerations, podSecurity, type PodSecurity, restrictedPod } from "./pod.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
 
@@ -34,6 +34,36 @@ export function renderBinding(
     roleRef: { apiGroup: RBAC, ...role },
     subjects: accounts.map((account) => ({ kind: "ServiceAccount", ...account })),
   };
+}
+
+interface DeploymentSpec extends Fields {
+  readonly matchLabels: Fields;
+  /** Of the pods. */
+  readonly annotations?: Fields;
+  readonly pod: Fields;
+}
+
+/** By default one restricted pod, which soon leaves a failed node. The pods have the Deployment's labels. */
+export function renderDeployment(
+  metadata: Manifest["metadata"],
+  { matchLabels, annotations, pod, ...settings }: DeploymentSpec,
+): Manifest {
+  const template = {
+    metadata: { ...(annotations && { annotations }), labels: { ...metadata.labels, ...matchLabels } },
+    spec: { securityContext: restrictedPod, tolerations: deadNodeTolerations, ...pod },
+  };
+  const spec = { replicas: 1, selector: { matchLabels }, ...settings, template };
+  return { apiVersion: "apps/v1", kind: "Deployment", metadata, spec };
+}
+
+/** The annotations by which Prometheus finds a pod's metrics. */
+export function annotateMetrics(port: number, isScraped = true) {
+  return { "prometheus.io/port": String(port), "prometheus.io/scrape": String(isScraped) };
+}
+
+/** An environment variable with a field of its pod. */
+export function exposeField(name: string, fieldPath: string) {
+  return { name, valueFrom: { fieldRef: { fieldPath } } };
 }
 
 /** A Service with one port, which leads to the container port of that name. */

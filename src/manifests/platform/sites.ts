@@ -5,12 +5,13 @@ import { plain, secure } from "./entry-points.ts";
 import { DIRECTORY_ANNOTATION, type Issuer, ISSUER_KIND, siteIssuer } from "./issuers.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { renderBudget, renderNamespace, renderService } from "./objects.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod, spread, countReplicas } from "./pod.ts";
+import { renderBudget, renderDeployment, renderNamespace, renderService } from "./objects.ts";
+import { restrictedContainer, spread, countReplicas } from "./pod.ts";
 import { SITE, SITE_CERTIFICATE, siteNamespace } from "./site-names.ts";
 
 const COMPONENT = "sites";
 const PEERS = `${SITE}-peers`;
+const matchLabels = selector(COMPONENT, SITE);
 const HTTP = { name: "http", containerPort: 8080, protocol: "TCP" };
 
 /** The page that a site shows before its first release. `castle up` builds it like a site. */
@@ -34,79 +35,62 @@ export const sites: Descriptor<typeof IMAGES> = {
 function siteObjects(site: Site, { castle, images, context }: RenderInput<typeof IMAGES>): Manifest[] {
   const namespace = siteNamespace(site.name);
   const metadata = { name: SITE, namespace, labels: labels(COMPONENT, SITE) };
-  const matchLabels = selector(COMPONENT, SITE);
   const image = context.siteImages?.[site.name] ?? images.placeholder;
   return [
     renderNamespace(namespace, metadata.labels, "restricted"),
-    deployment(castle, { image, metadata, matchLabels }),
+    deployment(castle, metadata, image),
     renderBudget(metadata, matchLabels),
     renderService(metadata, HTTP.name, 80, matchLabels),
-    ...peers(castle, namespace, matchLabels),
+    ...peers(castle, namespace),
     ...(castle.ingress === undefined ? [] : route(metadata, site, castle.ingress.tls !== undefined)),
     ...certificate(metadata, site, siteIssuer(castle, context.acme)),
   ];
 }
 
-interface Named {
-  readonly image: string;
-  readonly metadata: Manifest["metadata"];
-  readonly matchLabels: Readonly<Record<string, string>>;
-}
-
-function deployment(castle: Castle, { image, metadata, matchLabels }: Named): Manifest {
-  return {
-    apiVersion: "apps/v1",
-    kind: "Deployment",
-    metadata,
-    spec: {
-      progressDeadlineSeconds: 120,
-      replicas: countReplicas(castle),
-      selector: { matchLabels },
-      // Starts all new pods in parallel with the old ones, so a rollout takes one startup time instead of one per
-      // replica.
-      strategy: { rollingUpdate: { maxSurge: "100%", maxUnavailable: 0 }, type: "RollingUpdate" },
-      template: {
-        metadata: { labels: labels(COMPONENT, SITE) },
-        spec: {
-          automountServiceAccountToken: false,
-          containers: [
-            {
-              name: SITE,
-              image,
-              // Finish in-flight requests after the pod is removed from the Service.
-              lifecycle: { preStop: { sleep: { seconds: 5 } } },
-              ports: [HTTP],
-              readinessProbe: {
-                failureThreshold: 3,
-                httpGet: { path: "/healthz", port: HTTP.name },
-                periodSeconds: 1,
-                // Allow for slow responses on a busy node.
-                timeoutSeconds: 5,
-              },
-              resources: { limits: { memory: "128Mi" }, requests: { cpu: "10m", memory: "16Mi" } },
-              securityContext: restrictedContainer,
-              volumeMounts: [
-                { name: "peers", mountPath: "/etc/nginx/peers", readOnly: true },
-                { name: "tmp", mountPath: "/tmp" },
-              ],
-            },
-          ],
-          securityContext: restrictedPod,
-          terminationGracePeriodSeconds: 30,
-          tolerations: deadNodeTolerations,
-          topologySpreadConstraints: spread(matchLabels, castle),
-          volumes: [
-            { name: "peers", configMap: { name: PEERS } },
-            { name: "tmp", emptyDir: {} },
+function deployment(castle: Castle, metadata: Manifest["metadata"], image: string): Manifest {
+  return renderDeployment(metadata, {
+    progressDeadlineSeconds: 120,
+    replicas: countReplicas(castle),
+    matchLabels,
+    // Starts all new pods in parallel with the old ones, so a rollout takes one startup time instead of one per
+    // replica.
+    strategy: { rollingUpdate: { maxSurge: "100%", maxUnavailable: 0 }, type: "RollingUpdate" },
+    pod: {
+      automountServiceAccountToken: false,
+      containers: [
+        {
+          name: SITE,
+          image,
+          // Finish in-flight requests after the pod is removed from the Service.
+          lifecycle: { preStop: { sleep: { seconds: 5 } } },
+          ports: [HTTP],
+          readinessProbe: {
+            failureThreshold: 3,
+            httpGet: { path: "/healthz", port: HTTP.name },
+            periodSeconds: 1,
+            // Allow for slow responses on a busy node.
+            timeoutSeconds: 5,
+          },
+          resources: { limits: { memory: "128Mi" }, requests: { cpu: "10m", memory: "16Mi" } },
+          securityContext: restrictedContainer,
+          volumeMounts: [
+            { name: "peers", mountPath: "/etc/nginx/peers", readOnly: true },
+            { name: "tmp", mountPath: "/tmp" },
           ],
         },
-      },
+      ],
+      terminationGracePeriodSeconds: 30,
+      topologySpreadConstraints: spread(matchLabels, castle),
+      volumes: [
+        { name: "peers", configMap: { name: PEERS } },
+        { name: "tmp", emptyDir: {} },
+      ],
     },
-  };
+  });
 }
 
 /** Where a pod asks for an asset that only another release has: docs/concepts/decisions/assets-of-two-releases.md. */
-function peers(castle: Castle, namespace: string, matchLabels: Named["matchLabels"]): Manifest[] {
+function peers(castle: Castle, namespace: string): Manifest[] {
   const metadata = { name: PEERS, namespace, labels: labels(COMPONENT, SITE) };
   // An address, because nginx does not start if it cannot resolve the name of its resolver.
   const { address, domain } = findClusterDns(castle);

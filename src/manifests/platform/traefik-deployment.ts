@@ -11,7 +11,8 @@ import {
 } from "./entry-points.ts";
 import { labels, selector } from "./labels.ts";
 import type { Manifest } from "./manifest.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod, spread, countReplicas } from "./pod.ts";
+import { annotateMetrics, renderDeployment } from "./objects.ts";
+import { restrictedContainer, restrictedPod, spread, countReplicas } from "./pod.ts";
 import { isUntainted } from "../../spec/workload-nodes.ts";
 
 const NAME = "traefik";
@@ -52,56 +53,46 @@ export function readinessRoute(namespace: string): Manifest {
 
 export function traefikDeployment(castle: Castle, namespace: string, image: string): Manifest {
   const matchLabels = selector(NAME, NAME);
-  return {
-    apiVersion: "apps/v1",
-    kind: "Deployment",
-    metadata: { name: NAME, namespace, labels: labels(NAME, NAME) },
-    spec: {
-      progressDeadlineSeconds: 120,
-      replicas: countReplicas(castle),
-      selector: { matchLabels },
-      strategy: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }, type: "RollingUpdate" },
-      template: {
-        metadata: {
-          annotations: { "prometheus.io/port": String(metrics.port), "prometheus.io/scrape": "true" },
-          labels: labels(NAME, NAME),
+  const metadata = { name: NAME, namespace, labels: labels(NAME, NAME) };
+  return renderDeployment(metadata, {
+    progressDeadlineSeconds: 120,
+    replicas: countReplicas(castle),
+    matchLabels,
+    strategy: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }, type: "RollingUpdate" },
+    annotations: annotateMetrics(metrics.port),
+    pod: {
+      containers: [
+        {
+          name: NAME,
+          image,
+          args: flags(castle, namespace),
+          livenessProbe: {
+            failureThreshold: 3,
+            httpGet: { path: "/ping", port: ping.name },
+            timeoutSeconds: PROBE_TIMEOUT_SECONDS,
+          },
+          ports: [plain, secure, ping, metrics].map(containerPort),
+          readinessProbe: {
+            failureThreshold: 2,
+            httpGet: { path: READY_PATH, port: ping.name },
+            periodSeconds: 2,
+            timeoutSeconds: PROBE_TIMEOUT_SECONDS,
+          },
+          resources: {
+            limits: { memory: "512Mi" },
+            requests: { cpu: chooseCpuRequest(castle), memory: "64Mi" },
+          },
+          securityContext: restrictedContainer,
+          volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
         },
-        spec: {
-          containers: [
-            {
-              name: NAME,
-              image,
-              args: flags(castle, namespace),
-              livenessProbe: {
-                failureThreshold: 3,
-                httpGet: { path: "/ping", port: ping.name },
-                timeoutSeconds: PROBE_TIMEOUT_SECONDS,
-              },
-              ports: [plain, secure, ping, metrics].map(containerPort),
-              readinessProbe: {
-                failureThreshold: 2,
-                httpGet: { path: READY_PATH, port: ping.name },
-                periodSeconds: 2,
-                timeoutSeconds: PROBE_TIMEOUT_SECONDS,
-              },
-              resources: {
-                limits: { memory: "512Mi" },
-                requests: { cpu: chooseCpuRequest(castle), memory: "64Mi" },
-              },
-              securityContext: restrictedContainer,
-              volumeMounts: [{ name: "tmp", mountPath: "/tmp" }],
-            },
-          ],
-          securityContext: { ...restrictedPod, sysctls: lowPorts },
-          serviceAccountName: NAME,
-          terminationGracePeriodSeconds: 3 * DRAIN_SECONDS,
-          tolerations: deadNodeTolerations,
-          topologySpreadConstraints: spread(matchLabels, castle),
-          volumes: [{ name: "tmp", emptyDir: {} }],
-        },
-      },
+      ],
+      securityContext: { ...restrictedPod, sysctls: lowPorts },
+      serviceAccountName: NAME,
+      terminationGracePeriodSeconds: 3 * DRAIN_SECONDS,
+      topologySpreadConstraints: spread(matchLabels, castle),
+      volumes: [{ name: "tmp", emptyDir: {} }],
     },
-  };
+  });
 }
 
 /**

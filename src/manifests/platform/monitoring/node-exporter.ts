@@ -2,7 +2,7 @@ import type { Castle } from "../../../spec/castle.ts";
 import { listStorageNodes } from "../../../spec/workload-nodes.ts";
 import { labels, selector } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { renderNamespace } from "../objects.ts";
+import { exposeField, renderNamespace } from "../objects.ts";
 import { restrictedContainer, restrictedPod } from "../pod.ts";
 import { COMPONENT, port } from "./names.ts";
 
@@ -69,7 +69,7 @@ function pod(castle: Castle, image: string) {
           "--collector.filesystem.fs-types-exclude=^(autofs|bpf|cgroup2?|debugfs|devpts|devtmpfs|fuse.*|mqueue|nsfs|overlay|proc|pstore|ramfs|securityfs|sysfs|tmpfs|tracefs)$",
           "--collector.filesystem.mount-points-exclude=^/(dev|proc|run|sys|var/(lib/(containerd|kubelet)|run)/.+)($|/)",
         ],
-        env: [{ name: "HOST_ADDRESS", valueFrom: { fieldRef: { fieldPath: "status.hostIP" } } }],
+        env: [exposeField("HOST_ADDRESS", "status.hostIP")],
         ports: [{ name: "http", containerPort: port.node, protocol: "TCP" }],
         readinessProbe: { httpGet: { path: "/", port: "http" }, periodSeconds: 2 },
         resources: { limits: { memory: "128Mi" }, requests: { cpu: "10m", memory: "16Mi" } },

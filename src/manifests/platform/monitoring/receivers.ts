@@ -40,9 +40,7 @@ function addNtfyTemplates(cluster: string, url: string): string {
 
 function buildWebhook(cluster: string, service: WebhookService | undefined, file: string, more?: object) {
   const { title, text } = buildTemplates(cluster);
-  const always = { send_resolved: true };
-  if (service === "discord")
-    return { discord_configs: [{ ...always, webhook_url_file: file, title, message: text }] };
+  if (service === "discord") return listConfig("discord", { webhook_url_file: file, title, message: text });
   if (service === "slack") {
     // In Slack, angle brackets make links and mentions.
     const filter = ' | reReplaceAll "&" "&amp;" | reReplaceAll "<" "&lt;" | reReplaceAll ">" "&gt;"';
@@ -52,11 +50,11 @@ function buildWebhook(cluster: string, service: WebhookService | undefined, file
       fallback: title,
       text: buildTemplates(cluster, { filter }).text,
     };
-    return { slack_configs: [{ ...always, api_url_file: file, ...message }] };
+    return listConfig("slack", { api_url_file: file, ...message });
   }
   // ntfy reads at most 32 KiB.
   const limit = service === "ntfy" && { max_alerts: LISTED_ALERTS + 1 };
-  return { webhook_configs: [{ ...always, url_file: file, ...limit, ...more }] };
+  return listConfig("webhook", { url_file: file, ...limit, ...more });
 }
 
 const buildBearerLogin = (file: string) => ({ http_config: { authorization: { credentials_file: file } } });

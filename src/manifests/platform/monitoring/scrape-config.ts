@@ -1,7 +1,7 @@
-import type { Castle, CastleNode } from "../../../spec/castle.ts";
+import type { Castle } from "../../../spec/castle.ts";
 import { METALLB_NAMESPACE } from "../metallb-workloads.ts";
 import { namespace, port } from "./names.ts";
-import { API_PORT } from "../../../spec/control-planes.ts";
+import { API_PORT, controlPlanes } from "../../../spec/control-planes.ts";
 
 /** The interval for both scrapes and rule evaluations. */
 export const SCRAPE_INTERVAL_SECONDS = 15;
@@ -158,14 +158,13 @@ interface TargetGroup {
 }
 
 /** Nodes come from the spec: one that never registered is down, and not merely unknown. */
-function nodeTargets({ nodes }: Castle, port: number): readonly TargetGroup[] {
-  return nodes.map((node) => target(node, port));
+function nodeTargets({ nodes }: Pick<Castle, "nodes">, port: number): readonly TargetGroup[] {
+  return nodes.map(({ name, address, role, pool }) => ({
+    targets: [`${address}:${port}`],
+    labels: { node: name, role, pool },
+  }));
 }
 
-function controlPlaneTargets({ nodes }: Castle, port: number): readonly TargetGroup[] {
-  return nodes.filter(({ role }) => role === "controlplane").map((node) => target(node, port));
-}
-
-function target({ name, address, role, pool }: CastleNode, port: number): TargetGroup {
-  return { targets: [`${address}:${port}`], labels: { node: name, role, pool } };
+function controlPlaneTargets(castle: Castle, port: number): readonly TargetGroup[] {
+  return nodeTargets({ nodes: controlPlanes(castle) }, port);
 }

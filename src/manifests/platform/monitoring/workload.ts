@@ -1,7 +1,7 @@
 import { labels, selector } from "../labels.ts";
 import type { Manifest } from "../manifest.ts";
-import { renderBinding, renderService } from "../objects.ts";
-import { deadNodeTolerations, restrictedContainer, restrictedPod } from "../pod.ts";
+import { annotateMetrics, renderBinding, renderDeployment, renderService } from "../objects.ts";
+import { restrictedContainer, restrictedPod } from "../pod.ts";
 import { COMPONENT, metadataOf, namespace } from "./names.ts";
 import { sha256 } from "../../../support/sha256.ts";
 
@@ -29,21 +29,20 @@ type VolumeSource = Readonly<Record<string, unknown>>;
 
 /** One restricted pod, and a Service that leads to it. */
 export function workload(options: Workload): Manifest[] {
-  const { name, port } = options;
+  const { name, port, restartsOn, isScraped } = options;
+  const matchLabels = selector(COMPONENT, name);
   return [
-    {
-      apiVersion: "apps/v1",
-      kind: "Deployment",
-      metadata: metadataOf(name),
-      spec: {
-        progressDeadlineSeconds: 120,
-        replicas: 1,
-        selector: { matchLabels: selector(COMPONENT, name) },
-        strategy: { type: "Recreate" },
-        template: template(options),
+    renderDeployment(metadataOf(name), {
+      progressDeadlineSeconds: 120,
+      matchLabels,
+      strategy: { type: "Recreate" },
+      annotations: {
+        ...(restartsOn === undefined ? {} : { "castle.dev/config": sha256(restartsOn).slice(0, 16) }),
+        ...annotateMetrics(port, isScraped),
       },
-    },
-    renderService(metadataOf(name), "http", port, selector(COMPONENT, name)),
+      pod: podSpec(options),
+    }),
+    renderService(metadataOf(name), "http", port, matchLabels),
   ];
 }
 
@@ -57,41 +56,27 @@ export function clusterAccess(name: string, rules: readonly object[]): Manifest[
   ];
 }
 
-function template(options: Workload) {
-  const { name, image, args, env, port, ready, memory, account, user, volumes, restartsOn } = options;
+function podSpec({ name, image, args, env, port, ready, memory, account, user, volumes }: Workload) {
   const mounts = Object.keys(volumes).map((mountPath, index) => ({ name: `volume-${index}`, mountPath }));
   return {
-    metadata: {
-      annotations: {
-        ...(restartsOn === undefined ? {} : { "castle.dev/config": sha256(restartsOn).slice(0, 16) }),
-        "prometheus.io/port": String(port),
-        "prometheus.io/scrape": String(options.isScraped ?? true),
+    ...(account === undefined ? { automountServiceAccountToken: false } : { serviceAccountName: account }),
+    containers: [
+      {
+        name,
+        image,
+        ...(args === undefined ? {} : { args }),
+        ...(env === undefined ? {} : { env: Object.entries(env).map(([name, value]) => ({ name, value })) }),
+        ports: [{ name: "http", containerPort: port, protocol: "TCP" }],
+        readinessProbe: { httpGet: { path: ready, port: "http" }, periodSeconds: 2 },
+        resources: { limits: { memory: memory.limit }, requests: { cpu: "20m", memory: memory.request } },
+        securityContext: restrictedContainer,
+        volumeMounts: mounts,
       },
-      labels: labels(COMPONENT, name),
-    },
-    spec: {
-      ...(account === undefined ? { automountServiceAccountToken: false } : { serviceAccountName: account }),
-      containers: [
-        {
-          name,
-          image,
-          ...(args === undefined ? {} : { args }),
-          ...(env === undefined
-            ? {}
-            : { env: Object.entries(env).map(([name, value]) => ({ name, value })) }),
-          ports: [{ name: "http", containerPort: port, protocol: "TCP" }],
-          readinessProbe: { httpGet: { path: ready, port: "http" }, periodSeconds: 2 },
-          resources: { limits: { memory: memory.limit }, requests: { cpu: "20m", memory: memory.request } },
-          securityContext: restrictedContainer,
-          volumeMounts: mounts,
-        },
-      ],
-      securityContext:
-        user === undefined
-          ? restrictedPod
-          : { ...restrictedPod, fsGroup: user, runAsGroup: user, runAsUser: user },
-      tolerations: deadNodeTolerations,
-      volumes: Object.values(volumes).map((source, index) => ({ name: `volume-${index}`, ...source })),
-    },
+    ],
+    securityContext:
+      user === undefined
+        ? restrictedPod
+        : { ...restrictedPod, fsGroup: user, runAsGroup: user, runAsUser: user },
+    volumes: Object.values(volumes).map((source, index) => ({ name: `volume-${index}`, ...source })),
   };
 }
