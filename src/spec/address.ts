@@ -22,7 +22,7 @@ export const cidrPattern = new RegExp(`^${IPV4}/(?:[0-9]|[12][0-9]|3[0-2])$`);
 export const rangePattern = new RegExp(`^${IPV4} ?- ?${IPV4}$`);
 
 /** Undefined when the text is not a dotted IPv4 address. */
-export function parseAddress(text: string): number | undefined {
+export function parseAddress(text = ""): number | undefined {
   if (!addressPattern.test(text)) return undefined;
   return text.split(".").reduce((sum, octet) => sum * 256 + Number(octet), 0);
 }
@@ -31,8 +31,21 @@ export function formatAddress(address: number): string {
   return [24, 16, 8, 0].map((shift) => Math.floor(address / 2 ** shift) % 256).join(".");
 }
 
+/** Without host bits, such as 192.168.1.0/24. */
+export function formatNetwork({ base, prefix }: Cidr): string {
+  return `${formatAddress(base)}/${prefix}`;
+}
+
+export function formatRange({ first, last }: AddressRange): string {
+  return `${formatAddress(first)}-${formatAddress(last)}`;
+}
+
+export function isInRange(range: AddressRange | undefined, address: number | undefined): boolean {
+  return range !== undefined && address !== undefined && address >= range.first && address <= range.last;
+}
+
 /** Undefined when the text is not an address with a prefix length. */
-export function parseCidr(text: string): Cidr | undefined {
+export function parseCidr(text = ""): Cidr | undefined {
   if (!cidrPattern.test(text)) return undefined;
   const [written = "", length = ""] = text.split("/");
   const address = parseAddress(written);
@@ -44,7 +57,7 @@ export function parseCidr(text: string): Cidr | undefined {
 }
 
 /** Undefined when the text is not FIRST-LAST. The order of the two is not checked here. */
-export function parseRange(text: string): AddressRange | undefined {
+export function parseRange(text = ""): AddressRange | undefined {
   if (!rangePattern.test(text)) return undefined;
   const [first, last] = text.split("-").map((part) => parseAddress(part.trim()));
   return first === undefined || last === undefined ? undefined : { first, last };

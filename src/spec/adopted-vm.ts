@@ -1,6 +1,7 @@
+import { mapValues } from "../support/map-values.ts";
 import type { CastleNode } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
-import { proxmoxOptions } from "./proxmox-options.ts";
+import { formatOption, proxmoxOptions } from "./proxmox-options.ts";
 
 /**
  * The key `vm` in `adopted`: Proxmox options for a new machine, without what other keys set. `disks` has the slots of the
@@ -28,11 +29,11 @@ function isSlotList(list: unknown, slot: RegExp): boolean {
 }
 
 export function resolveVmShape(stated: Readonly<Record<string, unknown>>): VmShape {
-  return Object.fromEntries(Object.entries(stated).map(([key, value]) => [key, format(value)]));
+  return mapValues(stated, format);
 }
 
 function format(value: unknown): string {
-  if (!isMapping(value)) return String(typeof value === "boolean" ? Number(value) : value);
+  if (!isMapping(value)) return formatOption(value);
   return Object.entries(value)
     .map(([part, one]) => `${part}=${format(one)}`)
     .join();

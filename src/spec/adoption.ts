@@ -18,54 +18,41 @@ const kernelArgs = z.array(text(/^[!-~]{1,2048}$/, "a kernel argument without sp
 });
 
 const adoptedNode = section({
-  contract: text(/^v1\.\d{1,2}$/, "a minor version of Talos, such as v1.12")
-    .describe(
-      "The Talos version whose defaults the node's configuration starts from. Required without `like`.",
-    )
-    .optional(),
-  platform: text(/^[a-z][-a-zA-Z0-9]{0,31}$/, "a Talos platform, such as metal or nocloud")
-    .describe("The platform of the node's image and installer. Required without `like`.")
-    .optional(),
-  like: text(/^[a-z0-9][-a-z0-9.]{0,252}$/i, "the name of an adopted node")
-    .describe("For a node that castle adds: the adopted node whose settings it gets, without its identity.")
-    .optional(),
-  schematic: text(/^[0-9a-f]{64}$/, "the 64 hexadecimal digits of a schematic")
-    .describe(
-      "The Image Factory schematic for upgrades. Default: that of `extensions` and `talos.kernelArgs`.",
-    )
-    .optional(),
-  installer: text(/^[a-z0-9][-\w.]*(?::\d+)?(?:\/[-\w.]+)+$/, "an image without a tag")
-    .describe("The installer image for upgrades, without a tag. Default: the Image Factory's.")
-    .optional(),
-  kernelArgs: kernelArgs
-    .describe("The kernel arguments in the node's image. `talos.kernelArgs` are added to them.")
-    .optional(),
-  extraKernelArgs: kernelArgs
-    .describe(
-      "The kernel arguments that the node runs with although its image lacks them. A new machine's image has them.",
-    )
-    .optional(),
-  unlisted: kernelArgs
-    .describe(
-      "The names of what else the node boots with: arguments whose values castle does not store, and other parts of `schematic`.",
-    )
-    .optional(),
-  link: text(/^[-\w.]{1,15}$/, "the name of a link, such as ens18")
-    .describe("The link that has the node's address.")
-    .optional(),
+  contract: text(/^v1\.\d{1,2}$/, "a minor version of Talos, such as v1.12").describe(
+    "The Talos version whose defaults the node's configuration starts from. Required without `like`.",
+  ),
+  platform: text(/^[a-z][-a-zA-Z0-9]{0,31}$/, "a Talos platform, such as metal or nocloud").describe(
+    "The platform of the node's image and installer. Required without `like`.",
+  ),
+  like: text(/^[a-z0-9][-a-z0-9.]{0,252}$/i, "the name of an adopted node").describe(
+    "For a node that castle adds: the adopted node whose settings it gets, without its identity.",
+  ),
+  schematic: text(/^[0-9a-f]{64}$/, "the 64 hexadecimal digits of a schematic").describe(
+    "The Image Factory schematic for upgrades. Default: that of `extensions` and `talos.kernelArgs`.",
+  ),
+  installer: text(/^[a-z0-9][-\w.]*(?::\d+)?(?:\/[-\w.]+)+$/, "an image without a tag").describe(
+    "The installer image for upgrades, without a tag. Default: the Image Factory's.",
+  ),
+  kernelArgs: kernelArgs.describe(
+    "The kernel arguments in the node's image. `talos.kernelArgs` are added to them.",
+  ),
+  extraKernelArgs: kernelArgs.describe(
+    "The kernel arguments that the node runs with although its image lacks them. A new machine's image has them.",
+  ),
+  unlisted: kernelArgs.describe(
+    "The names of what else the node boots with: arguments whose values castle does not store, and other parts of `schematic`.",
+  ),
+  link: text(/^[-\w.]{1,15}$/, "the name of a link, such as ens18").describe(
+    "The link that has the node's address.",
+  ),
   dhcp: z
     .boolean({ error: "true or false" })
-    .describe("Whether that link runs DHCP on a new machine. Default: as the patches say.")
-    .optional(),
-  vm: vmShape
-    .describe(
-      "Proxmox options for a new machine, with the slots of its `disks` and `cards`. An option replaces that in `adopted.vm`.",
-    )
-    .optional(),
-  patches: patches
-    .describe("Patches for this machine alone, such as its network and install disk.")
-    .optional(),
-});
+    .describe("Whether that link runs DHCP on a new machine. Default: as the patches say."),
+  vm: vmShape.describe(
+    "Proxmox options for a new machine, with the slots of its `disks` and `cards`. An option replaces that in `adopted.vm`.",
+  ),
+  patches: patches.describe("Patches for this machine alone, such as its network and install disk."),
+}).partial();
 
 export const adoptedSection = section({
   vm: vmShape.describe("Proxmox options for the new machines of all adopted nodes.").optional(),

@@ -1,9 +1,12 @@
+import type { Infer } from "../support/documents.ts";
 import type { Secret } from "../support/secret.ts";
 import type { Receivers, WebhookService } from "./receivers.ts";
 import type { Path } from "./problem.ts";
 import type { ReferencedFile, Template } from "./references.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { MetalSettings } from "./metal.ts";
+import type { deviceKeys } from "./schema-devices.ts";
+import type { DnsProvider, IngressService } from "./schema-ingress.ts";
 
 /**
  * The cluster that a castle.yaml describes, with every default applied and every derived name, address, MAC and VM ID
@@ -49,14 +52,6 @@ export interface Castle {
   readonly files?: ReadonlyMap<string, ReferencedFile>;
 }
 
-/** The user's settings for the Service of the ingress. */
-interface IngressService {
-  readonly annotations?: Readonly<Record<string, string>> | undefined;
-  readonly labels?: Readonly<Record<string, string>> | undefined;
-  readonly loadBalancerClass?: string | undefined;
-  readonly externalTrafficPolicy?: "Cluster" | "Local" | undefined;
-}
-
 interface CertificateSettings extends IssuerSettings {
   /** Additional issuers for the user's own workloads, by name. */
   readonly issuers?: Readonly<Record<string, IssuerSettings>>;
@@ -81,14 +76,7 @@ export interface IssuerSettings {
 
 /** Settings for DNS challenges. */
 export interface DnsSettings {
-  readonly provider:
-    | "acmeDNS"
-    | "azureDNS"
-    | "cloudDNS"
-    | "cloudflare"
-    | "digitalocean"
-    | "rfc2136"
-    | "route53";
+  readonly provider: DnsProvider;
   /** The provider's settings in cert-manager format, without the Secret reference. */
   readonly settings: Readonly<Record<string, unknown>>;
   /** By default, all names use DNS challenges. */
@@ -282,8 +270,8 @@ export interface CastleNode {
   readonly storage?: DataDisk;
   /** Besides the first network card. */
   readonly nics: readonly NetworkCard[];
-  readonly pci: readonly PciDevice[];
-  readonly usb: readonly UsbDevice[];
+  readonly pci: Infer<typeof deviceKeys.pci>;
+  readonly usb: Infer<typeof deviceKeys.usb>;
   /** The topology labels of its host, with the user's on top. */
   readonly labels: Readonly<Record<string, string>>;
   readonly taints: readonly Taint[];
@@ -345,18 +333,6 @@ export interface NetworkCard {
   readonly address?: string;
   /** With neither DHCP nor an address, the card is left to the user's patches. */
   readonly dhcp: boolean;
-}
-
-export interface PciDevice {
-  readonly mapping: string;
-  readonly pcie?: boolean;
-  readonly rombar?: boolean;
-  readonly mdev?: string;
-}
-
-export interface UsbDevice {
-  readonly mapping: string;
-  readonly usb3?: boolean;
 }
 
 export interface Taint {

@@ -69,6 +69,16 @@ export function omitFields<Value>(
   return Object.fromEntries(Object.entries(fields).filter(([key]) => !names.includes(key)));
 }
 
+type Defined<T> = { [K in keyof T as undefined extends T[K] ? never : K]: T[K] } & {
+  [K in keyof T]?: Exclude<T[K], undefined>;
+};
+
+/** For types whose optional fields are absent instead of undefined. */
+export function omitUndefined<const T extends object>(fields: T): Defined<T> {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- Object.fromEntries widens the keys
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<T>;
+}
+
 /** Also removes the mappings that become empty. */
 export function omitAt(tree: MachinePatch, path: string): MachinePatch {
   if (getAt(tree, path) === undefined) return tree;

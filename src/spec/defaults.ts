@@ -17,27 +17,12 @@ export function ownImage(registry: string | undefined, name: string, version: st
 }
 
 /** Offsets into the lab's network. */
-const LAB_GATEWAY = 1;
-const LAB_VIP = 210;
-const LAB_CONTROL_PLANES = 211;
-const LAB_WORKERS = 214;
+export const LAB_OFFSETS = { gateway: 1, vip: 210, controlPlanes: 211, workers: 214 };
 const LAB_POOL = { first: 230, last: 239 };
-
-export function labGateway(network: Cidr): number {
-  return network.base + LAB_GATEWAY;
-}
-
-export function labVip(network: Cidr): number {
-  return network.base + LAB_VIP;
-}
-
-export function labControlPlanes(network: Cidr): number {
-  return network.base + LAB_CONTROL_PLANES;
-}
 
 /** Workers start at a fixed offset, or after the control planes if those extend past it. */
 export function labWorkers(network: Cidr, controlPlanes: readonly number[]): number {
-  const usual = network.base + LAB_WORKERS;
+  const usual = network.base + LAB_OFFSETS.workers;
   const taken = controlPlanes.filter((address) => address >= usual && address < usual + LAB_COUNT.worker);
   return taken.length === 0 ? usual : Math.max(...controlPlanes) + 1;
 }

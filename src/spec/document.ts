@@ -62,6 +62,11 @@ export function explainYamlError(code: ErrorCode): Partial<Explanation> {
   return explanations[code] ?? {};
 }
 
+export function toPlace(lines: LineCounter, offset: number): Place {
+  const { line, col } = lines.linePos(offset);
+  return { line: Math.max(line, 1), column: Math.max(col, 1) };
+}
+
 /** Never throws. Invalid YAML is returned as problems, with an undefined `value`. */
 export function readDocument(text: string): SpecDocument {
   const lines = new LineCounter();
@@ -71,10 +76,7 @@ export function readDocument(text: string): SpecDocument {
     stringKeys: true,
     uniqueKeys: false,
   });
-  const at = (offset: number): Place => {
-    const { line, col } = lines.linePos(Math.min(offset, text.length));
-    return { line: Math.max(line, 1), column: Math.max(col, 1) };
-  };
+  const at = (offset: number) => toPlace(lines, Math.min(offset, text.length));
   const place = (path: Path, part: "value" | "key" = "value") => at(offsetOf(document, path, part));
 
   // After the first syntax error the parser is guessing, so later errors are meaningless.
@@ -82,20 +84,24 @@ export function readDocument(text: string): SpecDocument {
   const unknownTag = document.warnings.find((warning) => warning.code === "TAG_RESOLVE_FAILED");
   const broken =
     syntax === undefined ? unknownTag : (findIndentationProblem(syntax, document.errors) ?? syntax);
-  const fence = broken === undefined ? -1 : text.search(/^\uFEFF?```/m);
-  if (fence >= 0) return { value: undefined, problems: [{ ...at(fence), ...MARKDOWN_FENCE }], place };
+  const refuse = (offset: number, text: Omit<YamlProblem, keyof Place>) => ({
+    value: undefined,
+    problems: [{ ...at(offset), ...text }],
+    place,
+  });
   if (broken !== undefined) {
+    const fence = text.search(/^\uFEFF?```/m);
+    if (fence >= 0) return refuse(fence, MARKDOWN_FENCE);
     const { description, hint } = explainYamlError(broken.code);
     const message = `the YAML cannot be read: ${description ?? toSentence(broken.message)}`;
     const offset =
       broken.code === "MULTILINE_IMPLICIT_KEY" ? nextLineStart(text, broken.pos[0]) : broken.pos[0];
-    return { value: undefined, problems: [{ ...at(offset), message, ...(hint && { hint }) }], place };
+    return refuse(offset, { message, ...(hint && { hint }) });
   }
   const alias = findBrokenAlias(document);
   if (alias !== undefined) {
     const { name, offset } = alias;
-    const message = `the alias *${name} does not refer to an earlier, complete anchor`;
-    return { value: undefined, problems: [{ ...at(offset), message }], place };
+    return refuse(offset, { message: `the alias *${name} does not refer to an earlier, complete anchor` });
   }
   const problems = findDuplicates(document).map(({ key, path, first, again }): YamlProblem => {
     const message = `the key ${key} appears twice, first on line ${at(first).line}`;
@@ -108,8 +114,7 @@ export function readDocument(text: string): SpecDocument {
       problems.push({ ...at(offset), ...problem });
     return { value: read(), problems, place };
   } catch {
-    const message = "the file has too many aliases: an anchor can be used about 100 times";
-    return { value: undefined, problems: [{ ...at(0), message }], place };
+    return refuse(0, { message: "the file has too many aliases: an anchor can be used about 100 times" });
   }
 }
 

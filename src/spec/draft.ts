@@ -6,7 +6,7 @@ import type { SpecFiles } from "./references.ts";
 
 export interface ProblemText {
   readonly message: string;
-  readonly hint?: string;
+  readonly hint?: string | undefined;
   /** Whether the error is in the key or in the value. */
   readonly part?: "key" | "value";
 }
@@ -29,6 +29,7 @@ export class Draft {
     this.#files = files;
     this.#document = document;
     this.#file = file;
+    for (const problem of document.problems) this.problemAt(problem, problem.path ?? [], problem);
   }
 
   /** In the order of the file. */
@@ -39,37 +40,20 @@ export class Draft {
     );
   }
 
-  problem(path: Path, { message, hint, part }: ProblemText): void {
-    this.problemAt(this.#document.place(path, part ?? "value"), path, { message, ...(hint && { hint }) });
+  problem(path: Path, text: ProblemText): void {
+    this.problemAt(this.#document.place(path, text.part), path, text);
     this.markBroken(path);
   }
 
   /** A problem whose place is known already: one of the YAML itself. */
-  problemAt({ line, column }: Place, path: Path, { message, hint }: ProblemText): void {
-    const problem = {
-      file: this.#file,
-      line,
-      column,
-      path: formatPath(path),
-      message,
-      ...(isConfidential(path) && { confidential: true as const }),
-    };
-    this.#problems.push(hint === undefined ? problem : { ...problem, hint });
+  problemAt(place: Place, path: Path, text: ProblemText): void {
+    this.#add(this.#file, path, { ...text, ...place }, isConfidential(path));
     if (path.length > 0) this.markBroken(path);
   }
 
   /** A problem in the file that is named at this path. */
-  problemIn(name: string, path: Path, { line, column, message, hint }: Place & ProblemText): void {
-    const file = isAbsolute(name) ? name : join(dirname(this.#file), name);
-    this.#problems.push({
-      file,
-      line,
-      column,
-      path: formatPath(path),
-      message,
-      ...(hint && { hint }),
-      confidential: true,
-    });
+  problemIn(name: string, path: Path, problem: Place & ProblemText): void {
+    this.#add(isAbsolute(name) ? name : join(dirname(this.#file), name), path, problem, true);
     this.markBroken(path);
   }
 
@@ -117,6 +101,11 @@ export class Draft {
     return this.#at(path) !== undefined;
   }
 
+  /** Whether nothing is written here, and no problem can be the reason. */
+  isAbsent(path: Path): boolean {
+    return !this.has(path) && this.isIntact(path);
+  }
+
   text(path: Path, fallback?: string): string | undefined {
     const value = this.#read(path, fallback);
     return typeof value === "string" ? value : undefined;
@@ -145,6 +134,23 @@ export class Draft {
   keys(path: Path): readonly string[] {
     const value = this.#at(path);
     return isMapping(value) ? Object.keys(value) : [];
+  }
+
+  #add(
+    file: string,
+    path: Path,
+    { line, column, message, hint }: Place & ProblemText,
+    isSecret: boolean,
+  ): void {
+    this.#problems.push({
+      file,
+      line,
+      column,
+      path: formatPath(path),
+      message,
+      ...(hint && { hint }),
+      ...(isSecret && { confidential: true }),
+    });
   }
 
   #read(path: Path, fallback: unknown): unknown {

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { computeDigest } from "../support/sha256.ts";
 import type { Role } from "./castle.ts";
 import { known } from "./known.ts";
 
@@ -69,7 +69,7 @@ export function deriveMac(castle: string, name: string, attempt = 0): string {
 }
 
 function hash(text: string): Buffer {
-  return createHash("sha256").update(text).digest();
+  return computeDigest("sha256", text);
 }
 
 /** udev's name for scsi0 of a Proxmox machine. Unlike /dev/sda, it is the same disk in every boot. */

@@ -1,7 +1,8 @@
-import { BlockList, isIP } from "node:net";
+import { isIP } from "node:net";
 import type { CastleNode, MachinePatch, UserPatch } from "./castle.ts";
 import { getAt, getList, getMapping, omitAt, setAt } from "./config-tree.ts";
 import { dropPrefix, listLinkAddresses, mapContent, mapLinks, readAddress } from "./patch-links.ts";
+import { containsAddress } from "./patched-subnets.ts";
 
 const PROVIDER_IDS = [
   "machine.kubelet.extraArgs.provider-id",
@@ -52,11 +53,6 @@ function omitAddresses(link: MachinePatch, { address, nics }: CastleNode): Machi
 }
 
 function isOnLink(addresses: readonly string[], gateway: unknown): boolean {
-  const version = isIP(String(gateway));
-  const [family, bits] = version === 6 ? (["ipv6", 128] as const) : (["ipv4", 32] as const);
-  const subnets = new BlockList();
-  for (const [address = "", prefix = ""] of addresses.map((one) => one.split("/")))
-    if (version > 0 && isIP(address) === version && /^\d+$/.test(prefix) && Number(prefix) <= bits)
-      subnets.addSubnet(address, Number(prefix), family);
-  return subnets.check(String(gateway), family);
+  const subnets = addresses.filter((one) => /^[^/]+\/\d+$/.test(one));
+  return isIP(String(gateway)) > 0 && subnets.some((subnet) => containsAddress(subnet, String(gateway)));
 }

@@ -1,14 +1,6 @@
 import { type AddressRange, type Cidr, parseAddress, parseCidr, parseRange } from "./address.ts";
 import type { Role } from "./castle.ts";
-import {
-  LAB_CIDR,
-  LAB_COUNT,
-  labControlPlanes,
-  labGateway,
-  labPool,
-  labVip,
-  labWorkers,
-} from "./defaults.ts";
+import { LAB_CIDR, LAB_COUNT, LAB_OFFSETS, labPool, labWorkers } from "./defaults.ts";
 import type { Draft } from "./draft.ts";
 import type { Path } from "./problem.ts";
 import type { Hypervisor } from "./hypervisor.ts";
@@ -37,12 +29,12 @@ export interface Group {
 export function outline(draft: Draft) {
   const kind = hypervisorKind(draft);
   const lab = kind === "lab";
-  const cidrText = draft.text(["network", "cidr"], lab ? LAB_CIDR : undefined);
-  const cidr = cidrText === undefined ? undefined : parseCidr(cidrText);
+  const cidr = parseCidr(draft.text(["network", "cidr"], lab ? LAB_CIDR : undefined));
   const labNetwork = lab ? cidr : undefined;
+  const inLab = (offset: number) => labNetwork && labNetwork.base + offset;
   const controlPlanes = group(draft, ["nodes", "controlPlanes"], {
     count: lab ? LAB_COUNT.controlplane : undefined,
-    from: labNetwork && labControlPlanes(labNetwork),
+    from: inLab(LAB_OFFSETS.controlPlanes),
   });
   const planes = controlPlanes.addresses;
   const needsNoWorkers = isOutsideLab(draft) || draft.is([...controlPlanes.section, "workloads"], true);
@@ -54,16 +46,13 @@ export function outline(draft: Draft) {
     .keys(POOLS)
     .toSorted()
     .map((name) =>
-      group(draft, [...POOLS, name], {
-        count: lab ? 1 : undefined,
-        from: labNetwork && labNetwork.base + derivePoolOffset(name),
-      }),
+      group(draft, [...POOLS, name], { count: lab ? 1 : undefined, from: inLab(derivePoolOffset(name)) }),
     );
   return {
     kind,
     cidr,
-    gateway: address(draft, ["network", "gateway"], labNetwork && labGateway(labNetwork)),
-    vip: address(draft, ["network", "vip"], labNetwork && labVip(labNetwork)),
+    gateway: address(draft, ["network", "gateway"], inLab(LAB_OFFSETS.gateway)),
+    vip: address(draft, ["network", "vip"], inLab(LAB_OFFSETS.vip)),
     pool: pool(draft, labNetwork),
     controlPlanes,
     workers,
@@ -79,9 +68,7 @@ function pool(draft: Draft, labNetwork: Cidr | undefined): AddressRange | undefi
   if (text !== undefined) return parseRange(text);
   if (draft.text(["loadBalancer", "provider"]) === "external") return undefined;
   const wanted = draft.has(["gitops"]) || draft.has(["loadBalancer"]);
-  return labNetwork === undefined || !wanted || draft.has(path) || !draft.isIntact(path)
-    ? undefined
-    : labPool(labNetwork);
+  return labNetwork && wanted && draft.isAbsent(path) ? labPool(labNetwork) : undefined;
 }
 
 /** Undefined when it is unknown: then nothing is missing and nothing has a default. */
@@ -109,7 +96,7 @@ function group(draft: Draft, section: Path, defaults: GroupDefaults): Group {
   const isNamed = section.length > POOLS.length;
   const role = section[1] === "controlPlanes" ? "controlplane" : "worker";
   const written = [...section, "names"];
-  const hasNames = draft.has(written) || !draft.isIntact(written);
+  const hasNames = !draft.isAbsent(written);
   const given = draft.texts(written)?.map(dropDomain);
   const { addresses, placeOf } = readAddresses(
     draft,
@@ -151,5 +138,5 @@ function countUp(count: number | undefined, from: number | undefined): readonly 
 function address(draft: Draft, path: Path, fallback: number | undefined): number | undefined {
   const text = draft.text(path);
   if (text !== undefined) return parseAddress(text);
-  return draft.has(path) || !draft.isIntact(path) ? undefined : fallback;
+  return draft.isAbsent(path) ? fallback : undefined;
 }

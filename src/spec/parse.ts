@@ -44,7 +44,6 @@ export function parseSpec(text: string, file: string, files: SpecFiles = new Map
 function parseText(text: string, file: string, files: SpecFiles): ParsedSpec {
   const document = readDocument(text);
   const draft = new Draft(document, file, files);
-  for (const problem of document.problems) draft.problemAt(problem, problem.path ?? [], problem);
   if (document.value === undefined || document.value === null) {
     const empty = { message: "the file is empty", hint: "castle init writes one" };
     if (draft.problems.length === 0) draft.problemAt({ line: 1, column: 1 }, [], empty);

@@ -104,6 +104,14 @@ export function translatePatch<Patch>(patch: Patch): readonly (Patch | MachinePa
   return [translated, rest].filter((part) => Object.keys(part).some((key) => !header.has(key)));
 }
 
+/** The settings of these documents by their paths in v1alpha1, as far as they have one. */
+export function readAsV1alpha1(documents: readonly MachinePatch[]): MachinePatch {
+  return documents
+    .flatMap(translatePatch)
+    .filter(({ kind }) => kind === undefined)
+    .reduce(mergeTrees, {});
+}
+
 /**
  * The reverse of `translatePatch`, for a configuration that has newer documents.
  * @param kinds of the documents that it has

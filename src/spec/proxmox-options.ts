@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { mapValues } from "../support/map-values.ts";
 import type { CastleNode } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import { Draft, type ProblemText } from "./draft.ts";
@@ -75,18 +76,14 @@ function splitTags(tags: string): readonly string[] {
 
 /** The values as Proxmox writes them. A node's option replaces that of its pool. */
 export function resolveProxmoxOptions(pool: Options = {}, own: Options = {}): Pick<CastleNode, "proxmox"> {
-  const entries = Object.entries({ ...pool, ...own }).map(([key, given]) => {
-    if (key === "tags") return [key, splitTags(format(given)).join(";")] as const;
-    if (!isMapping(given)) return [key, format(given)] as const;
-    return [
-      key,
-      Object.fromEntries(Object.entries(given).map(([part, one]) => [part, format(one)])),
-    ] as const;
+  const proxmox = mapValues({ ...pool, ...own }, (given, key) => {
+    if (key === "tags") return splitTags(formatOption(given)).join(";");
+    return isMapping(given) ? mapValues(given, formatOption) : formatOption(given);
   });
-  return entries.length === 0 ? {} : { proxmox: Object.fromEntries(entries) };
+  return Object.keys(proxmox).length === 0 ? {} : { proxmox };
 }
 
-function format(given: unknown): string {
+export function formatOption(given: unknown): string {
   return String(typeof given === "boolean" ? Number(given) : given);
 }
 

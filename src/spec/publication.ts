@@ -7,7 +7,7 @@ import { siteSection } from "./schema.ts";
 import { gitopsSection } from "./schema-gitops.ts";
 import { parseWithStrayCheck } from "./stray-characters.ts";
 import { reportIssues } from "./structure.ts";
-import { isMapping } from "./config-tree.ts";
+import { isMapping, omitUndefined } from "./config-tree.ts";
 
 /** Sites and their manifests without a cluster definition. Works with any cluster that Flux manages. */
 export interface Publication {
@@ -48,26 +48,17 @@ export function parsePublication(text: string, file: string): ParsedPublication 
 function parseText(text: string, file: string): ParsedPublication {
   const document = readDocument(text);
   const draft = new Draft(document, file);
-  for (const problem of document.problems) draft.problemAt(problem, problem.path ?? [], problem);
   const parsed = publicationSchema.safeParse(document.value);
   if (!parsed.success) reportIssues(parsed.error.issues, document.value, draft);
   const [first, ...rest] = draft.problems;
   if (first !== undefined) return { problems: [first, ...rest] };
   if (!parsed.success) throw new Error("the file failed to parse without an error");
   const { gitops, sites } = parsed.data;
+  const { repository, ca, branch = "main", path } = gitops;
   return {
     publication: {
-      gitops: {
-        repository: gitops.repository,
-        ...(gitops.ca === undefined ? {} : { ca: gitops.ca }),
-        branch: gitops.branch ?? "main",
-        ...(gitops.path === undefined ? {} : { path: gitops.path }),
-      },
-      sites: sites.map(({ source, skipSubmodules, ...site }) => ({
-        ...site,
-        source: source ?? ".",
-        ...(skipSubmodules === undefined ? {} : { skipSubmodules }),
-      })),
+      gitops: omitUndefined({ repository, ca, branch, path }),
+      sites: sites.map(({ source = ".", ...site }) => omitUndefined({ ...site, source })),
     },
   };
 }

@@ -50,9 +50,8 @@ export type SpecFiles = ReadonlyMap<string, ReferencedFile | UnreadableFile>;
 
 export const NOT_READ: UnreadableFile = { problem: "was not read", hint: "run the command again" };
 
-/** The file of a reference at this path of castle.yaml. Undefined: it is locked, or the draft has a problem now. */
-export function readReference(draft: Draft, path: Path, reference: string) {
-  const name = posix.normalize(reference.slice(1).trim().replaceAll("\\", "/"));
+/** A file or a value that this path needs. Undefined: it is locked, or the draft has a problem now. */
+export function readNeeded(draft: Draft, path: Path, name: string) {
   const file = draft.openFile(name) ?? NOT_READ;
   if ("locked" in file) return undefined;
   if (!("problem" in file)) return { name, text: file.text.reveal(), encrypted: file.encrypted };
@@ -61,6 +60,11 @@ export function readReference(draft: Draft, path: Path, reference: string) {
     hint: file.hint,
   });
   return undefined;
+}
+
+/** The file of a reference at this path of castle.yaml; see `readNeeded`. */
+export function readReference(draft: Draft, path: Path, reference: string) {
+  return readNeeded(draft, path, posix.normalize(reference.slice(1).trim().replaceAll("\\", "/")));
 }
 
 interface ReferencedDocuments {

@@ -1,6 +1,7 @@
-import { formatAddress } from "./address.ts";
+import { formatAddress, formatNetwork } from "./address.ts";
 import type { Castle, Network } from "./castle.ts";
 import { checkIdentities } from "./checks/identities.ts";
+import { omitUndefined } from "./config-tree.ts";
 import { API_PORT } from "./control-planes.ts";
 import { LAB_HOSTS, ownImage } from "./defaults.ts";
 import type { Hypervisor } from "./hypervisor.ts";
@@ -43,22 +44,21 @@ function resolveNetwork(spec: Spec, outline: Outline): Network {
   const cidr = known(outline.cidr);
   const gateway = formatAddress(known(outline.gateway));
   const { dns, ntp, vlan, mtu, endpoint } = spec.network ?? {};
-  const vipWarden = resolveWarden(spec, outline);
-  return {
-    cidr: `${formatAddress(cidr.base)}/${cidr.prefix}`,
+  return omitUndefined({
+    cidr: formatNetwork(cidr),
     prefix: cidr.prefix,
     gateway,
-    ...(outline.vip === undefined ? {} : { vip: formatAddress(outline.vip) }),
-    ...(endpoint === undefined ? {} : { endpoint: resolveEndpoint(endpoint) }),
-    ...(vipWarden === undefined ? {} : { vipWarden }),
+    vip: outline.vip === undefined ? undefined : formatAddress(outline.vip),
+    endpoint: endpoint && resolveEndpoint(endpoint),
+    vipWarden: resolveWarden(spec, outline),
     dns: dns ?? [gateway],
     ntp: ntp ?? [],
-    ...(vlan === undefined ? {} : { vlan }),
-    ...(mtu === undefined ? {} : { mtu }),
+    vlan,
+    mtu,
     cni: spec.network?.cni ?? "flannel",
     kubeProxy: spec.network?.cni !== "cilium",
     coreDns: true,
-  };
+  });
 }
 
 /** A URL without a port stays as it is, because tokens name it literally. */
@@ -92,8 +92,7 @@ function resolveHypervisor({ castle, hypervisor }: Spec): Hypervisor {
       datastore: datastore ?? "local-lvm",
       imageDatastore: imageDatastore ?? "local",
       bridge: bridge ?? "vmbr0",
-      ...(pool === undefined ? {} : { pool }),
-      ...(ca === undefined ? {} : { ca }),
+      ...omitUndefined({ pool, ca }),
       insecure: insecure ?? false,
     };
   }

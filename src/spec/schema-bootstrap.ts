@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { labelPattern, list, listUpTo, section, text } from "./schema-parts.ts";
+import { labelPattern, list, listUpTo, section, sectionRequiring, text } from "./schema-parts.ts";
 
 const mappingOrFile = (expected: string) =>
   z.union([z.record(z.string(), z.unknown()), text(/^@./, expected)], { error: expected });
@@ -8,27 +8,23 @@ export const helmValues = mappingOrFile(
 );
 const name = text(labelPattern, "lower-case letters, digits and dashes");
 
-export const chartSection = section({
+export const chartSection = sectionRequiring(["name"], {
   name: name.describe("The chart's name."),
   repository: text(
     /^(?:https?|oci):\/\/[^\s/@]+(?:\/[^\s?#]*)?$/,
     "an https:// or oci:// address without a password",
-  )
-    .describe("A Helm repository, or the oci:// folder that contains the chart.")
-    .optional(),
-  version: text(/^v?\d+\.\d+\.\d+(?:[-+][\w.+-]+)?$/, "a full version, such as 1.20.5")
-    .describe("The chart's version. Required with `repository`.")
-    .optional(),
-  path: text(/\S/, "the folder or the .tgz file of a chart")
-    .describe("A chart's folder or .tgz file, relative to castle.yaml, instead of `repository`.")
-    .optional(),
-  release: name.describe("The release's name. Default: the chart's name.").optional(),
-  namespace: name
-    .describe(
-      "The release's namespace. Default: kube-system for a pod network, and otherwise the release's name.",
-    )
-    .optional(),
-  values: helmValues.describe('Helm values, or "@FILE".').optional(),
+  ).describe("A Helm repository, or the oci:// folder that contains the chart."),
+  version: text(/^v?\d+\.\d+\.\d+(?:[-+][\w.+-]+)?$/, "a full version, such as 1.20.5").describe(
+    "The chart's version. Required with `repository`.",
+  ),
+  path: text(/\S/, "the folder or the .tgz file of a chart").describe(
+    "A chart's folder or .tgz file, relative to castle.yaml, instead of `repository`.",
+  ),
+  release: name.describe("The release's name. Default: the chart's name."),
+  namespace: name.describe(
+    "The release's namespace. Default: kube-system for a pod network, and otherwise the release's name.",
+  ),
+  values: helmValues.describe('Helm values, or "@FILE".'),
 });
 
 export const manifestList = list(

@@ -1,6 +1,15 @@
 import { z } from "zod";
 import { rootCertificates } from "./certificate.ts";
-import { label, labelPattern, list, section, text, wholeNumber, yesOrNo } from "./schema-parts.ts";
+import {
+  label,
+  labelPattern,
+  list,
+  section,
+  sectionRequiring,
+  text,
+  wholeNumber,
+  yesOrNo,
+} from "./schema-parts.ts";
 
 export const hostLabel = text(
   new RegExp(`^${label.replaceAll("a-z", "A-Za-z")}$`),
@@ -13,47 +22,35 @@ export const driverName = z.enum(["container", "qemu"], { error: "container or q
 
 export const endpointPattern = /^https:\/\/[^\s/@:$%{}]+(?::[0-9]{1,5})?\/?$/;
 
-const proxmoxSection = section({
+const proxmoxSection = sectionRequiring(["endpoint"], {
   endpoint: text(endpointPattern, (input) =>
     `https://HOST:8006 ${endpointProblem(input)}`.trimEnd(),
   ).describe("The Proxmox API, as https://HOST:8006. Its token comes from PROXMOX_VE_API_TOKEN."),
-  node: hostLabel
-    .describe("The Proxmox node that runs all machines. Set either `node` or `nodes`.")
-    .optional(),
-  nodes: list(hostLabel, "a list of Proxmox node names")
-    .describe(
-      "Several Proxmox nodes: control planes are placed from first to last, workers from last to first.",
-    )
-    .optional(),
-  datastore: storageName.describe("The storage for the machines' disks. Default: local-lvm.").optional(),
+  node: hostLabel.describe("The Proxmox node that runs all machines. Set either `node` or `nodes`."),
+  nodes: list(hostLabel, "a list of Proxmox node names").describe(
+    "Several Proxmox nodes: control planes are placed from first to last, workers from last to first.",
+  ),
+  datastore: storageName.describe("The storage for the machines' disks. Default: local-lvm."),
   imageDatastore: text(
     /^[A-Za-z][-\w.]*$/,
     "the name of a storage with the content type import, such as local",
-  )
-    .describe("The storage for the Talos image; its content types must include import. Default: local.")
-    .optional(),
-  bridge: bridgeName.describe("The bridge that the machines are attached to. Default: vmbr0.").optional(),
+  ).describe("The storage for the Talos image; its content types must include import. Default: local."),
+  bridge: bridgeName.describe("The bridge that the machines are attached to. Default: vmbr0."),
   pool: text(
     /^[A-Za-z][-\w.]{0,63}(?:\/[A-Za-z][-\w.]{0,63})?$/,
     "the name of a resource pool, such as castle or teams/castle",
-  )
-    .describe(
-      "An existing resource pool for the machines and the lock, so that the token can be limited to it. Default: none.",
-    )
-    .optional(),
-  ca: rootCertificates
-    .describe(
-      "The CA that signed the endpoint's certificate: the contents of /etc/pve/pve-root-ca.pem on a Proxmox host. Default: the CAs that this machine trusts.",
-    )
-    .optional(),
-  insecure: yesOrNo.describe("Accept a certificate that cannot be verified. Default: false.").optional(),
+  ).describe(
+    "An existing resource pool for the machines and the lock, so that the token can be limited to it. Default: none.",
+  ),
+  ca: rootCertificates.describe(
+    "The CA that signed the endpoint's certificate: the contents of /etc/pve/pve-root-ca.pem on a Proxmox host. Default: the CAs that this machine trusts.",
+  ),
+  insecure: yesOrNo.describe("Accept a certificate that cannot be verified. Default: false."),
   vmIds: section({
     from: wholeNumber(100, 999_998_000, "the first control plane's VM ID").describe(
       "The first control plane's VM ID; the first worker's is 100 higher. Default: derived from the cluster's name.",
     ),
-  })
-    .describe("The machines' ids in Proxmox.")
-    .optional(),
+  }).describe("The machines' ids in Proxmox."),
 });
 
 function endpointProblem(input: unknown): string {

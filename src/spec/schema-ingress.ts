@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Infer } from "../support/documents.ts";
 import { parseAddress, addressPattern } from "./address.ts";
 import { rootCertificates } from "./certificate.ts";
 import { labelKeyPattern, labelValuePattern } from "./labels.ts";
@@ -15,6 +16,8 @@ const providers = [
   "rfc2136",
   "route53",
 ] as const;
+
+export type DnsProvider = (typeof providers)[number];
 
 const dnsSection = section({
   provider: z
@@ -94,13 +97,14 @@ const serviceSection = section({
     .describe("Local preserves the visitor's address. Default: Local with MetalLB, otherwise Cluster."),
 }).partial();
 
+/** The user's settings for the Service of the ingress. */
+export type IngressService = Infer<typeof serviceSection>;
+
 export const ingressSection = section({
-  address: text(addressPattern, "an IPv4 address such as 192.168.1.230")
-    .describe(
-      "The address that the ingress requests from the load balancer. Default: the first of `loadBalancer.pool`.",
-    )
-    .optional(),
-  service: serviceSection.describe("Settings for Traefik's Service.").optional(),
+  address: text(addressPattern, "an IPv4 address such as 192.168.1.230").describe(
+    "The address that the ingress requests from the load balancer. Default: the first of `loadBalancer.pool`.",
+  ),
+  service: serviceSection.describe("Settings for Traefik's Service."),
   tls: section({
     ...issuerKeys,
     issuers: z
@@ -124,17 +128,14 @@ export const ingressSection = section({
       .describe("Use the cert-manager that you have installed yourself. Default: castle installs one."),
   })
     .partial()
-    .describe("Certificates from an ACME authority, through cert-manager. Without it, sites use plain HTTP.")
-    .optional(),
+    .describe("Certificates from an ACME authority, through cert-manager. Without it, sites use plain HTTP."),
   hosts: list(
     text(
       new RegExp(`^(?=.{1,253}$)(?!.*\\.[0-9]+$)(?:\\*|${label})(?:\\.${label})+$`),
       "a host name such as shop.example.org, or *.example.org",
     ),
     "a list of host names, such as [shop.example.org]",
-  )
-    .describe(
-      "Hosts of your own HTTPRoutes: castle's Gateway gets a certificate for each. A wildcard needs tls.dns.",
-    )
-    .optional(),
-});
+  ).describe(
+    "Hosts of your own HTTPRoutes: castle's Gateway gets a certificate for each. A wildcard needs tls.dns.",
+  ),
+}).partial();

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { mapValues } from "../support/map-values.ts";
 import { addressPattern } from "./address.ts";
 import { guessSize, sizePattern } from "./size.ts";
 
@@ -35,6 +36,22 @@ export function wholeNumber(least: number, most: number, expected: string) {
 export function section<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
   const error = `a section with the keys ${Object.keys(shape).join(", ")}`;
   return z.strictObject(shape, { error });
+}
+
+type Requiring<Shape extends Record<Key, z.ZodType>, Key extends string> = {
+  [K in keyof Shape]: K extends Key ? Shape[K] : z.ZodOptional<Shape[K] & z.ZodType>;
+};
+
+/** A section in which only these keys are required. zod's `required` would replace their messages. */
+export function sectionRequiring<const Key extends string, Shape extends Record<Key, z.ZodType>>(
+  required: readonly Key[],
+  shape: Shape,
+) {
+  const keys = mapValues<z.ZodType, z.ZodType>(shape, (value, key) =>
+    required.some((one) => one === key) ? value : value.optional(),
+  );
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- mapValues widens the keys
+  return section(keys as Requiring<Shape, Key>);
 }
 
 export const yesOrNo = z.boolean({ error: "true or false" });

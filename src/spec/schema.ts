@@ -18,6 +18,7 @@ import {
   list,
   listUpTo,
   section,
+  sectionRequiring,
   text,
   webAddress,
   yesOrNo,
@@ -188,119 +189,93 @@ const disksSection = section({
         "Also encrypt STATE, which contains the machine configuration. Default: false, only /var is encrypted.",
       )
       .optional(),
-  })
-    .describe("Encrypts the nodes' disks. Default: no encryption.")
-    .optional(),
-});
+  }).describe("Encrypts the nodes' disks. Default: no encryption."),
+}).partial();
 
-export const siteSection = section({
+export const siteSection = sectionRequiring(["name", "host"], {
   name: text(labelPattern, "lower-case letters, digits and dashes, such as blog").describe(
     "The site's name in commands and in Kubernetes.",
   ),
   host: text(siteHostPattern, "a host name such as blog.example.org").describe(
     "The host name at which the site is served.",
   ),
-  source: text(/\S/, "the folder of the site's source, such as ../blog-src")
-    .describe("The site's Git working tree, relative to castle.yaml. Lab default: the site's name.")
-    .optional(),
+  source: text(/\S/, "the folder of the site's source, such as ../blog-src").describe(
+    "The site's Git working tree, relative to castle.yaml. Lab default: the site's name.",
+  ),
   image: text(imagePattern, (input) =>
     typeof input === "string" && /[:@][^/]*$/.test(input)
       ? `no tag and no digest (${input.replace(/[:@][^/]*$/, "")}): every release is tagged with its commit`
       : "the name of an image, such as registry.lan/example/blog",
-  )
-    .describe(
-      "The image repository for the site's releases, without a tag. Lab default: registry.lan/CASTLE/NAME.",
-    )
-    .optional(),
+  ).describe(
+    "The image repository for the site's releases, without a tag. Lab default: registry.lan/CASTLE/NAME.",
+  ),
   skipSubmodules: z
     .array(text(/\S/, "the folder of a submodule, such as content/private"), {
       error: "a list of submodules' folders, such as [content/private]",
     })
-    .describe("Folders of submodules that the site does not need; castle publish leaves them out.")
-    .optional(),
+    .describe("Folders of submodules that the site does not need; castle publish leaves them out."),
 });
 
-export const specSchema = section({
+export const specSchema = sectionRequiring(["castle", "hypervisor"], {
   castle: castleName.describe("The cluster's name. Nodes, machines and state are named after it."),
-  network: networkSection
-    .describe(
-      "The nodes' IPv4 network. On Proxmox, you must set `cidr` and `gateway`, and `vip` for several control planes.",
-    )
-    .optional(),
-  nodes: nodesSection
-    .describe("The machines of the cluster. On Proxmox, their addresses have no default.")
-    .optional(),
-  adopted: adoptedSection
-    .describe(
-      "Written by castle adopt: the nodes whose machines castle did not create. An entry has no effect once its machine is replaced.",
-    )
-    .optional(),
+  network: networkSection.describe(
+    "The nodes' IPv4 network. On Proxmox, you must set `cidr` and `gateway`, and `vip` for several control planes.",
+  ),
+  nodes: nodesSection.describe("The machines of the cluster. On Proxmox, their addresses have no default."),
+  adopted: adoptedSection.describe(
+    "Written by castle adopt: the nodes whose machines castle did not create. An entry has no effect once its machine is replaced.",
+  ),
   hypervisor: hypervisorSection,
-  talos: talosSection.describe("The nodes' operating system.").optional(),
+  talos: talosSection.describe("The nodes' operating system."),
   kubernetes: section({
     version: version(DEFAULT_KUBERNETES).describe("The Kubernetes release, with the leading v."),
-  })
-    .describe(
-      `Pins Kubernetes. Default: the release that matches the Talos version, ${DEFAULT_KUBERNETES} for ${DEFAULT_TALOS}.`,
-    )
-    .optional(),
+  }).describe(
+    `Pins Kubernetes. Default: the release that matches the Talos version, ${DEFAULT_KUBERNETES} for ${DEFAULT_TALOS}.`,
+  ),
   loadBalancer: section({
     provider: z
       .enum(["metallb", "cilium", "external"], { error: "metallb, cilium or external" })
       .describe(
         "The component that assigns and announces the addresses. cilium needs `network.cni: cilium`; external is a load balancer that you install yourself, and needs no `pool`. Default: metallb.",
-      )
-      .optional(),
-    pool: text(rangePattern, "FIRST-LAST, such as 192.168.1.230-192.168.1.239")
-      .describe(
-        "The addresses that services of type LoadBalancer get, as FIRST-LAST. Lab default: .230 to .239.",
-      )
-      .optional(),
+      ),
+    pool: text(rangePattern, "FIRST-LAST, such as 192.168.1.230-192.168.1.239").describe(
+      "The addresses that services of type LoadBalancer get, as FIRST-LAST. Lab default: .230 to .239.",
+    ),
   })
+    .partial()
     .describe(
       "Addresses for Services of type LoadBalancer; needs `gitops`. Default: only in a lab with `gitops`.",
-    )
-    .optional(),
-  ingress: ingressSection
-    .describe("Installs Traefik; needs `gitops` and `loadBalancer`. Default: only in a lab with `gitops`.")
-    .optional(),
-  bootstrap: bootstrapList
-    .describe(
-      "Charts, manifests and Secrets that castle installs in this order in each new cluster, such as Argo CD or the Flux operator. Each entry has one of the keys. Default: none.",
-    )
-    .optional(),
-  gitops: gitopsSection
-    .describe(
-      "The Git repository that defines everything that runs in the cluster; without it castle only installs the nodes. In a lab it also adds a load balancer, an ingress with certificates and a site.",
-    )
-    .optional(),
-  registry: text(imagePattern, "a registry and a folder in it, without a tag, such as registry.lan/example")
-    .describe(
-      "The registry folder for castle's own images (exporter, placeholder, vip-warden), from which the nodes pull them. Lab default: the lab's own registry. Required on Proxmox with sites or monitoring.",
-    )
-    .optional(),
-  secrets: secretsSection
-    .describe("The secret store. Default: file, an encrypted file next to castle.yaml.")
-    .optional(),
-  storage: dataDisk
-    .describe(
-      "A data disk for each node that runs workloads, and a default storage class on them. The disks outlive their machines. Default: none.",
-    )
-    .optional(),
-  disks: disksSection.describe("Disk encryption by Talos; no effect in containers.").optional(),
-  backup: backupSection
-    .describe(
-      "What backups contain, and where they are kept. With any key but `volumes`, castle health checks their age.",
-    )
-    .optional(),
-  upgrade: upgradeSection.describe("Your own checks for castle upgrade.").optional(),
-  monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none.").optional(),
+    ),
+  ingress: ingressSection.describe(
+    "Installs Traefik; needs `gitops` and `loadBalancer`. Default: only in a lab with `gitops`.",
+  ),
+  bootstrap: bootstrapList.describe(
+    "Charts, manifests and Secrets that castle installs in this order in each new cluster, such as Argo CD or the Flux operator. Each entry has one of the keys. Default: none.",
+  ),
+  gitops: gitopsSection.describe(
+    "The Git repository that defines everything that runs in the cluster; without it castle only installs the nodes. In a lab it also adds a load balancer, an ingress with certificates and a site.",
+  ),
+  registry: text(
+    imagePattern,
+    "a registry and a folder in it, without a tag, such as registry.lan/example",
+  ).describe(
+    "The registry folder for castle's own images (exporter, placeholder, vip-warden), from which the nodes pull them. Lab default: the lab's own registry. Required on Proxmox with sites or monitoring.",
+  ),
+  secrets: secretsSection.describe("The secret store. Default: file, an encrypted file next to castle.yaml."),
+  storage: dataDisk.describe(
+    "A data disk for each node that runs workloads, and a default storage class on them. The disks outlive their machines. Default: none.",
+  ),
+  disks: disksSection.describe("Disk encryption by Talos; no effect in containers."),
+  backup: backupSection.describe(
+    "What backups contain, and where they are kept. With any key but `volumes`, castle health checks their age.",
+  ),
+  upgrade: upgradeSection.describe("Your own checks for castle upgrade."),
+  monitoring: monitoringSection.describe("Metrics and alerts; needs `gitops`. Default: none."),
   sites: z
     .array(siteSection, { error: "a list of sites" })
     .describe(
       "The sites for castle publish. Default in a lab with gitops: blog, at blog.NAME.lan. An empty list means no sites.",
-    )
-    .optional(),
+    ),
 });
 
 /** A castle.yaml as its author wrote it; `resolve` fills in the rest. */

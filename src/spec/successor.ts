@@ -103,10 +103,7 @@ function dropForeignArgs(_castle: Castle, node: AdoptedNode): AdoptedNode {
     const kept = getList(content, path).filter((argument) => !isForeignArg(String(argument), node));
     return kept.length === getList(content, path).length ? content : setAt(content, path, kept);
   };
-  return withPatches(
-    node,
-    node.adopted.patches.map((patch) => mapContent(patch, drop)),
-  );
+  return mapPatches(node, (patch) => mapContent(patch, drop));
 }
 
 function listDocuments(patches: readonly UserPatch[], kind: string): readonly MachinePatch[] {
@@ -132,7 +129,7 @@ function moveAddress(castle: Castle, node: AdoptedNode): AdoptedNode {
 
 function replaceInPatches(node: AdoptedNode, words: ReadonlyMap<string, string>): AdoptedNode {
   const replace = (patch: UserPatch) => mapContent(patch, (content) => replaceWords(content, words));
-  return { ...withPatches(node, node.adopted.patches.map(replace)), patches: node.patches.map(replace) };
+  return { ...mapPatches(node, replace), patches: node.patches.map(replace) };
 }
 
 /** A new machine starts with a static address, which turns off the default DHCP client. */
@@ -165,10 +162,7 @@ function moveVip(castle: Castle, node: AdoptedNode): AdoptedNode {
   const { vip } = castle.network;
   if (node.role === "worker") {
     const others = node.adopted.patches.filter(({ content }) => getAt(content, "kind") !== "Layer2VIPConfig");
-    return withPatches(
-      node,
-      others.map((patch) => mapLinks(patch, (link) => omitAt(link, "vip"))),
-    );
+    return mapPatches(withPatches(node, others), (patch) => mapLinks(patch, (link) => omitAt(link, "vip")));
   }
   const patches = listUserPatches(castle, node);
   const stated = [
@@ -203,10 +197,7 @@ function extendLink(node: AdoptedNode, link: MachinePatch | undefined, fields: M
   const card = isShared ? { interface: name } : selectCard(node.mac);
   if (link === undefined) return append(node, nestAt(INTERFACES, [{ ...card, ...fields }]));
   const extend = (one: MachinePatch) => (one === link ? { ...one, ...fields } : one);
-  return withPatches(
-    node,
-    patches.map((patch) => mapLinks(patch, extend)),
-  );
+  return mapPatches(node, (patch) => mapLinks(patch, extend));
 }
 
 function selectCard(mac: string): MachinePatch {
@@ -218,6 +209,10 @@ function append(node: AdoptedNode, content: MachinePatch): AdoptedNode {
     ...node.adopted.patches,
     { content, origin: { path: ["adopted", "nodes", node.name] } },
   ]);
+}
+
+function mapPatches(node: AdoptedNode, change: (patch: UserPatch) => UserPatch): AdoptedNode {
+  return withPatches(node, node.adopted.patches.map(change));
 }
 
 function withPatches(node: AdoptedNode, patches: readonly UserPatch[]): AdoptedNode {

@@ -1,10 +1,11 @@
 import { z } from "zod";
+import { memoize } from "../support/memoize.ts";
 import type { Castle, JsonOperation, MachinePatch, UserPatch } from "./castle.ts";
 import { getList, isMapping } from "./config-tree.ts";
 import type { Draft, ProblemText } from "./draft.ts";
 import { formatPath, type Path } from "./problem.ts";
-import { readReference, readReferencedDocuments } from "./references.ts";
-import { fillValues, isInScript, parsePlaceholder, readValue } from "./values.ts";
+import { readNeeded, readReference, readReferencedDocuments } from "./references.ts";
+import { fillValues, isInScript, parsePlaceholder } from "./values.ts";
 import { readYamlDocuments } from "./yaml-documents.ts";
 
 const EXPECTED = "a mapping in the shape of a Talos machine config, or a list of JSON patch operations";
@@ -41,19 +42,16 @@ const resolved = new WeakMap<Draft, Map<string, readonly UserPatch[]>>();
 
 /** The patches of the list at this path, one for each document. Each list is read once. */
 export function resolvePatches(draft: Draft, list: Path): readonly UserPatch[] {
-  const lists = resolved.get(draft) ?? new Map<string, readonly UserPatch[]>();
-  const key = JSON.stringify(list);
-  const found =
-    lists.get(key) ??
+  const lists = memoize(resolved, draft, () => new Map());
+  return memoize(lists, JSON.stringify(list), () =>
     Array.from({ length: draft.count(list) }, (_, index) => readEntry(draft, [...list, index]))
       .flat()
       .flatMap(({ isValue, ...document }) => {
         const patch = toPatch(draft, document);
         if (patch === undefined) return [];
         return isValue ? patch : fillPatch(draft, patch, document.encrypted !== true);
-      });
-  resolved.set(draft, lists.set(key, found));
-  return found;
+      }),
+  );
 }
 
 type Unchecked = Omit<UserPatch, "content"> & { readonly content: unknown; readonly isValue?: true };
@@ -71,7 +69,7 @@ function readEntry(draft: Draft, path: Path): readonly Unchecked[] {
     }));
   }
   if (parsePlaceholder(entry) !== undefined) {
-    const text = readValue(draft, path, entry);
+    const text = readNeeded(draft, path, entry)?.text;
     if (text === undefined) draft.markPatchUnknown();
     return readText(draft, path, text ?? "").map((one) => ({ ...one, encrypted: true, isValue: true }));
   }

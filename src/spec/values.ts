@@ -5,7 +5,13 @@ import type { Castle } from "./castle.ts";
 import { isMapping } from "./config-tree.ts";
 import type { Draft } from "./draft.ts";
 import { formatPath, type Path } from "./problem.ts";
-import { NOT_READ, type Literals, type ReferencedFile, type SpecFiles, type Template } from "./references.ts";
+import {
+  type Literals,
+  readNeeded,
+  type ReferencedFile,
+  type SpecFiles,
+  type Template,
+} from "./references.ts";
 
 /** Not ${secret:-default} and ${secret:4}, which belong to the shell. */
 const NAME = String.raw`(?!-|\d+(?![\w.-]))[\w.-]+`;
@@ -143,17 +149,6 @@ export function listFileBytes({ files }: Castle): ReadonlyMap<string, Uint8Array
   );
 }
 
-/** Undefined: the value is not available here, or the draft has a problem now. */
-export function readValue(draft: Draft, path: Path, placeholder: string): string | undefined {
-  const file = draft.openFile(placeholder) ?? NOT_READ;
-  if (!("problem" in file)) return file.locked === undefined ? file.text.reveal() : undefined;
-  draft.problem(path, {
-    message: `${formatPath(path)} needs ${placeholder}, which ${file.problem}`,
-    hint: file.hint,
-  });
-  return undefined;
-}
-
 /**
  * Replaces the placeholders in all strings of a document, once. One whose value is not available stays, so that the
  * other settings can still be read; `assertUnlocked` keeps it from the cluster.
@@ -170,7 +165,7 @@ export function fillValues<Content>(
   const replace = (found: string) => {
     if (found.startsWith("$$")) return found.slice(1);
     hasValues = true;
-    return readValue(draft, path, found) ?? found;
+    return readNeeded(draft, path, found)?.text ?? found;
   };
   const fillText = (text: string, keys: Path) => {
     if (!takesVariables(keys, text)) return text.replaceAll(STORED_ONLY, replace);

@@ -6,6 +6,7 @@ import {
   MARKDOWN_FENCE,
   offsetOf,
   type Place,
+  toPlace,
 } from "./document.ts";
 import type { ProblemText } from "./draft.ts";
 import type { Path } from "./problem.ts";
@@ -28,10 +29,7 @@ export function readYamlDocuments(
   reader: Reader,
 ): { readonly documents: readonly YamlDocument[] } | (Place & ProblemText) {
   const lineCounter = new LineCounter();
-  const at = (offset: number): Place => {
-    const { line, col } = lineCounter.linePos(offset);
-    return { line: Math.max(line, 1), column: Math.max(col, 1) };
-  };
+  const at = (offset: number) => toPlace(lineCounter, offset);
   const documents: YamlDocument[] = [];
   for (const document of parseAllDocuments(text, {
     lineCounter,

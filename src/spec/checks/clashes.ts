@@ -1,4 +1,12 @@
-import { formatAddress, isUsable, parseAddress, parseRange } from "../address.ts";
+import {
+  type AddressRange,
+  formatAddress,
+  formatRange,
+  isInRange,
+  isUsable,
+  parseAddress,
+  parseRange,
+} from "../address.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../problem.ts";
 import { type Group, type Outline, outline } from "../outline.ts";
@@ -34,8 +42,7 @@ function checkGroup(draft: Draft, group: Group, others: readonly Group[]): void 
     const holder = findHolder({ groups: [...others, group] }, address);
     const verb = index > 0 && name === formatPath(group.placeOf(0)) ? "reaches" : "is";
     const message = `${name} ${verb} ${formatAddress(address)}${group.isNamed && !draft.has(path) ? " by default" : ""}, the address of ${holder}`;
-    const hint = suggestFreeAddress(outline(draft));
-    draft.problem(path, { message, ...(hint !== undefined && { hint }) });
+    draft.problem(path, { message, hint: suggestFreeAddress(outline(draft)) });
   }
 }
 
@@ -46,9 +53,8 @@ function checkOne(draft: Draft, path: Path): void {
   if (address === undefined) return;
   const holder = isVip && address === castle.gateway ? "the gateway" : findHolder(castle, address);
   if (holder === undefined) return;
-  const hint = suggestFreeAddress(castle);
   const message = `${formatPath(path)} is ${formatAddress(address)}, the address of ${holder}`;
-  draft.problem(path, { message, ...(hint !== undefined && { hint }) });
+  draft.problem(path, { message, hint: suggestFreeAddress(castle) });
 }
 
 function checkPool(draft: Draft): void {
@@ -56,27 +62,15 @@ function checkPool(draft: Draft): void {
   const castle = outline(draft);
   const { pool } = castle;
   if (pool === undefined) return;
-  const text = `${formatAddress(pool.first)}-${formatAddress(pool.last)}`;
-  if (pool.first > pool.last) {
-    const hint = `did you mean ${formatAddress(pool.last)}-${formatAddress(pool.first)}?`;
-    draft.problem(path, { message: `loadBalancer.pool is ${text}, which ends before it begins`, hint });
-    return;
-  }
-  const isInside = (address: number | undefined) =>
-    address !== undefined && address >= pool.first && address <= pool.last;
+  const text = formatRange(pool);
+  if (!checkOrder(draft, path, pool, text)) return;
   const met = [
-    ...(isInside(castle.gateway) ? ["the gateway"] : []),
-    ...(isInside(castle.vip) ? ["the VIP"] : []),
-    ...(draft.texts(["network", "dns"]) ?? []).flatMap((text) =>
-      isInside(parseAddress(text)) && parseAddress(text) !== castle.gateway
-        ? [`the name server ${text}`]
-        : [],
-    ),
-    ...castle.groups.flatMap((group) =>
-      (group.addresses ?? []).flatMap((address, index) =>
-        isInside(address) ? [nodeLabel(group, index)] : [],
-      ),
-    ),
+    ...(isInRange(pool, castle.gateway) ? ["the gateway"] : []),
+    ...(isInRange(pool, castle.vip) ? ["the VIP"] : []),
+    ...(draft.texts(["network", "dns"]) ?? [])
+      .filter((server) => isInRange(pool, parseAddress(server)) && parseAddress(server) !== castle.gateway)
+      .map((server) => `the name server ${server}`),
+    ...listNodesIn(castle.groups, pool).map(({ label }) => label),
   ];
   if (met.length === 0) return;
   const message = `loadBalancer.pool is ${text}, which includes the address of ${met.join(", ")}`;
@@ -87,25 +81,14 @@ function checkPool(draft: Draft): void {
 function checkDhcp(draft: Draft): void {
   const path: Path = ["network", "dhcp"];
   const text = draft.text(path);
-  const range = text === undefined ? undefined : parseRange(text);
-  if (range === undefined) return;
-  if (range.first > range.last) {
-    const hint = `did you mean ${formatAddress(range.last)}-${formatAddress(range.first)}?`;
-    draft.problem(path, { message: `network.dhcp is ${text}, which ends before it begins`, hint });
-    return;
-  }
+  const range = parseRange(text);
+  if (range === undefined || !checkOrder(draft, path, range, text)) return;
   const { vip, pool, groups } = outline(draft);
-  const isInside = (address: number | undefined) =>
-    address !== undefined && address >= range.first && address <= range.last;
   const met = [
-    ...(isInside(vip) ? ["the VIP"] : []),
-    ...groups.flatMap((group) =>
-      (group.addresses ?? []).flatMap((address, index) =>
-        isInside(address) && !draft.has([...OVERRIDES, group.names?.[index] ?? "", "mac"])
-          ? [nodeLabel(group, index)]
-          : [],
-      ),
-    ),
+    ...(isInRange(range, vip) ? ["the VIP"] : []),
+    ...listNodesIn(groups, range)
+      .filter(({ name }) => !draft.has([...OVERRIDES, name, "mac"]))
+      .map(({ label }) => label),
     ...(pool !== undefined && pool.first <= range.last && range.first <= pool.last
       ? ["loadBalancer.pool"]
       : []),
@@ -116,6 +99,22 @@ function checkDhcp(draft: Draft): void {
     message,
     hint: "shrink the range in the router and here, or move these addresses out of it; for a node with a reservation, set its mac in nodes.overrides",
   });
+}
+
+/** @returns false if the range is reversed */
+function checkOrder(draft: Draft, path: Path, { first, last }: AddressRange, text?: string): boolean {
+  if (first <= last) return true;
+  const hint = `did you mean ${formatRange({ first: last, last: first })}?`;
+  draft.problem(path, { message: `${formatPath(path)} is ${text}, which ends before it begins`, hint });
+  return false;
+}
+
+function listNodesIn(groups: readonly Group[], range: AddressRange) {
+  return groups.flatMap((group) =>
+    (group.addresses ?? []).flatMap((address, index) =>
+      isInRange(range, address) ? { name: group.names?.[index] ?? "", label: nodeLabel(group, index) } : [],
+    ),
+  );
 }
 
 function findHolder(castle: Pick<Outline, "groups">, address: number): string | undefined {
@@ -133,10 +132,7 @@ function suggestFreeAddress({ cidr, gateway, vip, pool, groups }: Outline): stri
   if (cidr === undefined) return undefined;
   const nodes = groups.flatMap(({ addresses = [] }) => addresses);
   const isTaken = (address: number) =>
-    address === gateway ||
-    address === vip ||
-    nodes.includes(address) ||
-    (pool !== undefined && address >= pool.first && address <= pool.last);
+    address === gateway || address === vip || nodes.includes(address) || isInRange(pool, address);
   for (let address = Math.max(cidr.base + 1, ...nodes); isUsable(cidr, address); address++) {
     if (!isTaken(address)) return `this cluster uses no addresses from ${formatAddress(address)} onward`;
   }

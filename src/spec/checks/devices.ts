@@ -1,4 +1,4 @@
-import { formatAddress, isUsable, parseCidr } from "../address.ts";
+import { formatAddress, isInRange, isUsable, parseCidr } from "../address.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../problem.ts";
 import { outline } from "../outline.ts";
@@ -27,7 +27,7 @@ function checkCard(draft: Draft, card: Path, node: string, position: number): vo
   const path = [...card, "addresses"];
   if (!draft.has(path) || !draft.isIntact(path)) return;
   const own = [...path, position];
-  const cidr = parseCidr(draft.text(own) ?? "");
+  const cidr = parseCidr(draft.text(own));
   if (draft.is([...card, "dhcp"], true)) {
     draft.problem(path, {
       message: `${formatPath(card)} has both addresses and dhcp`,
@@ -61,10 +61,9 @@ export function checkCardAddresses(draft: Draft): void {
     const cards = locate("nics");
     for (const card of listItems(draft, cards.path)) {
       const path = [...card, "addresses", cards.position];
-      const address = parseCidr(draft.text(path) ?? "")?.address;
+      const address = parseCidr(draft.text(path))?.address;
       if (address === undefined) continue;
-      const isInPool = pool !== undefined && address >= pool.first && address <= pool.last;
-      const holder = isInPool ? "loadBalancer.pool" : holders.get(address);
+      const holder = isInRange(pool, address) ? "loadBalancer.pool" : holders.get(address);
       if (holder === undefined) {
         holders.set(address, name);
         continue;

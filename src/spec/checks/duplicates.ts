@@ -1,16 +1,24 @@
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../problem.ts";
+import { listItems } from "./members.ts";
 
 /** Reports every repeated item in a list. */
-export function checkDuplicates(draft: Draft, path: Path): void {
-  const texts = draft.texts(path) ?? [];
-  for (const [index, text] of texts.entries()) {
-    const first = texts.indexOf(text);
-    if (first === index) continue;
-    const item = formatPath([...path, index]);
-    draft.problem([...path, index], {
-      message: `${item} is ${text}, the same as ${formatPath([...path, first])}`,
-      hint: "remove the duplicate",
-    });
+export function checkDuplicates(draft: Draft, list: Path): void {
+  if (draft.isIntact(list)) checkDistinct(draft, listItems(draft, list), "remove the duplicate");
+}
+
+/** Reports every text that an earlier one of these paths has too. */
+export function checkDistinct(draft: Draft, paths: readonly Path[], hint: string): void {
+  const seen = new Map<string, Path>();
+  for (const path of paths) {
+    const text = draft.text(path);
+    if (text === undefined) continue;
+    const first = seen.get(text);
+    if (first === undefined) seen.set(text, path);
+    else
+      draft.problem(path, {
+        message: `${formatPath(path)} is ${text}, the same as ${formatPath(first)}`,
+        hint,
+      });
   }
 }

@@ -26,12 +26,10 @@ export function checkHypervisor(draft: Draft): void {
   if (draft.has(node) && draft.has(nodes)) {
     const message = "hypervisor.proxmox has both node and nodes, expected one of them";
     draft.problem(nodes, { message, hint: "use node for one host, or nodes for several", part: "key" });
-  } else if (hypervisorKind(draft) === "proxmox" && !draft.has(node) && !draft.has(nodes)) {
-    if (draft.isIntact(node) && draft.isIntact(nodes)) {
-      draft.problem(node, {
-        message: "hypervisor.proxmox.node is missing, expected the name of the Proxmox node",
-      });
-    }
+  } else if (hypervisorKind(draft) === "proxmox" && draft.isAbsent(node) && draft.isAbsent(nodes)) {
+    draft.problem(node, {
+      message: "hypervisor.proxmox.node is missing, expected the name of the Proxmox node",
+    });
   }
   const ca = [...proxmox, "ca"];
   if (draft.has(ca) && draft.is([...proxmox, "insecure"], true)) {

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress } from "../address.ts";
+import { formatAddress, isInRange, parseAddress } from "../address.ts";
 import type { Draft } from "../draft.ts";
 import { outline } from "../outline.ts";
 
@@ -12,7 +12,7 @@ const USE_EXTERNAL = "for a load balancer that you install yourself, set loadBal
 export function checkLoadBalancer(draft: Draft): void {
   const provider = draft.text(PROVIDER, "metallb");
   const { pool, gateway } = outline(draft);
-  const address = parseAddress(draft.text(ADDRESS) ?? "");
+  const address = parseAddress(draft.text(ADDRESS));
   // A node's address is allowed: some load balancers assign those.
   if (address !== undefined && address === gateway) {
     draft.problem(ADDRESS, {
@@ -22,7 +22,7 @@ export function checkLoadBalancer(draft: Draft): void {
     return;
   }
   if (provider === undefined || provider === "external" || pool === undefined) return;
-  if (address !== undefined && (address < pool.first || address > pool.last)) {
+  if (address !== undefined && !isInRange(pool, address)) {
     draft.problem(ADDRESS, {
       message: `ingress.address is ${formatAddress(address)}, which is not in loadBalancer.pool`,
       hint: `use ${formatAddress(pool.first)} to ${formatAddress(pool.last)}; ${USE_EXTERNAL}`,

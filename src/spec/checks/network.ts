@@ -1,7 +1,7 @@
-import { type Cidr, formatAddress, isUsable, overlaps, parseCidr } from "../address.ts";
+import { type Cidr, formatAddress, formatNetwork, isUsable, overlaps, parseCidr } from "../address.ts";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../problem.ts";
-import { type Group, type Outline, outline } from "../outline.ts";
+import { outline } from "../outline.ts";
 import { checkDuplicates } from "./duplicates.ts";
 import { findPatchedSubnets } from "../patch-facts.ts";
 import { resolvePatches } from "../user-patches.ts";
@@ -34,9 +34,8 @@ export function checkNetwork(draft: Draft): void {
 
 function checkCidr(draft: Draft): void {
   const text = draft.text(CIDR);
-  const cidr = text === undefined ? undefined : parseCidr(text);
+  const cidr = parseCidr(text);
   if (cidr === undefined) return;
-  const right = `${formatAddress(cidr.base)}/${cidr.prefix}`;
   const bad = Object.keys(unusable).find((other) => overlapsText(cidr, other));
   if (bad !== undefined) {
     const message = `network.cidr is ${text}, but ${bad} ${unusable[bad]}`;
@@ -46,7 +45,7 @@ function checkCidr(draft: Draft): void {
     draft.problem(CIDR, { message, hint: "most home networks are a /24" });
   } else if (cidr.address !== cidr.base) {
     const message = `network.cidr is ${text}, which is a host address, not a network address`;
-    draft.problem(CIDR, { message, hint: `did you mean ${right}?` });
+    draft.problem(CIDR, { message, hint: `did you mean ${formatNetwork(cidr)}?` });
   } else {
     checkInside(draft, cidr);
   }
@@ -73,68 +72,42 @@ function overlapsText(cidr: Cidr, text: string): boolean {
   return other !== undefined && overlaps(cidr, other);
 }
 
-interface Outsider {
-  readonly path: Path;
-  readonly message: string;
-}
-
 /** If most addresses are outside the network, reports one error for the network. Otherwise reports one per address. */
 function checkOutside(draft: Draft): void {
-  const castle = outline(draft);
-  const { cidr } = castle;
+  const { cidr, gateway, vip, groups, pool } = outline(draft);
   if (cidr === undefined) return;
-  const network = `${formatAddress(cidr.base)}/${cidr.prefix}`;
+  const network = formatNetwork(cidr);
   const hint = `usable addresses: ${formatAddress(cidr.base + 1)} to ${formatAddress(cidr.last - 1)}`;
+  // An external load balancer may route its addresses.
+  const ends = pool && draft.text(["loadBalancer", "provider"]) !== "external" ? [pool.first, pool.last] : [];
   const named = [
-    ...single("network.gateway", ["network", "gateway"], castle.gateway),
-    ...single("network.vip", ["network", "vip"], castle.vip),
-    ...castle.groups.flatMap(group),
-    // An external load balancer may route its addresses.
-    ...(draft.text(["loadBalancer", "provider"]) === "external" ? [] : pool(castle)),
-  ];
+    atKey(["network", "gateway"], gateway === undefined ? [] : [gateway]),
+    atKey(["network", "vip"], vip === undefined ? [] : [vip]),
+    ...groups.map(({ section, addresses = [], placeOf }) => ({ section, addresses, placeOf })),
+    atKey(["loadBalancer", "pool"], ends),
+  ].filter(({ addresses }) => addresses.length > 0);
   const outside = named.filter(({ addresses }) => addresses.some((address) => !isUsable(cidr, address)));
   if (outside.length * 2 > named.length && outside.length > 1) {
-    const names = outside.map(({ name }) => name).join(", ");
+    const names = outside.map(({ section }) => formatPath(section)).join(", ");
     const message = `network.cidr is ${network}, which does not contain ${names}`;
     draft.problem(CIDR, { message, hint });
     return;
   }
-  for (const outsider of outside.flatMap((one) => describe(one, cidr))) {
-    const message = `${outsider.message}, expected a host address in ${network}`;
-    draft.problem(outsider.path, { message, hint });
+  // One error per location: each listed address, or the first out-of-range address of a count.
+  for (const { addresses, placeOf } of outside) {
+    const reported = new Set<string>();
+    for (const [index, address] of addresses.entries()) {
+      const name = formatPath(placeOf(index));
+      if (isUsable(cidr, address) || reported.has(name)) continue;
+      reported.add(name);
+      const verb = index > 0 && name === formatPath(placeOf(0)) ? "reaches" : "is";
+      const message = `${name} ${verb} ${formatAddress(address)}, expected a host address in ${network}`;
+      draft.problem(placeOf(index), { message, hint });
+    }
   }
 }
 
-interface Named {
-  readonly name: string;
-  readonly addresses: readonly number[];
-  readonly placeOf: (index: number) => Path;
-}
-
-function single(name: string, path: Path, address: number | undefined): Named[] {
-  return address === undefined ? [] : [{ name, addresses: [address], placeOf: () => path }];
-}
-
-function group({ section, addresses, placeOf }: Group): Named[] {
-  if (addresses === undefined || addresses.length === 0) return [];
-  return [{ name: formatPath(section), addresses, placeOf }];
-}
-
-function pool({ pool }: Outline): Named[] {
-  if (pool === undefined) return [];
-  const name = "loadBalancer.pool";
-  return [{ name, addresses: [pool.first, pool.last], placeOf: () => ["loadBalancer", "pool"] }];
-}
-
-/** One error per location: each listed address, or the first out-of-range address of a count. */
-function describe({ addresses, placeOf }: Named, cidr: Cidr): Outsider[] {
-  const found = new Map<string, Outsider>();
-  for (const [index, address] of addresses.entries()) {
-    if (isUsable(cidr, address)) continue;
-    const path = placeOf(index);
-    const name = formatPath(path);
-    const verb = index > 0 && name === formatPath(placeOf(0)) ? "reaches" : "is";
-    if (!found.has(name)) found.set(name, { path, message: `${name} ${verb} ${formatAddress(address)}` });
-  }
-  return [...found.values()];
+/** Addresses that one key sets, in the form of a group of nodes. */
+function atKey(section: Path, addresses: readonly number[]) {
+  return { section, addresses, placeOf: (_index: number) => section };
 }

@@ -1,21 +1,22 @@
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../problem.ts";
 import { hypervisorKind, isOutsideLab, outline } from "../outline.ts";
+import { listItems } from "./members.ts";
 
 /** Checks the keys that are required outside a lab, which has a default for each. */
 export function checkRequired(draft: Draft): void {
   checkVip(draft);
   if (!isOutsideLab(draft)) return;
-  if (isAbsent(draft, ["network"])) {
+  if (draft.isAbsent(["network"])) {
     reportMissing(draft, ["network"], "a section with the keys cidr, gateway and vip");
   } else {
     for (const [key, what] of Object.entries(networkKeys)) {
-      if (isAbsent(draft, ["network", key])) reportMissing(draft, ["network", key], what);
+      if (draft.isAbsent(["network", key])) reportMissing(draft, ["network", key], what);
     }
   }
   const planes = ["nodes", "controlPlanes"];
-  if (isAbsent(draft, ["nodes"])) reportMissing(draft, ["nodes"], "a section with the key controlPlanes");
-  else if (isAbsent(draft, planes))
+  if (draft.isAbsent(["nodes"])) reportMissing(draft, ["nodes"], "a section with the key controlPlanes");
+  else if (draft.isAbsent(planes))
     reportMissing(draft, planes, "a section with count and from, or with addresses");
   else checkAddresses(draft, planes);
   for (const { role, section } of outline(draft).groups) {
@@ -32,7 +33,7 @@ function checkVip(draft: Draft): void {
   const { controlPlanes } = outline(draft);
   const count = controlPlanes.addresses?.length ?? 0;
   if (count < 2 || !isOutsideLab(draft) || !draft.has(["network"])) return;
-  if (!isAbsent(draft, path) || !isAbsent(draft, ["network", "endpoint"])) return;
+  if (!draft.isAbsent(path) || !draft.isAbsent(["network", "endpoint"])) return;
   draft.problem(path, {
     message: "network.vip is missing, expected a free address for the Kubernetes API",
     hint: "set network.vip to a free address, or to the one that a running cluster has; or set network.endpoint to your own load balancer",
@@ -49,7 +50,7 @@ function checkPlatform(draft: Draft): void {
       "acme",
       "letsencrypt, letsencrypt-staging or the https address of an ACME directory",
     ],
-    ...Array.from({ length: draft.count(["sites"]) }, (_, index): Path => ["sites", index]).flatMap(
+    ...listItems(draft, ["sites"]).flatMap(
       (site) =>
         [
           [site, "source", "the folder of the site's source, such as ../blog-src"],
@@ -60,14 +61,14 @@ function checkPlatform(draft: Draft): void {
   for (const [section, key, expected] of sections) {
     const path = [...section, key];
     if (key === "pool" && draft.text([...section, "provider"]) === "external") continue;
-    if (draft.has(section) && isAbsent(draft, path)) reportMissing(draft, path, expected);
+    if (draft.has(section) && draft.isAbsent(path)) reportMissing(draft, path, expected);
   }
 }
 
 /** Sections that need images of castle's own, which no public registry has. */
 function checkRegistry(draft: Draft): void {
   const wanted = draft.count(["sites"]) > 0 || draft.is(["monitoring", "prometheus"], true);
-  if (!wanted || !draft.has(["gitops"]) || !isAbsent(draft, ["registry"])) return;
+  if (!wanted || !draft.has(["gitops"]) || !draft.isAbsent(["registry"])) return;
   reportMissing(
     draft,
     ["registry"],
@@ -86,19 +87,15 @@ const networkKeys = {
 
 function checkAddresses(draft: Draft, section: Path): void {
   const [count, from, addresses] = ["count", "from", "addresses"].map((key) => [...section, key]);
-  if (!count || !from || !addresses || !isAbsent(draft, addresses)) return;
-  if (isAbsent(draft, count) && isAbsent(draft, from)) {
+  if (!count || !from || !addresses || !draft.isAbsent(addresses)) return;
+  if (draft.isAbsent(count) && draft.isAbsent(from)) {
     const message = `${formatPath(section)} has no addresses, expected count and from, or addresses`;
     draft.problem(addresses, { message, hint: explainNoDefault(draft) });
-  } else if (isAbsent(draft, from)) {
+  } else if (draft.isAbsent(from)) {
     reportMissing(draft, from, "the first node's address");
-  } else if (isAbsent(draft, count) && isAbsent(draft, [...section, "names"])) {
+  } else if (draft.isAbsent(count) && draft.isAbsent([...section, "names"])) {
     reportMissing(draft, count, "the number of nodes");
   }
-}
-
-function isAbsent(draft: Draft, path: Path): boolean {
-  return !draft.has(path) && draft.isIntact(path);
 }
 
 function reportMissing(draft: Draft, path: Path, expected: string): void {

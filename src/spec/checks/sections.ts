@@ -1,8 +1,9 @@
 import { posix } from "node:path";
 import type { Draft } from "../draft.ts";
 import { formatPath, type Path } from "../problem.ts";
-import { checkDuplicates } from "./duplicates.ts";
+import { checkDistinct, checkDuplicates } from "./duplicates.ts";
 import { checkLoadBalancer } from "./load-balancer.ts";
+import { listItems } from "./members.ts";
 import { checkSchedule } from "./schedule.ts";
 
 /** Checks constraints between the platform settings. */
@@ -86,17 +87,6 @@ function checkDisks(draft: Draft): void {
 
 /** Two sites with one name, host or image would overwrite each other's releases. */
 function checkSites(draft: Draft, key: string): void {
-  const seen = new Map<string, Path>();
-  for (let index = 0; index < draft.count(["sites"]); index++) {
-    const path: Path = ["sites", index, key];
-    const text = draft.text(path);
-    if (text === undefined) continue;
-    const first = seen.get(text);
-    if (first === undefined) {
-      seen.set(text, path);
-    } else {
-      const message = `${formatPath(path)} is ${text}, the same as ${formatPath(first)}`;
-      draft.problem(path, { message, hint: `give each site its own ${key}` });
-    }
-  }
+  const paths = listItems(draft, ["sites"]).map((site) => [...site, key]);
+  checkDistinct(draft, paths, `give each site its own ${key}`);
 }

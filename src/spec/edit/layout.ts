@@ -1,4 +1,12 @@
-import { type Cidr, formatAddress, isUsable, parseAddress, parseCidr, parseRange } from "../address.ts";
+import {
+  type Cidr,
+  formatAddress,
+  isInRange,
+  isUsable,
+  parseAddress,
+  parseCidr,
+  parseRange,
+} from "../address.ts";
 import type { Castle } from "../castle.ts";
 import type { Spec } from "../schema.ts";
 import { listPoolSections } from "./pool-section.ts";
@@ -44,12 +52,11 @@ export function scaleLayout(
 ): Layout | undefined {
   const layout = layoutOf(castle);
   const taken = new Set([...listTakenAddresses(castle), ...avoid]);
-  const ranges = [layout.pool, spec.network?.dhcp].flatMap((range) => parseRange(range ?? "") ?? []);
+  const ranges = [layout.pool, spec.network?.dhcp].flatMap((range) => parseRange(range) ?? []);
   const network = parseCidr(castle.network.cidr);
   if (network === undefined) return undefined;
   const isFree = (address: number) =>
-    !taken.has(formatAddress(address)) &&
-    !ranges.some(({ first, last }) => address >= first && address <= last);
+    !taken.has(formatAddress(address)) && !ranges.some((range) => isInRange(range, address));
   const nodes = new Map(layout.nodes);
   for (const [pool, count] of Object.entries(counts)) {
     const kept = listNodeAddresses(layout, pool).slice(0, count);
@@ -79,7 +86,7 @@ export function shiftLayout(castle: Castle, to: string, pool?: string): Layout {
   const range =
     layout.pool && (pool ?? (isExternal ? layout.pool : layout.pool.split("-").map(move).join("-")));
   // The ingress keeps its position in the pool.
-  const poolOffset = (parseRange(range ?? "")?.first ?? 0) - (parseRange(layout.pool ?? "")?.first ?? 0);
+  const poolOffset = (parseRange(range)?.first ?? 0) - (parseRange(layout.pool)?.first ?? 0);
   return {
     vip: layout.vip && move(layout.vip),
     nodes: new Map([...layout.nodes].map(([name, addresses]) => [name, addresses.map(move)])),

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress, parseCidr } from "../address.ts";
+import { formatAddress, parseCidr } from "../address.ts";
 import type { Castle } from "../castle.ts";
 import { dropDomain } from "../identity.ts";
 import type { Spec } from "../schema.ts";
@@ -63,13 +63,12 @@ function extendCards(spec: Spec, castle: Castle, wanted: Layout): readonly YamlC
     ].map((address) => address.split("/")[0]),
   );
   return cards.flatMap(({ pool, index, addresses }) => {
-    const last = addresses.at(-1) ?? "";
-    const [network, after] = [parseCidr(last), parseAddress(last.split("/")[0] ?? "")];
-    if (network === undefined || after === undefined) return [];
+    const network = parseCidr(addresses.at(-1));
+    if (network === undefined) return [];
     const added = listNodeAddresses(wanted, pool)
       .slice(addresses.length)
       .flatMap(() => {
-        const next = nextFree(network, after, (address) => !taken.has(formatAddress(address)));
+        const next = nextFree(network, network.address, (address) => !taken.has(formatAddress(address)));
         taken.add(next);
         return next === undefined ? [] : [`${next}/${network.prefix}`];
       });

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Pair, YAMLMap, YAMLSeq } from "yaml";
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, type Node, parseDocument } from "yaml";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { isMapping } from "../config-tree.ts";
+import { isMapping, omitFields } from "../config-tree.ts";
 import { formatPath, type Path } from "../problem.ts";
 import { toWrittenPath } from "../node-names.ts";
 
@@ -112,28 +112,17 @@ function listSplices(
       isScalar(item) && item.value === wanted[index] ? [] : [scalarSplice(item, wanted[index] ?? "", change)],
     );
   if (common === 0) throw notEditableError([change]);
-  const last = endOf(items[common - 1], change);
-  if (items.length > common) {
-    const end = endOf(items.at(-1), change);
-    return [
-      ...kept,
-      {
-        start: list.flow === true ? last : lineEnd(text, last),
-        end: list.flow === true ? end : lineEnd(text, end),
-        text: "",
-      },
-    ];
-  }
+  const last = rangeOf(items[common - 1], change).end;
+  // In a block list, an item's comment belongs to it.
+  const extend = (offset: number) => (list.flow === true ? offset : lineEnd(text, offset));
+  const at = extend(last);
+  if (items.length > common)
+    return [...kept, { start: at, end: extend(rangeOf(items.at(-1), change).end), text: "" }];
   const more = wanted.slice(common);
   if (more.length === 0) return kept;
-  if (list.flow === true)
-    return [...kept, { start: last, end: last, text: more.map((item) => `, ${item}`).join("") }];
-  const dash = text.slice(lineStart(text, startOf(items[0], change)), startOf(items[0], change));
-  const at = lineEnd(text, last);
-  return [
-    ...kept,
-    { start: at, end: at, text: more.map((item) => `${newline(text)}${dash}${item}`).join("") },
-  ];
+  const { start } = rangeOf(items[0], change);
+  const separator = list.flow === true ? ", " : newline(text) + text.slice(lineStart(text, start), start);
+  return [...kept, { start: at, end: at, text: more.map((item) => separator + item).join("") }];
 }
 
 /** Appends a new key to a map, in the style of the existing keys. */
@@ -204,13 +193,8 @@ function pairLineEnd(text: string, pair: Pair): number {
   return lineEnd(text, pairEnd(pair) - 1);
 }
 
-function startOf(node: unknown, change: YamlChange): number {
-  if (isScalar(node) && node.range) return node.range[0];
-  throw notEditableError([change]);
-}
-
-function endOf(node: unknown, change: YamlChange): number {
-  if (isScalar(node) && node.range) return node.range[1];
+function rangeOf(node: unknown, change: YamlChange): { readonly start: number; readonly end: number } {
+  if (isScalar(node) && node.range) return { start: node.range[0], end: node.range[1] };
   throw notEditableError([change]);
 }
 
@@ -234,17 +218,13 @@ function withValue(value: unknown, [key, ...rest]: Path, put: Value | undefined)
   if (Array.isArray(value))
     return value.map((item: unknown, index) => (index === key ? withValue(item, rest, put) : item));
   const map = isMapping(value) ? value : {};
-  if (rest.length === 0 && put === undefined) {
-    return Object.fromEntries(Object.entries(map).filter(([name]) => name !== key));
-  }
+  if (rest.length === 0 && put === undefined) return omitFields(map, String(key));
   return { ...map, [key]: withValue(map[key], rest, put) };
 }
 
 function notEditableError(changes: readonly YamlChange[]): CastleError {
   const lines = changes.map(({ path, value }) =>
-    value === undefined
-      ? `without ${formatPath(path)}`
-      : `${formatPath(path)}: ${typeof value === "object" ? `[${value.join(", ")}]` : value}`,
+    value === undefined ? `without ${formatPath(path)}` : `${formatPath(path)}: ${flowText([], value)}`,
   );
   return new CastleError("spec/not-editable", {
     message: `castle.yaml cannot be edited automatically, because this change touches an anchor, an alias or a multiline value: ${lines.join("; ")}`,

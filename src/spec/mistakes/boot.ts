@@ -1,5 +1,4 @@
 import { posix } from "node:path";
-import type { CastleNode } from "../castle.ts";
 import { getAt, getList, listLeaves } from "../config-tree.ts";
 import { GUEST_AGENT, isContainer } from "../driver.ts";
 import { formatPath } from "../problem.ts";
@@ -70,8 +69,10 @@ function findAwaited({ castle, node, config }: Subject, name: string): readonly 
       ? undefined
       : ["its configuration", `add a patch of the kind ExtensionServiceConfig with name: ${service}`];
   }
+  const isNewVm = (node.metal ?? node.adopted) === undefined;
+  if (name === "hyperv-guest-agent" && isNewVm) return ["Hyper-V", `use ${GUEST_AGENT}`];
   const isNvidia = NVIDIA_SERVICE.test(name);
-  if (!isNvidia && name !== "zfs") return findAbsentHypervisor(node, name);
+  if (!isNvidia && name !== "zfs") return undefined;
   if (isNvidia && !node.extensions.some((other) => NVIDIA_DRIVER.test(other)))
     return [
       "the nvidia driver",
@@ -85,15 +86,9 @@ function findAwaited({ castle, node, config }: Subject, name: string): readonly 
   // The modules nvidia_uvm and nvidia_drm load nvidia.
   if (!modules.some((one) => String(getAt(one, "name")).startsWith(module)))
     return [`the kernel module ${module}`, `add { name: ${module} } to machine.kernel.modules in a patch`];
-  const hasGpu = node.pci.length > 0 || (node.metal ?? node.adopted) !== undefined;
+  const hasGpu = node.pci.length > 0 || !isNewVm;
   return isNvidia && !hasGpu
     ? ["a GPU", "pass one through with pci, and list the extension only for that pool"]
-    : undefined;
-}
-
-function findAbsentHypervisor(node: CastleNode, name: string): readonly [string, string] | undefined {
-  return name === "hyperv-guest-agent" && (node.metal ?? node.adopted) === undefined
-    ? ["Hyper-V", `use ${GUEST_AGENT}`]
     : undefined;
 }
 

@@ -2,10 +2,11 @@ import { isIP } from "node:net";
 import type { CastleNode, MachinePatch } from "../castle.ts";
 import { getAt, getList } from "../config-tree.ts";
 import { controlPlanes } from "../control-planes.ts";
+import { containsAddress } from "../patched-subnets.ts";
 import { findCilium } from "./cilium.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments } from "./node-config.ts";
-import { containsAddress, subnetsOverlap } from "./subnets.ts";
+import { subnetsOverlap } from "./subnets.ts";
 
 const APID_PORT = 50000;
 

@@ -1,23 +1,10 @@
-import { BlockList, isIP } from "node:net";
 import { getAt, getList } from "../config-tree.ts";
 import { findClusterDns, findPatchedSubnets } from "../patch-facts.ts";
 import { listUserPatches } from "../patch-translation.ts";
+import { containsAddress } from "../patched-subnets.ts";
 import type { Mistake, Subject } from "./mistake.ts";
 import { listDocuments, listInterfaces } from "./node-config.ts";
-import { formatAddress, parseCidr } from "../address.ts";
-
-/** @param subnet IPv4 or IPv6; an address without a prefix length is a subnet of its own */
-export function containsAddress(subnet: unknown, text: string): boolean {
-  const [base = "", length] = String(subnet).split("/");
-  const [address = ""] = text.split("/");
-  const [family, bits] = isIP(base) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
-  const prefix = Number(length ?? bits);
-  if (isIP(base) === 0 || isIP(base) !== isIP(address) || !/^\d+$/.test(`${prefix}`) || prefix > bits)
-    return false;
-  const list = new BlockList();
-  list.addSubnet(base, prefix, family);
-  return list.check(address, family);
-}
+import { formatNetwork, parseCidr } from "../address.ts";
 
 export function subnetsOverlap(one: string, other: string): boolean {
   return containsAddress(one, other) || containsAddress(other, one);
@@ -42,9 +29,7 @@ export function listUsedSubnets({ castle, node, config }: Subject): readonly Use
   const { v1alpha1, documents } = config;
   const { dns, ntp } = castle.network;
   const groups = {
-    "a card's network": node.nics
-      .flatMap(({ address = "" }) => parseCidr(address) ?? [])
-      .map(({ base, prefix }) => `${formatAddress(base)}/${prefix}`),
+    "a card's network": node.nics.flatMap(({ address }) => parseCidr(address) ?? []).map(formatNetwork),
     "a link's address": [...listInterfaces(config), ...documents].flatMap((link) => [
       ...getList(link, "addresses"),
       getAt(link, "cidr"),
