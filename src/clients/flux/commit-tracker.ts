@@ -1,3 +1,4 @@
+import { memoize } from "../../support/memoize.ts";
 import { type FluxObject, revisionCommit } from "./model.ts";
 
 export interface History {
@@ -35,9 +36,7 @@ export class CommitTracker {
   #isIn(revision: string | undefined): Promise<boolean> {
     const other = revisionCommit(revision);
     if (other === undefined) return Promise.resolve(false);
-    const known = this.#known.get(other) ?? this.#compare(other);
-    this.#known.set(other, known);
-    return known;
+    return memoize(this.#known, other, () => this.#compare(other));
   }
 
   async #compare(other: string): Promise<boolean> {

@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { memoize } from "../../support/memoize.ts";
 import { poll, type PollOptions } from "../../support/poll.ts";
 import { objectName } from "../kubernetes/object.ts";
 import type { FluxKind, FluxObject } from "./model.ts";
@@ -94,8 +95,7 @@ export async function waitForFlux<T>(
     }
   };
   const assertTemporary = async ({ error, gracePeriod, object, isExcused }: Failure) => {
-    const since = failingSince.get(object) ?? performance.now();
-    failingSince.set(object, since);
+    const since = memoize(failingSince, object, () => performance.now());
     if (performance.now() - since < gracePeriod) return;
     if ((await isExcused?.()) !== true) throw error;
     failingSince.delete(object);

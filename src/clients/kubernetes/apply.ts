@@ -5,6 +5,7 @@ import type { KubernetesApi } from "./api.ts";
 import { waitForCondition } from "./conditions.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
 import { Resources } from "./resources.ts";
+import { unreachableError } from "./unreachable-error.ts";
 import { deadWebhookError } from "./webhook-error.ts";
 
 /** castle's name among the field managers of an object. */
@@ -17,7 +18,7 @@ export interface ApplyOptions {
   readonly force?: boolean;
   /** Defaults to castle. For other managers, unknown fields are dropped instead of rejected. */
   readonly fieldManager?: string;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 type Applied = Awaited<ReturnType<typeof applyObject>>;
@@ -121,12 +122,8 @@ export async function applyObject(
   }
   const blocked = deadWebhookError(objectName(object), reason);
   if (blocked !== undefined) throw blocked;
-  if (answer.status === 429 || answer.status >= 500) {
-    throw new CastleError("kubernetes/unreachable", {
-      message: `The Kubernetes API cannot accept ${objectName(object)} now: ${reason}`,
-      hint: "castle status shows which machines are on",
-    });
-  }
+  if (answer.status === 429 || answer.status >= 500)
+    throw unreachableError(`The Kubernetes API cannot accept ${objectName(object)} now: ${reason}`);
   throw new CastleError("kubernetes/rejected", {
     message: `The Kubernetes API rejected ${objectName(object)}: ${reason}`,
     details: { object: objectName(object), status: answer.status },

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { mapValues } from "../../support/map-values.ts";
 import type { KubernetesApi } from "./api.ts";
 import { Secrets } from "./model/core.ts";
 import { listPath } from "./model/kind.ts";
@@ -22,14 +23,14 @@ export const OWN_LABELS = {
 export function ownSecret(
   place: { readonly namespace: string; readonly name: string },
   data: Readonly<Record<string, string>>,
+  type = "Opaque",
 ): KubernetesObject {
-  const encoded = Object.entries(data).map(([key, text]) => [key, Buffer.from(text).toString("base64")]);
   const secret = {
     apiVersion: "v1",
     kind: "Secret",
     metadata: { ...place, labels: OWN_LABELS },
-    type: "Opaque",
-    data: Object.fromEntries(encoded),
+    type,
+    data: mapValues(data, (text) => Buffer.from(text).toString("base64")),
   };
   return secret;
 }

@@ -6,17 +6,7 @@ import { list, readServerVersion } from "./model/read.ts";
 import { unexpectedResponseError } from "./read-resource.ts";
 
 /** A node's status as Kubernetes reports it. */
-export interface ClusterNode {
-  readonly name: string;
-  readonly address: string | undefined;
-  readonly ready: boolean;
-  /** With the leading v. */
-  readonly kubeletVersion: string;
-  /** The Kubernetes reason why it is not ready. */
-  readonly reason: string | undefined;
-  /** When its kubelet last posted this status, by the node's clock. */
-  readonly posted?: Date;
-}
+export type ClusterNode = ReturnType<typeof clusterNode>;
 
 export type Cluster = ReturnType<typeof createClusterReader>;
 
@@ -70,15 +60,18 @@ async function getIfExists(
   throw unexpectedResponseError(path, answer);
 }
 
-function clusterNode(node: Node): ClusterNode {
+function clusterNode(node: Node) {
   const { metadata, status } = node;
   const ready = findCondition(node, "Ready");
   return {
     name: metadata.name,
     address: status.addresses.find(({ type }) => type === "InternalIP")?.address,
     ready: ready?.status === "True",
+    /** With the leading v. */
     kubeletVersion: status.nodeInfo.kubeletVersion,
+    /** The Kubernetes reason why it is not ready. */
     reason: ready?.status === "True" ? undefined : ready?.message,
+    // When its kubelet last posted this status, by the node's clock.
     ...(ready?.lastHeartbeatTime !== undefined && { posted: new Date(ready.lastHeartbeatTime) }),
   };
 }

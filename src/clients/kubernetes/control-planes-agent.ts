@@ -73,7 +73,9 @@ export class ControlPlanesAgent extends Agent {
   async #open(servers: readonly URL[], servername: string | undefined, signal: AbortSignal): Promise<Socket> {
     const { socket, hostname } = await dialFirst(servers, signal);
     const secureContext = (this.#secureContext ??= createSecureContext(this.options));
-    const secure = connectTls({ ...this.options, ...tlsName(hostname, servername), secureContext, socket });
+    // The name that the certificate must have: the dialed host, or the one that the kubeconfig gives instead.
+    const name = { host: hostname, ...(servername && { servername }) };
+    const secure = connectTls({ ...this.options, ...name, secureContext, socket });
     try {
       await once(secure, "secureConnect", { signal });
       return secure;
@@ -100,9 +102,4 @@ async function dialFirst(
     { attemptDelay: NEXT_SERVER_DELAY_MS, signal: timeout },
   );
   return { socket, hostname: hostnames.get(socket) ?? "" };
-}
-
-/** The name that the certificate must have: the dialed host, or the one that the kubeconfig gives instead. */
-function tlsName(host: string, servername: string | undefined) {
-  return { host, ...(servername === undefined || servername === "" ? {} : { servername }) };
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { omitUndefined } from "../../spec/config-tree.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";
 import { ALTERNATIVES, currentEntries } from "./kubeconfig.ts";
@@ -36,21 +37,17 @@ export function readCredentials(kubeconfig: Secret) {
   }
   const { cluster, user } = found;
   const others = cluster.extensions?.find(({ name }) => name === ALTERNATIVES)?.extension;
-  const ca = decodeBase64(cluster["certificate-authority-data"]);
-  const cert = decodeBase64(user["client-certificate-data"]);
-  const key = decodeBase64(user["client-key-data"]);
-  const servername = cluster["tls-server-name"];
   return {
     server: new URL(cluster.server),
     /** Other addresses of the same API. */
     alternatives: (alternativesShape.safeParse(others).data?.servers ?? []).map((server) => new URL(server)),
     token: user.token,
-    tls: {
-      ...(ca === undefined ? {} : { ca }),
-      ...(cert === undefined ? {} : { cert }),
-      ...(key === undefined ? {} : { key }),
-      ...(servername === undefined ? {} : { servername }),
-    },
+    tls: omitUndefined({
+      ca: decodeBase64(cluster["certificate-authority-data"]),
+      cert: decodeBase64(user["client-certificate-data"]),
+      key: decodeBase64(user["client-key-data"]),
+      servername: cluster["tls-server-name"],
+    }),
   };
 }
 

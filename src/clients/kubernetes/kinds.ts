@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { poll } from "../../support/poll.ts";
 import type { ApiResponse, KubernetesApi } from "./api.ts";
 import { CustomResourceDefinitions } from "./model/core.ts";
 import { groupPath } from "./model/kind.ts";
 import { tryFind } from "./model/read.ts";
+import { unreachableError } from "./unreachable-error.ts";
 
 /** A kind of objects that an API server keeps in its own etcd. */
 export interface Kind {
@@ -103,11 +103,7 @@ async function fetchShape<T>(
       interval: 250,
       timeout: API_STARTUP_TIMEOUT_MS,
       signal,
-      onTimeout: () =>
-        new CastleError("kubernetes/unreachable", {
-          message: `Kubernetes API discovery failed: ${path}: ${last}`,
-          hint: "castle status shows which machines are on",
-        }),
+      onTimeout: () => unreachableError(`Kubernetes API discovery failed: ${path}: ${last}`),
     },
   );
 }

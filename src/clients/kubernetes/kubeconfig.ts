@@ -31,15 +31,7 @@ export function currentEntries(kubeconfig: Secret) {
 /** A kubeconfig with one context. */
 export function buildKubeconfig({ cluster, user }: KubeconfigEntries): Secret {
   const name = "current";
-  const document = {
-    apiVersion: "v1",
-    kind: "Config",
-    "current-context": name,
-    contexts: [{ name, context: { cluster: name, user: name } }],
-    clusters: [{ name, cluster }],
-    users: [{ name, user }],
-  };
-  return new Secret(stringify(document));
+  return new Secret(stringify(buildDocument(name, { name, cluster }, user)));
 }
 
 /** A kubeconfig for the same cluster, with one user who has this client certificate. All values are PEM. */
@@ -51,18 +43,22 @@ export function withClientCertificate(
   const [found] = kubeconfigShape.safeParse(parse(kubeconfig.reveal())).data?.clusters ?? [];
   if (found === undefined)
     throw new CastleError("kubernetes/kubeconfig", { message: "The kubeconfig has no cluster" });
-  const name = `${user}@${found.name}`;
-  const document = {
+  const cluster = { ...found, cluster: { ...found.cluster, "certificate-authority-data": btoa(authority) } };
+  const login = { "client-certificate-data": btoa(certificate), "client-key-data": btoa(key.reveal()) };
+  const document = buildDocument(`${user}@${found.name}`, cluster, login, { namespace: "default" });
+  return new Secret(stringify(document, { lineWidth: 0 }));
+}
+
+/** @param name of the context and of its user */
+function buildDocument(name: string, cluster: { name: string; cluster: object }, user: object, scope = {}) {
+  return {
     apiVersion: "v1",
     kind: "Config",
     "current-context": name,
-    contexts: [{ name, context: { cluster: found.name, namespace: "default", user: name } }],
-    clusters: [{ ...found, cluster: { ...found.cluster, "certificate-authority-data": btoa(authority) } }],
-    users: [
-      { name, user: { "client-certificate-data": btoa(certificate), "client-key-data": btoa(key.reveal()) } },
-    ],
+    contexts: [{ name, context: { cluster: cluster.name, ...scope, user: name } }],
+    clusters: [cluster],
+    users: [{ name, user }],
   };
-  return new Secret(stringify(document, { lineWidth: 0 }));
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { request } from "node:https";
 import type { Secret } from "../../support/secret.ts";
+import { probeUnverified } from "./api-probe.ts";
 import { readCredentials } from "./credentials.ts";
 
 /** Milliseconds that a node's clock may be off: beyond that it rejects good certificates. */
@@ -20,31 +20,16 @@ export interface KubeletQuery {
  * @throws CastleError kubernetes/kubeconfig
  */
 export function kubeletTrusts({
+  kubeconfig,
   host,
   port,
-  kubeconfig,
   signal,
 }: KubeletQuery): Promise<boolean | undefined> {
   const { cert, key } = readCredentials(kubeconfig).tls;
   if (cert === undefined || key === undefined) return Promise.resolve(undefined);
-  return new Promise((resolve) => {
-    const outgoing = request({
-      host,
-      port,
-      path: "/healthz",
-      cert,
-      key,
-      rejectUnauthorized: false,
-      agent: false,
-      signal,
-    });
-    outgoing.on("response", (response) => {
-      response.resume();
-      resolve(interpretResponse(response.statusCode ?? 0, response.headers, new Date()));
-    });
-    outgoing.on("error", () => resolve(undefined));
-    outgoing.end();
-  });
+  return probeUnverified({ host, port, path: "/healthz", cert, key, signal }).then(
+    (response) => response && interpretResponse(response.statusCode ?? 0, response.headers, new Date()),
+  );
 }
 
 /** A kubelet answers 401 to a certificate that its authority has not signed; 200 and 403 come after that check. */

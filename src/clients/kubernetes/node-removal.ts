@@ -6,6 +6,7 @@ import { objectPath } from "./model/kind.ts";
 import { formatId, isTerminating } from "./model/meta.ts";
 import { hasFinished, type Pod, Pods } from "./model/pod.ts";
 import { list, remove } from "./model/read.ts";
+import { unreachableError } from "./unreachable-error.ts";
 
 /** How often to check which pods are still on the node. */
 const POLL_INTERVAL_MS = 500;
@@ -93,8 +94,5 @@ async function evict(
 }
 
 function unexpectedStatusError(what: string, status: number): CastleError {
-  return new CastleError("kubernetes/unreachable", {
-    message: `The Kubernetes API returned ${status} for the request to ${what}`,
-    hint: "castle status shows which machines are on",
-  });
+  return unreachableError(`The Kubernetes API returned ${status} for the request to ${what}`);
 }

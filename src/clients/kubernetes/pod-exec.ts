@@ -8,6 +8,7 @@ import { quoteMessage } from "../../support/quote.ts";
 import type { KubernetesApi } from "./api.ts";
 import { objectPath } from "./model/kind.ts";
 import { Pods } from "./model/pod.ts";
+import { unreachableError } from "./unreachable-error.ts";
 
 export interface PodCommand {
   readonly namespace: string;
@@ -158,9 +159,6 @@ function createInput(socket: WebSocket): Writable {
 }
 
 function lostError({ namespace, pod }: PodCommand, reason: string): CastleError {
-  return new CastleError("kubernetes/unreachable", {
-    message: `A command in pod ${namespace}/${pod} did not finish: ${reason}`,
-    hint: "castle status shows which machines are on",
-    details: { reason },
-  });
+  const message = `A command in pod ${namespace}/${pod} did not finish: ${reason}`;
+  return unreachableError(message, { details: { reason } });
 }

@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Secret } from "../../support/secret.ts";
 import type { KubernetesApi } from "./api.ts";
 import { applyObjects } from "./apply.ts";
-import { OWN_LABELS } from "./castle-secrets.ts";
+import { ownSecret } from "./castle-secrets.ts";
 import { ServiceAccounts } from "./model/core.ts";
 import { listPath, mergePatch } from "./model/kind.ts";
 
@@ -40,8 +40,7 @@ export async function ensurePullSecret(
   login: PullLogin,
   signal?: AbortSignal,
 ): Promise<void> {
-  const options = { force: true, ...(signal === undefined ? {} : { signal }) };
-  await applyObjects(api, [pullSecret(target, login)], options);
+  await applyObjects(api, [pullSecret(target, login)], { force: true, signal });
   for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) if (await addToAccount(api, target, signal)) return;
   throw pullSecretError(target, "another client keeps modifying it");
 }
@@ -49,14 +48,8 @@ export async function ensurePullSecret(
 function pullSecret({ namespace, name }: PullSecretTarget, { scope, username, password }: PullLogin) {
   const auth = Buffer.from(`${username}:${password.reveal()}`).toString("base64");
   const config = { auths: { [scope]: { username, password: password.reveal(), auth } } };
-  const secret = {
-    apiVersion: "v1",
-    kind: "Secret",
-    metadata: { name, namespace, labels: OWN_LABELS },
-    type: "kubernetes.io/dockerconfigjson",
-    data: { ".dockerconfigjson": Buffer.from(JSON.stringify(config)).toString("base64") },
-  };
-  return secret;
+  const data = { ".dockerconfigjson": JSON.stringify(config) };
+  return ownSecret({ name, namespace }, data, "kubernetes.io/dockerconfigjson");
 }
 
 /**

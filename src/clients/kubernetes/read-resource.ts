@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ApiCall, ApiResponse, KubernetesApi } from "./api.ts";
+import { unreachableError } from "./unreachable-error.ts";
 import { deadWebhookError } from "./webhook-error.ts";
 
 /** An error from the API server itself. */
@@ -9,13 +10,9 @@ const refusalShape = z.object({ kind: z.literal("Status"), message: z.string().o
 /** Accepts a list without the content of its objects. The server still reads and decrypts each of them. */
 export const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 
-export interface ReadOptions<T> {
-  readonly path: string;
+export interface ReadOptions<T> extends Pick<ApiCall, "path" | "accept" | "timeout"> {
   readonly shape: z.ZodType<T>;
   readonly signal: AbortSignal | undefined;
-  readonly accept?: string;
-  /** Milliseconds. */
-  readonly timeout?: number;
 }
 
 /**
@@ -66,10 +63,7 @@ export function unexpectedResponseError(
       hint: "castle kubeconfig writes a fresh one; docs/reference/ci.md lists the permissions that other users need",
     });
   }
-  return new CastleError("kubernetes/unreachable", {
-    message: `The Kubernetes API does not respond: ${answer}`,
-    hint: "castle status shows which machines are on",
-  });
+  return unreachableError(`The Kubernetes API does not respond: ${answer}`);
 }
 
 /** Whether an error comes from the API server itself rather than from a proxied backend. */

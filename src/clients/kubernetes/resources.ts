@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { memoize } from "../../support/memoize.ts";
 import type { KubernetesApi } from "./api.ts";
 import { groupPath, objectPath } from "./model/kind.ts";
 import { type KubernetesObject, objectName } from "./object.ts";
@@ -39,11 +40,9 @@ export class Resources {
   }
 
   #ask(apiVersion: string, signal: AbortSignal | undefined): Promise<readonly Resource[]> {
-    const asked =
-      this.#asked.get(apiVersion) ??
-      this.#discover(apiVersion, signal).finally(() => this.#asked.delete(apiVersion));
-    this.#asked.set(apiVersion, asked);
-    return asked;
+    return memoize(this.#asked, apiVersion, () =>
+      this.#discover(apiVersion, signal).finally(() => this.#asked.delete(apiVersion)),
+    );
   }
 
   async #discover(apiVersion: string, signal: AbortSignal | undefined): Promise<readonly Resource[]> {

@@ -5,7 +5,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { MachinePatch } from "../../spec/castle.ts";
 import { getAt, getList, omitAt, setAt } from "../../spec/config-tree.ts";
 import { Secret } from "../../support/secret.ts";
-import { formatDocuments, splitDocuments } from "./config-text.ts";
+import { decodePem, formatDocuments, splitDocuments } from "./config-text.ts";
 
 /** The CAs that can be rotated. */
 export const AUTHORITY_NAMES = ["talos", "kubernetes"] as const;
@@ -22,8 +22,6 @@ export const AUTHORITY_TITLES = { talos: "Talos", kubernetes: "Kubernetes", etcd
 
 const pairShape = z.object({ crt: z.string(), key: z.string() });
 const toBase64 = (text: string) => Buffer.from(text).toString("base64");
-const fromBase64 = (value: unknown) =>
-  typeof value === "string" ? Buffer.from(value, "base64").toString() : "";
 
 /**
  * @param bundle the cluster's secrets, as `talosctl gen secrets` wrote them
@@ -32,7 +30,7 @@ const fromBase64 = (value: unknown) =>
 export function readAuthority(bundle: Secret, name: keyof typeof BUNDLE_KEYS): Authority {
   const [secrets] = splitDocuments(bundle.reveal());
   const { data } = pairShape.safeParse(getAt(secrets, `certs.${BUNDLE_KEYS[name]}`));
-  if (data !== undefined) return { certificate: fromBase64(data.crt), key: new Secret(fromBase64(data.key)) };
+  if (data !== undefined) return { certificate: decodePem(data.crt), key: new Secret(decodePem(data.key)) };
   throw new CastleError("talos/malformed", {
     message: `The cluster's secrets contain no certificate authority for ${AUTHORITY_TITLES[name]}`,
     hint: "castle secrets shows what the secret store holds",
@@ -69,7 +67,7 @@ function listCertificates(document: MachinePatch, name: AuthorityName): readonly
     getAt(document, `${SECTIONS[name]}.ca`),
     ...getList(document, `${SECTIONS[name]}.acceptedCAs`),
   ];
-  return all.map((pair) => fromBase64(getAt(pair, "crt")));
+  return all.map((pair) => decodePem(getAt(pair, "crt")));
 }
 
 /** The certificates of the CAs that a machine configuration trusts. The first is the issuing one. */
@@ -81,7 +79,7 @@ export function listTrusted(config: string, name: AuthorityName): readonly strin
 export function findIssuing(config: string, name: AuthorityName): Authority | undefined {
   const document = splitDocuments(config).find((one) => findLayout(one, name) !== undefined);
   const [certificate] = listTrusted(config, name);
-  const key = getAt(document, "issuingCA.key") ?? fromBase64(getAt(document, `${SECTIONS[name]}.ca.key`));
+  const key = getAt(document, "issuingCA.key") ?? decodePem(getAt(document, `${SECTIONS[name]}.ca.key`));
   return certificate && typeof key === "string" && key !== ""
     ? { certificate, key: new Secret(key) }
     : undefined;
@@ -112,7 +110,7 @@ export function setTrust(config: string, name: AuthorityName, { issuing, accepte
       );
     }
     const section = SECTIONS[name];
-    const hasKey = fromBase64(getAt(document, `${section}.ca.key`)) !== "";
+    const hasKey = decodePem(getAt(document, `${section}.ca.key`)) !== "";
     const withKey = hasKey ? setAt(document, `${section}.ca.key`, toBase64(key.reveal())) : document;
     const list = others.map((one) => ({ crt: toBase64(one) }));
     return setList(

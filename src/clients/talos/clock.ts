@@ -1,4 +1,4 @@
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { readNodeFile } from "./files.ts";
@@ -12,10 +12,10 @@ export async function getNodeTime(
   settings: CallSettings = {},
 ): Promise<Date | undefined> {
   const [stat, uptime] = await Promise.all([
-    client.call(calls.systemStat, {}, settings),
+    callNode(client, calls.systemStat, {}, settings),
     readNodeFile(client, "/proc/uptime", settings),
   ]);
-  const seconds = Number(singleResponse(client, "SystemStat", stat).bootTime) + Number.parseFloat(uptime);
+  const seconds = Number(stat.bootTime) + Number.parseFloat(uptime);
   return Number.isFinite(seconds) ? new Date(seconds * 1000) : undefined;
 }
 

@@ -5,6 +5,8 @@ import { joinDocuments, splitDocuments } from "./config-text.ts";
 
 /** The path in the v1alpha1 document, then the kind of document that can replace it and the path in that. */
 type ImagePath = readonly [string, string, string];
+type ImagePaths = Readonly<Record<string, ImagePath>>;
+type Images = Readonly<Partial<Record<string, string>>>;
 
 /** Where a machine configuration names the image of each component of Kubernetes. */
 const IMAGE_PATHS = {
@@ -43,10 +45,7 @@ export function readInstallerImage(config: string): string | undefined {
   return readImages(config, { installer: INSTALLER_PATH })["installer"];
 }
 
-function readImages(
-  config: string,
-  paths: Readonly<Record<string, ImagePath>>,
-): Readonly<Record<string, string>> {
+function readImages(config: string, paths: ImagePaths): Images {
   const documents = splitDocuments(config);
   return Object.fromEntries(
     Object.entries(paths).flatMap(([name, path]) => {
@@ -59,28 +58,22 @@ function readImages(
 
 /** The same machine configuration with these images. */
 export function withComponentImages(config: string, images: ComponentImages): Secret {
-  const changes = Object.entries(IMAGE_PATHS).flatMap(([name, path]) => {
-    const image = Object.entries(images).find(([other]) => other === name)?.[1];
-    return image === undefined ? [] : [{ path, image }];
-  });
-  return withImages(config, changes);
+  return withImages(config, IMAGE_PATHS, images);
 }
 
 /** The same machine configuration with this image to install Talos from. */
 export function withInstallerImage(config: string, image: string): Secret {
-  return withImages(config, [{ path: INSTALLER_PATH, image }]);
+  return withImages(config, { installer: INSTALLER_PATH }, { installer: image });
 }
 
-function withImages(
-  config: string,
-  changes: readonly { readonly path: ImagePath; readonly image: string }[],
-): Secret {
-  return joinDocuments(
-    changes.reduce((documents, { path, image }) => {
-      const { document, field } = locateImage(documents, path);
-      return documents.map((one) => (one === document ? setAt(one, field, image) : one));
-    }, splitDocuments(config)),
-  );
+function withImages(config: string, paths: ImagePaths, images: Images): Secret {
+  let documents = splitDocuments(config);
+  for (const [name, path] of Object.entries(paths)) {
+    if (images[name] === undefined) continue;
+    const { document, field } = locateImage(documents, path);
+    documents = documents.map((one) => (one === document ? setAt(one, field, images[name]) : one));
+  }
+  return joinDocuments(documents);
 }
 
 /**
@@ -88,10 +81,10 @@ function withImages(
  * the order that Kubernetes needs.
  */
 export function keepComponentVersions(wanted: Secret, active: string): Secret {
-  const [next, now] = [readComponentImages(wanted.reveal()), readComponentImages(active)];
+  const next = readImages(wanted.reveal(), IMAGE_PATHS);
   const kept = Object.fromEntries(
-    Object.entries(now).filter(([name, image]) => {
-      const other = Object.entries(next).find(([key]) => key === name)?.[1];
+    Object.entries(readComponentImages(active)).filter(([name, image]) => {
+      const other = next[name];
       return other !== undefined && versionOfImage(other) !== versionOfImage(image);
     }),
   );

@@ -51,6 +51,11 @@ export function formatYaml(
   return document.toString({ ...options, lineWidth: 0, doubleQuotedAsJSON: true });
 }
 
+/** A certificate or a key, as Talos stores it. Empty for any other value. */
+export function decodePem(value: unknown): string {
+  return typeof value === "string" ? Buffer.from(value, "base64").toString() : "";
+}
+
 /** Removes the VIP from a machine configuration. */
 export function withoutVip(config: string): Secret {
   return joinDocuments(

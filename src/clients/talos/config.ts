@@ -104,11 +104,9 @@ export function configContract(talos: string): string {
 
 /** Writes the configurations as NODE.yaml and talosconfig, mode 0600. */
 export async function writeConfigs(folder: string, { nodes, talosconfig }: CastleConfigs): Promise<void> {
-  const files: (readonly [string, Secret])[] = [["talosconfig", talosconfig]];
-  for (const [name, config] of nodes) files.push([`${name}.yaml`, config]);
-  await Promise.all(
-    files.map(async ([name, text]) => await writeFileAtomic(join(folder, name), text.reveal())),
-  );
+  const write = (name: string, text: Secret) => writeFileAtomic(join(folder, name), text.reveal());
+  const configs = [...nodes].map(([name, config]) => write(`${name}.yaml`, config));
+  await Promise.all([write("talosconfig", talosconfig), ...configs]);
 }
 
 export interface Rendering {

@@ -1,7 +1,7 @@
 import type { Castle, CastleNode, MachinePatch } from "../../spec/castle.ts";
-import { getAt, getList, isDeletion, mergeTrees } from "../../spec/config-tree.ts";
+import { getAt, getList, isDeletion } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
-import { listUserPatches, translatePatch } from "../../spec/patch-translation.ts";
+import { listUserPatches, readAsV1alpha1 } from "../../spec/patch-translation.ts";
 import { isInSubnets } from "../../spec/patched-subnets.ts";
 import { minorOf } from "../../spec/versions.ts";
 import { splitDocuments } from "./config-text.ts";
@@ -115,10 +115,7 @@ const CONFLICTS: readonly Conflict[] = [
 /** Checks the patched configuration, so that the form and the order of the patches do not matter. */
 export function findConflicts(castle: Castle, node: CastleNode, config: string): readonly Rejection[] {
   const documents = splitDocuments(config);
-  const v1alpha1 = documents
-    .flatMap(translatePatch)
-    .filter(({ kind }) => kind === undefined)
-    .reduce(mergeTrees, {});
+  const v1alpha1 = readAsV1alpha1(documents);
   const patched: Patched = {
     castle,
     node,

@@ -7,21 +7,7 @@ import { listNodeFolder } from "./files.ts";
 
 export type EtcdMember = Awaited<ReturnType<typeof etcdMembers>>[number];
 
-export interface EtcdStatus {
-  readonly id: string;
-  /** The id of the leader as this member sees it; undefined: none. */
-  readonly leader: string | undefined;
-  readonly learner: boolean;
-  readonly version: string;
-  /** The oldest etcd that can open its data, such as 3.6.0. Talos 1.10 does not report it. */
-  readonly storageVersion?: string;
-  /** Bytes on disk, and how many of them hold data. */
-  readonly size: number;
-  readonly sizeInUse: number;
-  readonly raftIndex: bigint;
-  /** A missing leader, and the alarms of all members. `etcdAlarms` shows which member raised each. */
-  readonly errors: readonly string[];
-}
+export type EtcdStatus = Awaited<ReturnType<typeof etcdStatus>>;
 
 export interface MemberQuery extends CallSettings {
   /** The queried member's own view, even without quorum; otherwise the cluster's. */
@@ -60,7 +46,7 @@ export async function etcdHasData(client: TalosClient, settings: CallSettings = 
 }
 
 /** The queried member's own state. @throws CastleError talos/… */
-export async function etcdStatus(client: TalosClient, settings: CallSettings = {}): Promise<EtcdStatus> {
+export async function etcdStatus(client: TalosClient, settings: CallSettings = {}) {
   const { memberStatus } = await callNode(client, calls.etcdStatus, {}, settings);
   if (memberStatus === null) {
     throw new CastleError("talos/malformed", {
@@ -70,13 +56,17 @@ export async function etcdStatus(client: TalosClient, settings: CallSettings = {
   const { dbSize, dbSizeInUse, errors, isLearner, leader, raftIndex } = memberStatus;
   return {
     id: memberId(memberStatus.memberId),
+    /** The id of the leader as this member sees it; undefined: none. */
     leader: leader === "0" ? undefined : memberId(leader),
     learner: isLearner,
     version: memberStatus.protocolVersion,
+    // The oldest etcd that can open its data, such as 3.6.0. Talos 1.10 does not report it.
     ...(memberStatus.storageVersion === "" ? {} : { storageVersion: memberStatus.storageVersion }),
+    /** Bytes on disk, and how many of them hold data. */
     size: Number(dbSize),
     sizeInUse: Number(dbSizeInUse),
     raftIndex: BigInt(raftIndex),
+    /** A missing leader, and the alarms of all members. `etcdAlarms` shows which member raised each. */
     errors,
   };
 }

@@ -26,18 +26,40 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
   const answer = call === "ApplyConfiguration" ? "" : reason;
   if (signal?.aborted !== true)
     noteFailedRequest(`Talos: ${call} on ${node}`, `${status[error.code]} ${answer}`);
-  const fail = (code: ErrorCode, message: string, hint?: string) =>
+  const fail = (
+    code: ErrorCode,
+    message: string,
+    hint?: string,
+    facts: object = { grpc: status[error.code] },
+  ) =>
     new CastleError(code, {
       message,
-      ...(hint === undefined ? {} : { hint }),
+      ...(hint && { hint }),
       cause: error,
-      details: { node, call, grpc: status[error.code] },
+      details: { node, call, ...facts },
     });
+  const distrust = () =>
+    fail(
+      "talos/refused",
+      `${node} and castle do not trust each other: the node was set up with different secrets, or is in maintenance mode`,
+      "castle status shows which. After castle rotate talos-ca on another computer, pull its .secrets.age file; a node from another cluster must be wiped before this cluster can use it",
+      {},
+    );
   const refusals: Partial<Record<status, () => CastleError>> = {
     [status.UNAVAILABLE]: () => {
-      if (!trusted && asksForCertificate(reason)) return notInMaintenanceError(node, call, error);
-      if (isExpired(reason)) return expiredError(node, call, error);
-      if (isDistrust(reason)) return distrustError(node, call, error);
+      if (!trusted && asksForCertificate(reason)) {
+        const message = `${node} requires a client certificate: it is already configured`;
+        return fail("talos/not-in-maintenance", message, "castle status", {});
+      }
+      // castle and the node do trust each other's CA. `details` records that, so callers do not treat the node as foreign.
+      if (isExpired(reason))
+        return fail(
+          "talos/refused",
+          `A certificate used to connect to ${node} is outside its validity period: it has expired, or a clock is wrong`,
+          "compare this machine's clock with castle talosctl -- time; castle up writes a fresh talosconfig",
+          { isExpired: true },
+        );
+      if (isDistrust(reason)) return distrust();
       if (reason.startsWith("etcdserver:"))
         return fail("talos/not-ready", `etcd on ${node} is not ready for ${call}: ${reason}`);
       return fail("talos/unreachable", `${node} does not respond to ${call}: ${reason}`, "castle status");
@@ -49,8 +71,8 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
       signal?.aborted === true
         ? fail("command/interrupted", `${call} to ${node} was interrupted`)
         : fail("talos/unreachable", `${node} aborted ${call}: ${reason}`, "castle status"),
-    [status.UNAUTHENTICATED]: () => distrustError(node, call, error),
-    [status.PERMISSION_DENIED]: () => distrustError(node, call, error),
+    [status.UNAUTHENTICATED]: distrust,
+    [status.PERMISSION_DENIED]: distrust,
     [status.FAILED_PRECONDITION]: () =>
       reason.includes("is not supported in")
         ? fail("talos/unsupported", `${node} does not support ${call}: ${reason}`)
@@ -66,34 +88,6 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
     return fail("talos/config-rejected", `${node} rejected its machine configuration: ${reason}`, hint);
   }
   return fail("talos/call-failed", `${node} responded to ${call} with ${status[error.code]}: ${reason}`);
-}
-
-function distrustError(node: string, call: string, cause: ServiceError): CastleError {
-  return new CastleError("talos/refused", {
-    message: `${node} and castle do not trust each other: the node was set up with different secrets, or is in maintenance mode`,
-    hint: "castle status shows which. After castle rotate talos-ca on another computer, pull its .secrets.age file; a node from another cluster must be wiped before this cluster can use it",
-    cause,
-    details: { node, call },
-  });
-}
-
-/** castle and the node do trust each other's CA. `details` records that, so callers do not treat the node as foreign. */
-function expiredError(node: string, call: string, cause: ServiceError): CastleError {
-  return new CastleError("talos/refused", {
-    message: `A certificate used to connect to ${node} is outside its validity period: it has expired, or a clock is wrong`,
-    hint: "compare this machine's clock with castle talosctl -- time; castle up writes a fresh talosconfig",
-    cause,
-    details: { node, call, isExpired: true },
-  });
-}
-
-function notInMaintenanceError(node: string, call: string, cause: ServiceError): CastleError {
-  return new CastleError("talos/not-in-maintenance", {
-    message: `${node} requires a client certificate: it is already configured`,
-    hint: "castle status",
-    cause,
-    details: { node, call },
-  });
 }
 
 /** TLS alert 116 by its OpenSSL name, or what is left when the node hangs up before the alert is read. */

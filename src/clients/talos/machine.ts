@@ -39,12 +39,12 @@ export interface Applied {
 export async function applyConfig(
   client: TalosClient,
   config: Secret,
-  { mode, dryRun, tryTimeout, ...settings }: ApplySettings = {},
+  { mode = "AUTO", dryRun = false, tryTimeout, ...settings }: ApplySettings = {},
 ): Promise<Applied> {
   const request = {
     data: Buffer.from(config.reveal()),
-    mode: mode ?? "AUTO",
-    dryRun: dryRun ?? false,
+    mode,
+    dryRun,
     ...(tryTimeout !== undefined && { tryModeTimeout: { seconds: Math.ceil(tryTimeout / 1000) } }),
   };
   const answer = await callNode(client, calls.applyConfiguration, request, { deadline: 30_000, ...settings });
@@ -62,15 +62,10 @@ export interface BootstrapSettings extends CallSettings {
  */
 export async function bootstrap(
   client: TalosClient,
-  { recover, ...settings }: BootstrapSettings = {},
+  { recover = false, ...settings }: BootstrapSettings = {},
 ): Promise<"bootstrapped" | "already-bootstrapped"> {
   try {
-    await callNode(
-      client,
-      calls.bootstrap,
-      { recoverEtcd: recover ?? false },
-      { deadline: 30_000, ...settings },
-    );
+    await callNode(client, calls.bootstrap, { recoverEtcd: recover }, { deadline: 30_000, ...settings });
     return "bootstrapped";
   } catch (error) {
     if (error instanceof CastleError && error.details["grpc"] === "ALREADY_EXISTS")

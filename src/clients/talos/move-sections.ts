@@ -1,6 +1,7 @@
 import type { MachinePatch } from "../../spec/castle.ts";
 import { getAt, getMapping, isDeletion, isMapping, mergeTrees, omitAt } from "../../spec/config-tree.ts";
 import { identifyDocument, POD_KEYS } from "../../spec/patch-translation.ts";
+import { decodePem } from "./config-text.ts";
 
 // Some fields exist only in the newer Talos documents, so `translatePatch` leaves them there. The v1alpha1 section that
 // conflicts with such a document then moves into it.
@@ -177,10 +178,6 @@ function moveNetwork(source: Source): readonly MachinePatch[] {
 function convertAuthority(authority: unknown): MachinePatch {
   const [cert, key] = ["crt", "key"].map((field) => decodePem(getAt(authority, field)));
   return key === "" ? { acceptedCAs: [cert] } : { issuingCA: { cert, key } };
-}
-
-function decodePem(value: unknown): string {
-  return typeof value === "string" ? Buffer.from(value, "base64").toString() : "";
 }
 
 function negate(value: unknown): boolean | undefined {

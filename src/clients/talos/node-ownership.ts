@@ -2,7 +2,7 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { type CallSettings, TalosClient, type TalosClientOptions } from "./client.ts";
 import type { MachineStage } from "./kinds.ts";
-import { machineState } from "./stage.ts";
+import { machineState, type MachineState } from "./stage.ts";
 import type { Credentials } from "./talosconfig.ts";
 
 /** The owner of a machine, found out without changing anything. */
@@ -31,10 +31,10 @@ export async function queryOwnership({
 }: OwnershipQuery): Promise<NodeOwnership> {
   const settings = { deadline: deadline ?? 3_000, ...(signal === undefined ? {} : { signal }) };
   const trusted = await queryStage(new TalosClient({ ...options, credentials }), settings);
-  if (trusted.kind === "answered") return { kind: "ours", stage: trusted.stage, ready: trusted.ready };
+  if (!(trusted instanceof CastleError)) return { kind: "ours", stage: trusted.stage, ready: trusted.ready };
   // A node whose clock is wrong, as before it has synchronized, is not foreign.
-  if (trusted.code !== "talos/refused" || trusted.isExpired)
-    return { kind: "silent", reason: trusted.reason };
+  if (trusted.code !== "talos/refused" || trusted.details["isExpired"] === true)
+    return { kind: "silent", reason: trusted.message };
   // A foreign node and one in maintenance mode both refuse the credentials; only the latter accepts clients without a
   // certificate.
   return queryMaintenance(options, settings);
@@ -46,10 +46,10 @@ export async function queryMaintenance(
   settings: CallSettings,
 ): Promise<Exclude<NodeOwnership, { readonly kind: "ours" }>> {
   const untrusted = await queryStage(new TalosClient(options), settings);
-  if (untrusted.kind === "answered") return { kind: "new" };
+  if (!(untrusted instanceof CastleError)) return { kind: "new" };
   return untrusted.code === "talos/not-in-maintenance"
     ? { kind: "stranger" }
-    : { kind: "silent", reason: untrusted.reason };
+    : { kind: "silent", reason: untrusted.message };
 }
 
 /**
@@ -70,15 +70,6 @@ export async function queryOwnershipWithRetry(
   return ownership ?? queryOwnership(query);
 }
 
-type StageResponse =
-  | { readonly kind: "answered"; readonly stage: MachineStage; readonly ready: boolean }
-  | {
-      readonly kind: "refused";
-      readonly code: string;
-      readonly reason: string;
-      readonly isExpired: boolean;
-    };
-
 const REFUSALS: ReadonlySet<string> = new Set([
   "talos/not-in-maintenance",
   "talos/not-ready",
@@ -87,14 +78,13 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "talos/unsupported",
 ]);
 
-async function queryStage(client: TalosClient, settings: CallSettings): Promise<StageResponse> {
+/** @returns the error if the node refuses or does not respond */
+async function queryStage(client: TalosClient, settings: CallSettings): Promise<MachineState | CastleError> {
   try {
-    const { stage, ready } = await machineState(client, settings);
-    return { kind: "answered", stage, ready };
+    return await machineState(client, settings);
   } catch (error) {
-    if (!(error instanceof CastleError) || !REFUSALS.has(error.code)) throw error;
-    const isExpired = error.details["isExpired"] === true;
-    return { kind: "refused", code: error.code, reason: error.message, isExpired };
+    if (error instanceof CastleError && REFUSALS.has(error.code)) return error;
+    throw error;
   } finally {
     client.close();
   }

@@ -32,8 +32,7 @@ function replaceSelectors(documents: Documents, macs: ReadonlyMap<unknown, strin
     if (Array.isArray(value)) return value.map(replace);
     if (!isMapping(value)) return value;
     const mac = macs.get(value);
-    if (mac !== undefined) return fill(value, mac);
-    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, replace(inner)]));
+    return mac === undefined ? mapValues(value, replace) : fill(value, mac);
   };
   return documents.map(replace).filter(isMapping);
 }

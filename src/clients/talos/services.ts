@@ -20,16 +20,11 @@ export async function listServices(
 ): Promise<MachineService[]> {
   const answer = await callNode(client, calls.serviceList, {}, settings);
   return answer.services
-    .map(({ id, state, events, health }) => {
-      const healthy = health?.healthy === true ? ("healthy" as const) : ("unhealthy" as const);
-      const verdict = health === null || health.unknown ? ("unknown" as const) : healthy;
-      const lastError = verdict === "unhealthy" ? (health?.lastMessage ?? "") : "";
-      return {
-        id,
-        state,
-        health: verdict,
-        message: lastError === "" ? (events?.events.at(-1)?.msg ?? "") : lastError,
-      };
+    .map(({ id, state, events, health }): MachineService => {
+      const message = events?.events.at(-1)?.msg ?? "";
+      if (health === null || health.unknown) return { id, state, health: "unknown", message };
+      if (health.healthy) return { id, state, health: "healthy", message };
+      return { id, state, health: "unhealthy", message: health.lastMessage || message };
     })
     .sort((left, right) => (left.id < right.id ? -1 : 1));
 }

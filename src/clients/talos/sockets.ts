@@ -1,4 +1,4 @@
-import { singleResponse } from "./single-response.ts";
+import { callNode } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 
@@ -16,31 +16,26 @@ export async function listeningSockets(
   client: TalosClient,
   settings: CallSettings = {},
 ): Promise<readonly ListeningSocket[]> {
-  const [containers, sockets] = await Promise.all([
-    client.call(calls.containers, { namespace: "k8s.io", driver: "CRI" as const }, settings),
-    client.call(
-      calls.netstat,
-      {
-        filter: "LISTENING" as const,
-        feature: { pid: false },
-        l4proto: { tcp: true, tcp6: true, udp: false, udp6: false },
-        netns: { hostnetwork: true, allnetns: true },
-      },
-      settings,
-    ),
+  const request = {
+    filter: "LISTENING",
+    feature: { pid: false },
+    l4proto: { tcp: true, tcp6: true, udp: false, udp6: false },
+    netns: { hostnetwork: true, allnetns: true },
+  } as const;
+  const [{ containers }, { connectrecord }] = await Promise.all([
+    callNode(client, calls.containers, { namespace: "k8s.io", driver: "CRI" as const }, settings),
+    callNode(client, calls.netstat, request, settings),
   ]);
   const pods = new Map(
-    singleResponse(client, "Containers", containers)
-      .containers.filter(({ networkNamespace }) => /^\w/.test(networkNamespace))
+    containers
+      .filter(({ networkNamespace }) => /^\w/.test(networkNamespace))
       .map(({ networkNamespace, podId }) => [networkNamespace, podId]),
   );
-  return singleResponse(client, "Netstat", sockets).connectrecord.flatMap(
-    ({ state, netns, localip, localport }): ListeningSocket[] => {
-      if (state !== "LISTEN") return [];
-      const pod = pods.get(netns);
-      // Skip network namespaces that are being created or deleted.
-      if (pod === undefined && netns !== "") return [];
-      return [{ pod, address: localip, port: localport }];
-    },
-  );
+  return connectrecord.flatMap(({ state, netns, localip, localport }): ListeningSocket[] => {
+    if (state !== "LISTEN") return [];
+    const pod = pods.get(netns);
+    // Skip network namespaces that are being created or deleted.
+    if (pod === undefined && netns !== "") return [];
+    return [{ pod, address: localip, port: localport }];
+  });
 }

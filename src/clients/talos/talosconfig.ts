@@ -2,6 +2,7 @@ import { createPrivateKey } from "node:crypto";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { mapValues } from "../../support/map-values.ts";
 import { Secret } from "../../support/secret.ts";
 import { tryCall } from "../../support/try-call.ts";
 
@@ -55,14 +56,11 @@ export type TalosconfigTargets = ReturnType<typeof readTargets>;
  */
 export function withTargets(talosconfig: Secret, targets: TalosconfigTargets): Secret {
   const { document } = readTalosconfig(talosconfig);
-  const contexts = Object.entries(document.contexts).map(([name, { ca, crt, key, ...rest }]) => {
-    const aimed =
-      name === document.context ? targets : { endpoints: rest.endpoints ?? [], nodes: rest.nodes ?? [] };
-    return [name, { endpoints: aimed.endpoints, nodes: aimed.nodes, ca, crt, key }];
+  const contexts = mapValues(document.contexts, ({ ca, crt, key, ...own }, name) => {
+    const { endpoints, nodes } = name === document.context ? targets : own;
+    return { endpoints: endpoints ?? [], nodes: nodes ?? [], ca, crt, key };
   });
-  return new Secret(
-    stringify({ context: document.context, contexts: Object.fromEntries(contexts) }, { lineWidth: 0 }),
-  );
+  return new Secret(stringify({ context: document.context, contexts }, { lineWidth: 0 }));
 }
 
 /** Where a talosconfig's current context sends its calls. @throws CastleError talos/malformed */

@@ -1,4 +1,5 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreCode } from "../../support/errors/failure.ts";
 import { type CallSettings, type TalosClient } from "./client.ts";
 import { calls } from "./calls.ts";
 import { readNodeFile } from "./files.ts";
@@ -17,10 +18,8 @@ export async function pullSystem(
 ): Promise<string> {
   let imageName = image;
   const pull = { containerd: SYSTEM_IMAGES, imageRef: image };
-  for await (const { name } of client.stream(calls.pullSystemImage, pull, {
-    deadline: INSTALL_TIMEOUT_MS,
-    ...settings,
-  }))
+  const patient = { deadline: INSTALL_TIMEOUT_MS, ...settings };
+  for await (const { name } of client.stream(calls.pullSystemImage, pull, patient))
     if (name !== "") imageName = name;
   return imageName;
 }
@@ -93,9 +92,7 @@ export async function rollBack(client: TalosClient, settings: CallSettings = {})
 }
 
 /** A restarting node may be gone before it responds. Its next boot shows whether the request succeeded. */
-export function ignoreLostAnswer(error: unknown): void {
-  if (!(error instanceof CastleError) || error.code !== "talos/unreachable") throw error;
-}
+export const ignoreLostAnswer = ignoreCode("talos/unreachable");
 
 /** Changes with each boot. @throws CastleError talos/… */
 export async function readBootId(client: TalosClient, settings: CallSettings = {}): Promise<string> {
