@@ -4,10 +4,10 @@ import type { Finding } from "../../manifests/read/finding.ts";
 import type { FoundMachine, MachineSurvey } from "../../clients/machines/adoption.ts";
 import { formatAddress, isUsable, parseAddress, parseCidr } from "../../spec/address.ts";
 import type { MachinePatch } from "../../spec/castle.ts";
-import { getAt, mergeTrees } from "../../spec/config-tree.ts";
+import { getAt } from "../../spec/config-tree.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import { known } from "../../spec/known.ts";
-import { translatePatch } from "../../spec/patch-translation.ts";
+import { readAsV1alpha1 } from "../../spec/patch-translation.ts";
 import { RENOVATE_COMMENTS } from "../../spec/renovate.ts";
 import { isOlder } from "../../support/version.ts";
 import { readComponentImages, versionOfImage } from "../../clients/talos/component-images.ts";
@@ -30,8 +30,7 @@ export interface LiveCluster {
 
 /** A setting of a node, by its path in the v1alpha1 document, whichever document has it. */
 export function readSetting({ config }: LiveNode, path: string): unknown {
-  const documents = splitDocuments(config.reveal()).flatMap(translatePatch);
-  return getAt(documents.filter(({ kind }) => kind === undefined).reduce(mergeTrees, {}), path);
+  return getAt(readAsV1alpha1(splitDocuments(config.reveal())), path);
 }
 
 /** The cluster's own name, as castle.yaml accepts it. */

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { defineKind } from "../../clients/talos/kinds.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { isFailure } from "../../support/errors/failure.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
@@ -21,7 +22,7 @@ import { downloadKubeconfig } from "../../clients/talos/kubeconfig.ts";
 import { type NodeNetwork, readNetwork } from "../../clients/talos/links.ts";
 import { type EffectiveState, readNodeState } from "../../clients/talos/node-state.ts";
 import type { FindSchematic } from "../../clients/talos/read-image.ts";
-import { type Kind, listResources } from "../../clients/talos/resources.ts";
+import { listResources } from "../../clients/talos/resources.ts";
 import type { Credentials } from "../../clients/talos/talosconfig.ts";
 import { findClaimState } from "../../cluster/backup/volumes/claim-states.ts";
 import { ALL_CLAIMS, surveyClaims } from "../../cluster/backup/volumes/selection.ts";
@@ -56,11 +57,7 @@ export interface ClusterEntry {
   readonly signal: AbortSignal;
 }
 
-const systemDisks: Kind<{ devPath: string }> = {
-  namespace: "runtime",
-  type: "SystemDisks.block.talos.dev",
-  spec: z.object({ devPath: z.string() }),
-};
+const systemDisks = defineKind("runtime", "SystemDisks.block.talos.dev", { devPath: z.string() });
 
 /**
  * Reads every Node that Kubernetes lists, what else upgrades them, and the claims. Changes nothing. Control planes come first.

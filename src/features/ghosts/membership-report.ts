@@ -141,12 +141,13 @@ export async function buildEtcdReport(
   answers: readonly NodeAnswers[],
 ): Promise<EtcdReport | undefined> {
   const lists = answers.flatMap(({ node, report, members }) =>
-    members === undefined ? [] : [{ node, members, version: report.etcd?.version ?? "" }],
+    members === undefined ? [] : { node, members, ids: idsOf(members), version: report.etcd?.version ?? "" },
   );
+  const countSupporters = (ids: string) => lists.filter((other) => other.ids === ids).length;
   const chosen = lists.toSorted(
     (left, right) =>
       minorVersion(left.version) - minorVersion(right.version) ||
-      countSupporters(right, lists) - countSupporters(left, lists),
+      countSupporters(right.ids) - countSupporters(left.ids),
   )[0];
   if (chosen === undefined) return undefined;
   const unstarted = chosen.members.filter(({ name }) => name === "");
@@ -176,13 +177,9 @@ export async function buildEtcdReport(
       }),
     ),
     contradictions: lists
-      .filter(({ members }) => idsOf(members) !== idsOf(chosen.members))
+      .filter(({ ids }) => ids !== chosen.ids)
       .map(({ node, members }) => ({ node: node.name, members: members.map(({ id }) => id) })),
   };
-}
-
-interface MemberList {
-  readonly members: readonly EtcdMember[];
 }
 
 /**
@@ -191,10 +188,6 @@ interface MemberList {
  */
 function minorVersion(version: string): number {
   return parseVersion(version)?.minor ?? Number.MAX_SAFE_INTEGER;
-}
-
-function countSupporters({ members }: MemberList, lists: readonly MemberList[]): number {
-  return lists.filter((other) => idsOf(other.members) === idsOf(members)).length;
 }
 
 function idsOf(members: readonly EtcdMember[]): string {

@@ -1,5 +1,6 @@
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { list } from "../../clients/kubernetes/model/read.ts";
+import type { CallSettings, TalosClient } from "../../clients/talos/client.ts";
 import { controlPlanes, apiAddress } from "../../spec/control-planes.ts";
 import { needsAgent } from "../doctor/pod-network.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -196,9 +197,9 @@ function stageOf(error: unknown): string {
 }
 
 async function etcdRole(
-  client: Awaited<ReturnType<NodeClients["trusted"]>>,
+  client: TalosClient,
   node: CastleNode,
-  settings: { deadline: number; signal: AbortSignal },
+  settings: CallSettings,
 ): Promise<NodeStatus["etcd"]> {
   const [members, own] = await Promise.all([etcdMembers(client, settings), etcdStatus(client, settings)]);
   const member = members.find(({ name }) => name === node.name);

@@ -37,15 +37,11 @@ export function classify(membership: MembershipReport): AssessedGhost[] {
 
 /** The voting members in this report. A member is healthy if its own node reports it as healthy. */
 export function countVotingMembers(membership: MembershipReport): VotingMembers {
-  const healthy = new Set(
-    membership.nodes.flatMap(({ etcd }) =>
-      etcd?.healthy === true && etcd.member !== undefined ? [etcd.member] : [],
-    ),
-  );
+  const isHealthy = (id: string) => membership.nodes.some(({ etcd }) => etcd?.member === id && etcd.healthy);
   const listMembers = (learner: boolean) =>
     listEtcdMembers(membership)
       .filter((member) => member.learner === learner)
-      .map(({ id, healthy: well }) => ({ id, healthy: well ?? healthy.has(id) }));
+      .map(({ id, healthy }) => ({ id, healthy: healthy ?? isHealthy(id) }));
   return { voters: listMembers(false), learners: listMembers(true) };
 }
 

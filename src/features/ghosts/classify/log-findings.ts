@@ -25,15 +25,12 @@ export function parseTalosFindings(lines: Iterable<string>): LogFinding[] {
  * @param since undefined: the whole log
  */
 export function parseEtcdFindings(lines: Iterable<string>, since: Date | undefined): LogFinding[] {
-  const found = new Set<LogFinding>();
-  for (const line of lines) {
-    const logFindings = matchFindings(line);
-    if (logFindings.length === 0) continue;
-    const at = parseLogTime(line);
-    if (since !== undefined && at !== undefined && at < since) continue;
-    for (const finding of logFindings) found.add(finding);
-  }
-  return [...found];
+  const found = [...lines].flatMap((line) => {
+    const findings = matchFindings(line);
+    const at = findings.length === 0 ? undefined : parseLogTime(line);
+    return since !== undefined && at !== undefined && at < since ? [] : findings;
+  });
+  return [...new Set(found)];
 }
 
 function matchFindings(line: string): LogFinding[] {
@@ -45,25 +42,14 @@ function matchFindings(line: string): LogFinding[] {
  * does not go back that far. Undefined: the log has no timestamps.
  */
 export function secondsSinceAdded(lines: Iterable<string>, id: string, now: Date): number | undefined {
-  let oldest: Date | undefined;
-  let added: Date | undefined;
-  for (const line of lines) {
-    const at = parseLogTime(line);
-    if (at === undefined) continue;
-    oldest ??= at;
-    if (
-      line.includes('"msg":"added member"') &&
-      line.includes(`"added-peer-id":"${id.replace(/^0+/, "")}"`)
-    ) {
-      added = at;
-    }
-  }
-  const since = added ?? oldest;
+  const marks = ['"msg":"added member"', `"added-peer-id":"${id.replace(/^0+/, "")}"`];
+  const dated = [...lines].filter((line) => parseLogTime(line) !== undefined);
+  const added = dated.findLast((line) => marks.every((mark) => line.includes(mark)));
+  const since = parseLogTime(added ?? dated[0] ?? "");
   return since === undefined ? undefined : Math.max(0, (now.getTime() - since.getTime()) / 1000);
 }
 
 function parseLogTime(line: string): Date | undefined {
-  const text = /"ts":"([^"]+)"/.exec(line)?.[1];
-  const at = text === undefined ? Number.NaN : Date.parse(text);
+  const at = Date.parse(/"ts":"([^"]+)"/.exec(line)?.[1] ?? "");
   return Number.isNaN(at) ? undefined : new Date(at);
 }

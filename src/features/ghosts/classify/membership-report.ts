@@ -1,3 +1,4 @@
+import type { ClusterNode } from "../../../clients/kubernetes/cluster.ts";
 import type { CastleNode, Role } from "../../../spec/castle.ts";
 
 /**
@@ -96,8 +97,4 @@ export interface Affiliate {
 }
 
 /** A Node object of Kubernetes. */
-export interface RegisteredNode {
-  readonly name: string;
-  readonly address: string | undefined;
-  readonly ready: boolean;
-}
+export type RegisteredNode = Pick<ClusterNode, "name" | "address" | "ready">;

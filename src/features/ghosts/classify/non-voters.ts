@@ -6,14 +6,10 @@ import { listEtcdMembers, formatEtcdService } from "./report-queries.ts";
  * @param except names of the nodes for which waiting does not help
  */
 export function findNonVoters(membership: MembershipReport, except: ReadonlySet<string>): readonly string[] {
-  const voters = new Set(
-    listEtcdMembers(membership)
-      .filter(({ learner }) => !learner)
-      .map(({ id }) => id),
-  );
+  const voters = listEtcdMembers(membership).filter(({ learner }) => !learner);
   return membership.nodes.flatMap(({ name, answer, etcd }) => {
     if (answer !== "trusted" || etcd === undefined || except.has(name)) return [];
-    if (etcd.healthy && etcd.member !== undefined && voters.has(etcd.member)) return [];
+    if (etcd.healthy && voters.some(({ id }) => id === etcd.member)) return [];
     return [`${name} is not a voter yet: ${formatEtcdService(etcd)}`];
   });
 }

@@ -1,3 +1,4 @@
+import type { Evidence } from "../documents.ts";
 import type {
   LogFinding,
   EtcdService,
@@ -53,6 +54,11 @@ export function formatEtcdService({ state, seconds, logFindings }: EtcdService):
   const time = seconds === undefined ? "" : ` for ${Math.round(seconds)} s`;
   const words = logFindings.map((finding) => LOG_FINDING_TEXTS[finding]);
   return `etcd is ${state}${time}${words.length === 0 ? "" : `: ${words.join("; ")}`}`;
+}
+
+/** The state of a node's etcd, if the node has reported it. */
+export function citeService(node: NodeReport | undefined): readonly Evidence[] {
+  return node?.etcd ? [{ source: "machine", fact: `${node.name}: ${formatEtcdService(node.etcd)}` }] : [];
 }
 
 export function formatMember({ id, name, peers, learner }: Member): string {

@@ -1,12 +1,12 @@
 import { assessJoining, type Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import {
+  citeService,
   findExpectedByName,
-  isJoining,
-  formatMember,
-  listEtcdMembers,
-  formatEtcdService,
   findNodeReport,
+  formatMember,
+  isJoining,
+  listEtcdMembers,
 } from "../report-queries.ts";
 
 /** Seconds that Talos may take to remove its old member and rejoin, which requires quorum. */
@@ -30,7 +30,7 @@ export function findSameName(membership: MembershipReport): Ghost[] {
       evidence: [
         { source: "spec", fact: `${expected.name} is a control plane on ${expected.address}` },
         { source: "etcd", fact: formatMember(member) },
-        { source: "machine", fact: `${expected.name}: ${formatEtcdService(node.etcd)}` },
+        ...citeService(node),
       ],
     };
   });

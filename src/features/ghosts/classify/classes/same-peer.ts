@@ -1,11 +1,11 @@
 import { assessJoining, type Ghost } from "../ghost.ts";
-import type { ExpectedNode, NodeReport, MembershipReport } from "../membership-report.ts";
+import type { ExpectedNode, MembershipReport } from "../membership-report.ts";
 import {
+  citeService,
   findExpectedByAddress,
+  findNodeReport,
   formatMember,
   listEtcdMembers,
-  formatEtcdService,
-  findNodeReport,
 } from "../report-queries.ts";
 import type { Evidence } from "../../documents.ts";
 
@@ -36,7 +36,7 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
       evidence: [
         { source: "etcd", fact: formatMember(member) },
         ownership(expected, caller),
-        ...service(node),
+        ...citeService(node),
       ],
     };
   });
@@ -45,9 +45,4 @@ export function findSamePeer(membership: MembershipReport): Ghost[] {
 function ownership({ address, name }: ExpectedNode, caller: string): Evidence {
   const called = caller === name ? "" : `, whose hostname is ${caller}`;
   return { source: "spec", fact: `${address} belongs to ${name}${called}` };
-}
-
-function service(node: NodeReport | undefined): readonly Evidence[] {
-  if (node?.etcd === undefined) return [];
-  return [{ source: "machine", fact: `${node.name}: ${formatEtcdService(node.etcd)}` }];
 }

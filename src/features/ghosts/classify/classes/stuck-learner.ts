@@ -1,11 +1,11 @@
 import { assessJoining, type Ghost } from "../ghost.ts";
 import type { MembershipReport } from "../membership-report.ts";
 import {
+  citeService,
   findExpectedByAddress,
+  findNodeReport,
   formatMember,
   listEtcdMembers,
-  formatEtcdService,
-  findNodeReport,
 } from "../report-queries.ts";
 import type { Evidence } from "../../documents.ts";
 
@@ -22,16 +22,12 @@ export function findStuckLearners(membership: MembershipReport): Ghost[] {
       expected === undefined
         ? { source: "spec", fact: `no node has ${member.peers.join(", ")}` }
         : { source: "spec", fact: `${expected.address} belongs to ${expected.name}` };
-    const service: Evidence[] =
-      expected !== undefined && node?.etcd !== undefined
-        ? [{ source: "machine", fact: `${expected.name}: ${formatEtcdService(node.etcd)}` }]
-        : [];
     return {
       class: "G4",
       title: "A learner that never started blocks other members from joining",
       subject: expected?.name ?? member.id,
       ...assessJoining(member.id, member.seconds ?? node?.etcd?.seconds ?? 0, UNSTARTED_TIMEOUT_S),
-      evidence: [{ source: "etcd", fact: formatMember(member) }, owner, ...service],
+      evidence: [{ source: "etcd", fact: formatMember(member) }, owner, ...citeService(node)],
     };
   });
 }

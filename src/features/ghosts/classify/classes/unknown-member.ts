@@ -1,5 +1,5 @@
 import type { Ghost } from "../ghost.ts";
-import type { Member, MembershipReport } from "../membership-report.ts";
+import type { MembershipReport } from "../membership-report.ts";
 import {
   findExpectedByAddress,
   findExpectedByName,
@@ -15,6 +15,7 @@ export function findUnknownMembers(membership: MembershipReport): Ghost[] {
       findExpectedByAddress(membership, member.peers) !== undefined;
     // A learner without a name has its own class.
     if (known || (member.name === "" && member.learner)) return [];
+    const named = member.name === "" ? "" : `is named ${member.name} or `;
     return {
       class: "G3",
       title: "A member is not listed in castle.yaml",
@@ -22,15 +23,9 @@ export function findUnknownMembers(membership: MembershipReport): Ghost[] {
       state: { kind: "ghost" },
       evidence: [
         { source: "etcd", fact: formatMember(member) },
-        { source: "spec", fact: describeMismatch(member) },
+        { source: "spec", fact: `no node ${named}has ${member.peers.join(", ")}` },
       ],
       cures: [{ kind: "remove-member", member: member.id }],
     };
   });
-}
-
-function describeMismatch({ name, peers }: Member): string {
-  return name === ""
-    ? `no node has ${peers.join(", ")}`
-    : `no node is named ${name} or has ${peers.join(", ")}`;
 }

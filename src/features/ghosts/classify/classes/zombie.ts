@@ -31,6 +31,8 @@ function findContradicted(membership: MembershipReport, old: readonly NodeReport
     }
   }
   const version = (node: string) => findNodeReport(membership, node)?.etcd?.version ?? "unknown";
+  const cite = (node: string, claim: string) =>
+    ({ source: "etcd", fact: `${node}, etcd ${version(node)}, ${claim}` }) as const;
   return [...resurrected].map(
     ([id, nodes]): Ghost => ({
       class: "G6",
@@ -38,14 +40,8 @@ function findContradicted(membership: MembershipReport, old: readonly NodeReport
       subject: id,
       state: { kind: "ghost" },
       evidence: [
-        ...nodes.map((node) => ({
-          source: "etcd" as const,
-          fact: `${node}, etcd ${version(node)}, lists member ${id}`,
-        })),
-        ...old.map(({ name }) => ({
-          source: "etcd" as const,
-          fact: `${name}, etcd ${version(name)}, does not`,
-        })),
+        ...nodes.map((node) => cite(node, `lists member ${id}`)),
+        ...old.map(({ name }) => cite(name, "does not")),
       ],
       cures: [{ kind: "block-upgrade", until: REPAIRED }],
     }),
