@@ -28,8 +28,10 @@ export type ParsedPublication =
 /** The same keys as in a castle.yaml, of which repository and image have no default here. */
 const publicationSchema = z.strictObject(
   {
-    gitops: gitopsSection.required({ repository: true }),
-    sites: z.array(siteSection.required({ image: true }), { error: "a list of sites" }),
+    gitops: gitopsSection.extend({ repository: gitopsSection.shape.repository.unwrap() }),
+    sites: z.array(siteSection.extend({ image: siteSection.shape.image.unwrap() }), {
+      error: "a list of sites",
+    }),
   },
   { error: "a section with the keys gitops, sites" },
 );

@@ -3,7 +3,16 @@ import type { Infer } from "../support/documents.ts";
 import { parseAddress, addressPattern } from "./address.ts";
 import { rootCertificates } from "./certificate.ts";
 import { labelKeyPattern, labelValuePattern } from "./labels.ts";
-import { label, labelPattern, list, section, text, webAddress, yesOrNo } from "./schema-parts.ts";
+import {
+  label,
+  labelPattern,
+  list,
+  section,
+  sectionRequiring,
+  text,
+  webAddress,
+  yesOrNo,
+} from "./schema-parts.ts";
 
 const acmeExpected = "letsencrypt, letsencrypt-staging or the https address of an ACME directory";
 
@@ -59,7 +68,7 @@ const issuerKeys = {
   ),
 };
 
-const issuer = section(issuerKeys).partial().required({ acme: true });
+const issuer = sectionRequiring(["acme"], issuerKeys);
 
 const nameServerExpected = "a name server such as 1.1.1.1, 1.1.1.1:53 or https://1.1.1.1/dns-query";
 const nameServersExpected = "a list of at most 8 name servers";
