@@ -24,7 +24,6 @@ export interface AcmeOptions {
   readonly folder: string;
   /** Folder for its config file. */
   readonly run: string;
-  readonly namespace?: string;
 }
 
 /** In the folder of the lab's state: every root that it knows, the newest first. */
@@ -39,7 +38,7 @@ const CERTIFICATE_VALIDITY_S = 90 * 86_400;
 export async function prepareAcmeProgram(
   options: AcmeOptions,
 ): Promise<Program & { readonly certificate: string }> {
-  const { folder, host, namespace } = options;
+  const { folder, host } = options;
   const { certificate } = await serverCertificate(folder, `IP:${host},DNS:acme.lan`);
   const config = join(options.run, "pebble.json");
   const both = join(folder, "tls.pem");
@@ -62,7 +61,6 @@ export async function prepareAcmeProgram(
     // Without these it sleeps, refuses good nonces and forgets authorizations at random.
     env: { PEBBLE_VA_NOSLEEP: "1", PEBBLE_WFE_NONCEREJECT: "0", PEBBLE_AUTHZREUSE: "0" },
     certificate,
-    ...(namespace === undefined ? {} : { namespace }),
   };
 }
 

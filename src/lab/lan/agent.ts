@@ -90,25 +90,17 @@ async function serveSocket(path: string, dialTimeout: number): Promise<Agent> {
 async function serveClient(client: Socket, dialTimeout: number): Promise<void> {
   try {
     const request = agentRequestShape.parse(JSON.parse(await readLine(client)));
-    if ("probe" in request) {
-      const neighbor = await findNeighbor(request.probe);
-      respond(client, { ok: true, ...neighbor });
-      client.end();
-      return;
+    if ("address" in request) {
+      const machine = await dial(client, request, dialTimeout);
+      respond(client, { ok: true });
+      return splice(client, machine);
     }
-    if ("holders" in request) {
-      respond(client, { ok: true, holders: await findHolders(request.holders) });
-      client.end();
-      return;
-    }
-    const machine = await dial(client, request, dialTimeout);
-    respond(client, { ok: true });
-    splice(client, machine);
+    if ("probe" in request) respond(client, { ok: true, ...(await findNeighbor(request.probe)) });
+    else respond(client, { ok: true, holders: await findHolders(request.holders) });
   } catch (error) {
-    const { code, message } = describe(error);
-    respond(client, { ok: false, code, message });
-    client.end();
+    respond(client, { ok: false, ...describe(error) });
   }
+  client.end();
 }
 
 function dial(

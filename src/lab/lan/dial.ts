@@ -49,10 +49,7 @@ export async function probeLan(socket: string, address: string): Promise<Neighbo
   const { connection, answer } = await callAgent(socket, { probe: address }, {});
   connection.destroy();
   if (answer.ok && "present" in answer) return { present: answer.present, mac: answer.mac };
-  const reason = answer.ok ? "no response to the probe" : answer.message;
-  throw new CastleError("lan/agent-unreachable", {
-    message: `the LAN agent could not probe ${address}: ${reason}`,
-  });
+  throw probeError(address, answer);
 }
 
 /**
@@ -67,9 +64,13 @@ export async function findHoldersOnLan(
   const { connection, answer } = await callAgent(socket, { holders: [...addresses] }, options);
   connection.destroy();
   if (answer.ok && "holders" in answer) return new Map(Object.entries(answer.holders));
+  throw probeError(addresses.join(", "), answer);
+}
+
+function probeError(target: string, answer: AgentResponse): CastleError {
   const reason = answer.ok ? "no response to the probe" : answer.message;
-  throw new CastleError("lan/agent-unreachable", {
-    message: `the LAN agent could not probe ${addresses.join(", ")}: ${reason}`,
+  return new CastleError("lan/agent-unreachable", {
+    message: `the LAN agent could not probe ${target}: ${reason}`,
   });
 }
 

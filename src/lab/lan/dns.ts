@@ -15,7 +15,6 @@ export interface DnsOptions {
   readonly hosts: string;
   /** Folder for its config. */
   readonly run: string;
-  readonly namespace?: string;
   /** With internet access: the hosts that the user named. */
   readonly upstreams?: readonly string[] | undefined;
 }
@@ -67,11 +66,7 @@ export async function prepareDnsProgram(options: DnsOptions): Promise<Program> {
 }
 ${named.join("")}`,
   );
-  return {
-    name: "dns",
-    command: [options.program, "-conf", config],
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
-  };
+  return { name: "dns", command: [options.program, "-conf", config] };
 }
 
 /**

@@ -7,8 +7,8 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 import { dialLan } from "./dial.ts";
 import { connectFirst } from "../../support/connect-first.ts";
 import { listenOnLoopback } from "./loopback.ts";
-import { readJsonOrEmpty } from "./saved-json.ts";
 import { splice } from "./splice.ts";
+import { tryReadJson } from "../../support/json.ts";
 
 export interface Target {
   readonly address: string;
@@ -63,7 +63,8 @@ export class Forwards {
   /** Reopens the forwards in the lab's state. A port that another program has taken is replaced, with a warning. */
   static async open(options: ForwardsOptions): Promise<Forwards> {
     const forwards = new Forwards(options);
-    const saved = fileShape.safeParse(await readJsonOrEmpty(options.file));
+    // An invalid file counts as empty, so ports may change, but the lab still starts.
+    const saved = fileShape.safeParse(await tryReadJson(options.file));
     for (const [name, { port, targets }] of Object.entries(saved.data ?? {})) {
       await forwards.#listen(name, targets, port);
     }

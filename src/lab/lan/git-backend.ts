@@ -27,20 +27,12 @@ interface Backend {
 export function backendEnvironment(
   request: IncomingMessage,
   { url, folder, path, user }: Backend,
-): Record<string, string> {
+): Record<string, string | undefined> {
   const { headers } = request;
   const settings = SETTINGS.flatMap(([key, value], index) => [
     [`GIT_CONFIG_KEY_${index}`, key],
     [`GIT_CONFIG_VALUE_${index}`, value],
   ]);
-  const optional = {
-    // Absent for a chunked body: then Git reads to the end.
-    CONTENT_LENGTH: headers["content-length"],
-    CONTENT_TYPE: headers["content-type"],
-    HTTP_CONTENT_ENCODING: headers["content-encoding"],
-    GIT_PROTOCOL: single(headers["git-protocol"]),
-    REMOTE_ADDR: request.socket.remoteAddress,
-  };
   return {
     PATH,
     LC_ALL: "C",
@@ -57,9 +49,12 @@ export function backendEnvironment(
     REMOTE_USER: user,
     REQUEST_METHOD: request.method ?? "GET",
     SERVER_PROTOCOL: `HTTP/${request.httpVersion}`,
-    ...Object.fromEntries(
-      Object.entries(optional).filter((entry): entry is [string, string] => entry[1] !== undefined),
-    ),
+    // Absent for a chunked body: then Git reads to the end. `spawn` omits what is undefined.
+    CONTENT_LENGTH: headers["content-length"],
+    CONTENT_TYPE: headers["content-type"],
+    HTTP_CONTENT_ENCODING: headers["content-encoding"],
+    GIT_PROTOCOL: headers["git-protocol"]?.toString(),
+    REMOTE_ADDR: request.socket.remoteAddress,
   };
 }
 
@@ -100,8 +95,4 @@ function parseHeader(text: string): { status: number; headers: Record<string, st
   });
   const status = Number.parseInt(fields.find(([name]) => name === "status")?.[1] ?? "200", 10);
   return { status, headers: Object.fromEntries(fields.filter(([name]) => name !== "status")) };
-}
-
-function single(header: string | string[] | undefined): string | undefined {
-  return Array.isArray(header) ? header[0] : header;
 }

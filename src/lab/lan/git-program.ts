@@ -12,7 +12,6 @@ export interface GitProgramOptions {
   readonly port: number;
   /** Folder in the lab's state for repositories and login. */
   readonly folder: string;
-  readonly namespace?: string;
 }
 
 export interface GitLogin {
@@ -32,7 +31,7 @@ export interface GitLogins {
 export async function prepareGitProgram(
   options: GitProgramOptions,
 ): Promise<Program & { readonly logins: GitLogins }> {
-  const { folder, host, port, namespace } = options;
+  const { folder, host, port } = options;
   const login = join(folder, "login");
   const agentOptions: AgentOptions = {
     git: { host, port, login, repositories: join(folder, "repositories") },
@@ -41,7 +40,6 @@ export async function prepareGitProgram(
     name: "git",
     command: [...options.agent, JSON.stringify(agentOptions)],
     logins: await ensureLogins(login),
-    ...(namespace === undefined ? {} : { namespace }),
   };
 }
 

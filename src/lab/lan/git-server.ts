@@ -100,31 +100,25 @@ async function handleRequest(
     }
     await ensureRepository(name);
     const [user = ""] = login.split(":");
-    await runBackend(
-      request,
-      response,
-      backendEnvironment(request, { url, folder, path: name + call, user }),
-    );
+    const env = backendEnvironment(request, { url, folder, path: name + call, user });
+    await runBackend(request, response, env);
   } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
     if (response.headersSent) response.destroy();
-    else
-      sendError(request, response, {
-        status: 500,
-        text: error instanceof Error ? error.message : String(error),
-      });
+    else sendError(request, response, { status: 500, text });
   }
 }
 
 async function runBackend(
   request: IncomingMessage,
   response: ServerResponse,
-  env: Readonly<Record<string, string>>,
+  env: NodeJS.ProcessEnv,
 ): Promise<void> {
   // Runs the backend directly rather than as a child of `git`, so the kernel kills it whenever this server exits.
   const program = join(await execPath(), "git-http-backend");
   if (request.destroyed && !request.complete) return;
   const backend = spawn("setpriv", ["--pdeathsig", "KILL", program], {
-    env: { ...env },
+    env,
     stdio: ["pipe", "pipe", "inherit"],
   });
   // Git may answer without reading the whole request.

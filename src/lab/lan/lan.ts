@@ -17,7 +17,7 @@ import { ensureLanNamespace, removeLanNamespace } from "./namespace.ts";
 import type { Neighbor } from "./neighbor.ts";
 import { OnDemandServices, type ServiceEndpoints, type RequestedServices } from "./on-demand.ts";
 import { Processes, endRecordedProcesses } from "./processes.ts";
-import { registryStorage, type SeedImage, seedRegistry } from "./registry-seed.ts";
+import { registryStorage, type SeedImage, seedRegistry, settleAll } from "./registry-seed.ts";
 import { prepareRegistryProgram } from "./registry.ts";
 import { Relays } from "./relays.ts";
 import type { ProcessState, Program } from "./supervised-process.ts";
@@ -109,13 +109,7 @@ export class Lan {
     });
     try {
       // Report missing kernel features first, because they cause the other failures.
-      const [features, services] = await Promise.allSettled([
-        ensureKernelFeatures(),
-        startServices(options, processes),
-      ]);
-      for (const result of [features, services]) {
-        if (result.status === "rejected") throw result.reason;
-      }
+      await settleAll([ensureKernelFeatures(), startServices(options, processes)]);
       const file = join(options.state, "forwards.json");
       const forwards = await Forwards.open({ socket, file, report: options.report });
       const lan = new Lan(options, processes, forwards);
@@ -239,7 +233,6 @@ async function startServices(options: LanOptions, processes: Processes): Promise
       port: registryPort,
       storage: registryStorage(options),
       run,
-      namespace,
     }),
     prepareDnsProgram({
       program: options.programs.dns,
@@ -249,23 +242,21 @@ async function startServices(options: LanOptions, processes: Processes): Promise
       upstreams:
         uplink?.internet === true ? parseUpstreamRules(uplink.upstreams).map((rule) => rule.host) : undefined,
       run,
-      namespace,
     }),
   ]);
-  const agent: Program = {
-    name: "agent",
-    command: [...options.agent, JSON.stringify(agentOptions)],
-    namespace,
-  };
+  const agent: Program = { name: "agent", command: [...options.agent, JSON.stringify(agentOptions)] };
   const programs: [Program, number][] = [
     [agent, DISCOVERY_PORT],
     [registry, registryPort],
     [dns, DNS_PORT],
   ];
   const started = await Promise.all(
-    programs.map(async ([program, port]) => ({ supervised: await processes.start(program), port })),
+    programs.map(async ([program, port]) => ({
+      supervised: await processes.start({ ...program, namespace }),
+      port,
+    })),
   );
   await Promise.all(
-    started.map(({ supervised, port }) => supervised.ready(() => isAccepting(socket, host, port), 20_000)),
+    started.map(({ supervised, port }) => supervised.ready(() => isAccepting(socket, host, port))),
   );
 }

@@ -4,14 +4,14 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
 import { createLimiter } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
-import type { OperationRequest } from "../daemon/control-protocol.ts";
+import type { OperationRequest, OperationResponse } from "../daemon/control-protocol.ts";
 import type { LabAcme, LabGit } from "../descriptor.ts";
 import { type AcmeOptions, prepareAcmeProgram, fetchAcmeRoots, addRoots } from "./acme-server.ts";
 import { dialLan, isAccepting } from "./dial.ts";
 import type { Forwards } from "./forwards.ts";
 import { prepareGitProgram, rotateLogin } from "./git-program.ts";
-import { readJsonOrEmpty } from "./saved-json.ts";
 import type { Processes } from "./processes.ts";
+import { tryReadJson } from "../../support/json.ts";
 
 export interface OnDemandOptions {
   readonly host: string;
@@ -28,10 +28,7 @@ export interface OnDemandOptions {
 
 export type RequestedServices = OperationRequest<"services">;
 
-export interface ServiceEndpoints {
-  readonly git?: LabGit;
-  readonly acme?: LabAcme;
-}
+export type ServiceEndpoints = OperationResponse<"services">;
 
 const GIT_PORT = 3080;
 const ACME_PORT = 14_000;
@@ -118,14 +115,8 @@ export class OnDemandServices {
   async #startGit(): Promise<LabGit> {
     const { host, namespace, state, agent, processes, forwards } = this.#options;
     const folder = join(state, "git");
-    const { logins, ...program } = await prepareGitProgram({
-      agent,
-      host,
-      port: GIT_PORT,
-      folder,
-      namespace,
-    });
-    const supervised = await processes.start(program);
+    const { logins, ...program } = await prepareGitProgram({ agent, host, port: GIT_PORT, folder });
+    const supervised = await processes.start({ ...program, namespace });
     await supervised.ready(() => isAccepting(this.#options.socket, host, GIT_PORT));
     const { port } = await forwards.forward("git", [{ address: host, port: GIT_PORT }]);
     return {
@@ -146,10 +137,9 @@ export class OnDemandServices {
       dns: `${host}:53`,
       folder: this.#acmeFolder,
       run,
-      namespace,
     };
     const { certificate, ...command } = await prepareAcmeProgram(options);
-    const supervised = await processes.start(command);
+    const supervised = await processes.start({ ...command, namespace });
     const dial = () => dialLan(socket, host, ACME_MANAGEMENT_PORT, { timeout: 1_000 });
     let roots = "";
     await supervised.ready(async () => {
@@ -167,7 +157,7 @@ export class OnDemandServices {
 
   async #read(): Promise<SavedServices> {
     // If the saved file is broken, the services stay off until the next request, and the lab still comes up.
-    return savedShape.catch({ git: false }).parse(await readJsonOrEmpty(this.#file));
+    return savedShape.catch({ git: false }).parse(await tryReadJson(this.#file));
   }
 
   #write(saved: SavedServices): Promise<void> {

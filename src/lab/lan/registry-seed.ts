@@ -178,8 +178,8 @@ function parse<T>(image: SeedImage, shape: z.ZodType<T>, text: string, what: str
   );
 }
 
-/** As Promise.all, but nothing is still writing when it rejects. */
-async function settleAll(works: readonly Promise<void>[]): Promise<void> {
+/** As Promise.all, but nothing is still running when it rejects, and the earliest in the list gives the error. */
+export async function settleAll(works: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(works);
   await Promise.all(works);
 }

@@ -13,7 +13,6 @@ export interface RegistryOptions {
   readonly storage: string;
   /** Folder for its config file. */
   readonly run: string;
-  readonly namespace?: string;
 }
 
 /**
@@ -43,6 +42,5 @@ export async function prepareRegistryProgram(options: RegistryOptions): Promise<
     command: [options.program, "serve", config],
     // It would send traces to a collector on the loopback.
     env: { OTEL_TRACES_EXPORTER: "none" },
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
   };
 }

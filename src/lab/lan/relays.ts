@@ -10,8 +10,8 @@ import type { Report } from "../../support/journal/step.ts";
 import { createLimiter } from "../../support/map-limit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { lanNamespace, NETNS_FOLDER } from "../namespaces.ts";
-import { readJsonOrEmpty } from "./saved-json.ts";
 import { splice } from "./splice.ts";
+import { tryReadJson } from "../../support/json.ts";
 
 interface RelayOptions {
   readonly lab: string;
@@ -52,7 +52,7 @@ export class Relays {
   }
 
   async resume(): Promise<void> {
-    for (const target of z.array(targetShape).safeParse(await readJsonOrEmpty(this.#file)).data ?? []) {
+    for (const target of z.array(targetShape).safeParse(await tryReadJson(this.#file)).data ?? []) {
       await this.#listen(target).catch(({ message }: Error) =>
         this.#options.report?.({ type: "warning", message }),
       );

@@ -15,7 +15,7 @@ import { writeFileAtomic } from "../../support/write-file.ts";
 import { type ProxiedSite, proxiedSiteShape } from "../daemon/control-protocol.ts";
 import { dialLan } from "./dial.ts";
 import { listenOnLoopback } from "./loopback.ts";
-import { readJsonOrEmpty } from "./saved-json.ts";
+import { tryReadJson } from "../../support/json.ts";
 
 export interface SiteProxyOptions {
   /** The agent's unix socket. */
@@ -55,7 +55,7 @@ export class SiteProxy {
 
   /** Restores the port and the sites from the lab's state. */
   async resume(): Promise<void> {
-    const note = await readJsonOrEmpty(this.#options.file);
+    const note = await tryReadJson(this.#options.file);
     const { port, sites } = noteShape.catch({ port: 0, sites: [] }).parse(note);
     if (sites.length === 0) return;
     this.#port = port;

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { Report } from "../../support/journal/step.ts";
-import { poll } from "../../support/poll.ts";
+import { tryPoll } from "../../support/poll.ts";
 import { endProcess, identify, type ProcessIdentity } from "../../support/process-identity.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { enterNamespace } from "./namespace.ts";
@@ -71,23 +71,14 @@ export class SupervisedProcess {
    * Waits until `check` returns true.
    * @throws CastleError lan/service-failed if the program ends before, or takes longer than `timeout` milliseconds
    */
-  async ready(check: () => Promise<boolean>, timeout = 20_000, signal?: AbortSignal): Promise<void> {
+  async ready(check: () => Promise<boolean>, timeout = 20_000): Promise<void> {
     const look = async () => {
       if (await check()) return true;
       if (this.#exitTimes.length > 0) throw await this.#failure("exited before it was ready");
       return undefined;
     };
-    let late = false;
-    const onTimeout = () => {
-      late = true;
-      return new Error("late");
-    };
-    try {
-      await poll(look, { interval: 20, timeout, signal, onTimeout });
-    } catch (error) {
-      if (late) throw await this.#failure(`was not ready within ${timeout} ms`);
-      throw error;
-    }
+    if (await tryPoll(look, { interval: 20, timeout })) return;
+    throw await this.#failure(`was not ready within ${timeout} ms`);
   }
 
   async stop(): Promise<void> {
@@ -205,9 +196,6 @@ function waitForExit(child: ChildProcess): Promise<string> {
 }
 
 async function rotate(log: string): Promise<void> {
-  const size = await stat(log).then(
-    (found) => found.size,
-    () => 0,
-  );
+  const size = (await stat(log).catch(() => undefined))?.size ?? 0;
   if (size > MAX_LOG_BYTES) await rename(log, `${log}.1`);
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { listLanNamespaces } from "./namespace.ts";
-import { parseJson } from "../../support/json.ts";
+import { tryReadJson } from "../../support/json.ts";
 import { withQueuedLock } from "../../support/process-lock.ts";
 
 /** A kernel setting of the whole machine that a lab changes. */
@@ -123,9 +123,7 @@ async function bootId(root: string): Promise<string> {
 }
 
 async function readRecord(folder: string, boot: string): Promise<SysctlRecord | undefined> {
-  const text = await readFile(recordPath(folder), "utf8").catch(() => undefined);
-  if (text === undefined) return undefined;
-  const record = recordShape.safeParse(parseJson(text)).data;
+  const record = recordShape.safeParse(await tryReadJson(recordPath(folder))).data;
   return record?.boot === boot ? record : undefined;
 }
 

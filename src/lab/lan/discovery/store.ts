@@ -161,15 +161,11 @@ export class DiscoveryStore {
 
   /** When the next entry expires, if any. */
   nextExpiry(): number | undefined {
-    let next: number | undefined;
-    for (const { entries } of this.#clusters.values()) {
-      for (const { expires, endpoints } of entries.values()) {
-        for (const moment of [expires, ...[...endpoints.values()].map((endpoint) => endpoint.expires)]) {
-          if (moment !== undefined && (next === undefined || moment < next)) next = moment;
-        }
-      }
-    }
-    return next;
+    const next = [...this.#clusters.values()]
+      .flatMap(({ entries }) => [...entries.values()])
+      .flatMap((entry) => [entry, ...entry.endpoints.values()])
+      .reduce((earliest, { expires = Infinity }) => Math.min(earliest, expires), Infinity);
+    return next === Infinity ? undefined : next;
   }
 
   #cluster(name: string): Cluster {
