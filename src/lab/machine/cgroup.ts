@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { constants, mkdir, readdir, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { tryCall } from "../../support/try-call.ts";
+import { identify, sendSignal } from "../../support/process-identity.ts";
 
 export const CGROUP_ROOT = "/sys/fs/cgroup";
 
@@ -25,6 +26,12 @@ export async function cgroupChildren(cgroup: string, root = CGROUP_ROOT): Promis
 /** Pids in the group and in all groups below it. */
 export async function cgroupProcesses(cgroup: string, root = CGROUP_ROOT): Promise<readonly number[]> {
   return [...new Set((await cgroupFolders(cgroup, root)).flatMap(processesBelow))];
+}
+
+/** Kills the processes in the group and in all groups below it. */
+export async function killCgroupProcesses(cgroup: string): Promise<void> {
+  for (const found of await Promise.all((await cgroupProcesses(cgroup)).map(identify)))
+    if (found !== undefined) await sendSignal(found, "SIGKILL");
 }
 
 /** Synchronous: a lab on cgroup v1 has hundreds of groups, and the kernel serves them from memory. */

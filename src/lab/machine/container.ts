@@ -8,7 +8,7 @@ import { poll } from "../../support/poll.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { identify, type ProcessIdentity, sendSignal } from "../../support/process-identity.ts";
 import { run } from "../../support/run.ts";
-import { cgroupProcesses, removeCgroup, weighSharedCgroup } from "./cgroup.ts";
+import { killCgroupProcesses, removeCgroup, weighSharedCgroup } from "./cgroup.ts";
 import { openConsole } from "./console.ts";
 import { DATA_MOUNT_OPTIONS, DATA_MOUNT_POINT } from "./data-disk.ts";
 import { lanNamespace } from "../namespaces.ts";
@@ -177,10 +177,7 @@ async function killStep(lab: string, names: MachineNames, runc: string, isOverdu
   // is allowed to get that far. Its process group is killed only if it hangs.
   if (supervisor !== undefined && isOverdue) await sendSignal(supervisor, "SIGKILL", "group");
   if (init !== undefined || supervisor !== undefined) return undefined;
-  for (const pid of await cgroupProcesses(names.cgroup)) {
-    const left = await identify(pid);
-    if (left !== undefined) await sendSignal(left, "SIGKILL");
-  }
+  await killCgroupProcesses(names.cgroup);
   const folder = join(runcRoot(lab), names.container);
   if (await exists(folder)) {
     await run(runc, ["--root", runcRoot(lab), "delete", "--force", names.container], { accept: [1] });

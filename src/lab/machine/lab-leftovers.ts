@@ -65,14 +65,10 @@ async function processes(
   namespaces: readonly string[],
   states: string,
 ): Promise<readonly Leftover[]> {
-  const inodes = await Promise.all(
-    namespaces.map((name) =>
-      stat(join(NETNS_FOLDER, name)).then(
-        (file) => `net:[${file.ino}]`,
-        () => "",
-      ),
-    ),
+  const files = await Promise.all(
+    namespaces.map((name) => stat(join(NETNS_FOLDER, name)).catch(() => undefined)),
   );
+  const inodes = files.flatMap((file) => (file === undefined ? [] : `net:[${file.ino}]`));
   const inGroup = new Set(await cgroupProcesses(labCgroup(lab)));
   const pids = (await list("/proc")).filter((name) => /^\d+$/.test(name)).map(Number);
   const machines = `${machinesFolder(join(states, lab))}/`;

@@ -1,8 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { identify, sendSignal } from "../../support/process-identity.ts";
 import { run } from "../../support/run.ts";
-import { cgroupProcesses } from "./cgroup.ts";
+import { killCgroupProcesses } from "./cgroup.ts";
 import { parseMountPoints } from "./mount-points.ts";
 
 /*
@@ -22,11 +21,7 @@ const WORKLOADS = ["kubepods", "podruntime/etcd"] as const;
 
 /** Stops the pods and etcd of a machine that is being reset. Anything that they still wrote would be wiped anyway. */
 export async function endWorkloads(machine: string): Promise<void> {
-  const pids = await Promise.all(WORKLOADS.map((group) => cgroupProcesses(join(machine, group))));
-  for (const pid of pids.flat()) {
-    const left = await identify(pid);
-    if (left !== undefined) await sendSignal(left, "SIGKILL");
-  }
+  for (const group of WORKLOADS) await killCgroupProcesses(join(machine, group));
 }
 
 /**

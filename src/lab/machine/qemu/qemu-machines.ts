@@ -7,12 +7,11 @@ import { createInterface } from "node:readline";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import { exists } from "../../../support/exists.ts";
 import { poll, tryPoll } from "../../../support/poll.ts";
-import { identify, sendSignal } from "../../../support/process-identity.ts";
 import { run } from "../../../support/run.ts";
 import { KeyedQueue } from "../../hypervisor/inventory/keyed-queue.ts";
 import { enterNamespace } from "../../lan/namespace.ts";
 import { lanNamespace } from "../../namespaces.ts";
-import { cgroupProcesses, createCgroup, removeCgroup, weighSharedCgroup } from "../cgroup.ts";
+import { createCgroup, killCgroupProcesses, removeCgroup, weighSharedCgroup } from "../cgroup.ts";
 import { hasBeenReady, openConsole, rotateConsole } from "../console.ts";
 import { assertDiskFormat, createOnce } from "../data-disk.ts";
 import type {
@@ -214,8 +213,7 @@ export class QemuMachines implements MachineDriver {
     const { lab } = this.#location;
     const { cgroup, boot, run: folder } = this.#locate(vmid);
     const kill = async () => {
-      for (const found of await Promise.all((await cgroupProcesses(cgroup)).map(identify)))
-        if (found !== undefined) await sendSignal(found, "SIGKILL");
+      await killCgroupProcesses(cgroup);
       return (await removeCgroup(cgroup)) ? true : undefined;
     };
     const onTimeout = () =>
