@@ -8,17 +8,11 @@ const CAPABILITIES = { CAP_NET_ADMIN: 12n, CAP_SYS_ADMIN: 21n, CAP_MKNOD: 27n };
 /** The uid_map outside of any user namespace. */
 const ALL_USERS = /^\s*0\s+0\s+4294967295\s*$/;
 
-interface PrivilegeProblem {
-  readonly code: "lab/not-root";
-  readonly message: string;
-  readonly hint: string;
-}
-
 /**
  * Why this process cannot run a lab although it is root, as in an ordinary container.
  * @param root the folder that contains proc
  */
-export async function findPrivilegeProblem(root = "/"): Promise<PrivilegeProblem | undefined> {
+export async function findPrivilegeProblem(root = "/") {
   const read = (name: string) => readFile(join(root, "proc/self", name), "utf8").catch(() => "");
   const [status, users, mounts] = await Promise.all([read("status"), read("uid_map"), read("mounts")]);
   if (!/^Uid:\s+\d+\s+0\s/m.test(status)) return undefined;
@@ -33,7 +27,7 @@ export async function findPrivilegeProblem(root = "/"): Promise<PrivilegeProblem
   ];
   if (reasons.length === 0) return undefined;
   return {
-    code: "lab/not-root",
+    code: "lab/not-root" as const,
     message: `This process is root, but without the privileges that a lab needs: ${reasons.join("; ")}`,
     hint: "run the lab on a host or in a virtual machine, instead of an unprivileged container; or use Proxmox: castle init --proxmox",
   };

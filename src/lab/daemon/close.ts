@@ -1,6 +1,6 @@
 import { rmdir } from "node:fs/promises";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { poll } from "../../support/poll.ts";
+import { tryPoll } from "../../support/poll.ts";
 import { endProcess } from "../../support/process-identity.ts";
 import { findLockHolder } from "../../support/process-lock.ts";
 import type { LabFolders } from "../folders.ts";
@@ -34,25 +34,14 @@ export async function closeLab({ folders, keepDisks }: CloseOptions): Promise<vo
   await sweep({ lab, states, state: keepDisks ? "keep" : "remove" });
   await rmdir(sharedRun).catch(() => undefined);
   let left: readonly Leftover[] = [];
-  await poll(
-    async () => {
-      left = await listRemaining(folders, keepDisks);
-      return left.length === 0 ? true : undefined;
-    },
-    {
-      interval: 50,
-      timeout: 5_000,
-      onTimeout: () =>
-        new CastleError("lab/leftovers", {
-          message: `Lab ${lab} left behind: ${left.map((leftover) => JSON.stringify(leftover)).join(", ")}`,
-          hint: "run the same command again",
-          details: { leftovers: left },
-        }),
-    },
-  );
-}
-
-async function listRemaining(folders: LabFolders, keepDisks: boolean): Promise<readonly Leftover[]> {
-  const found = await findLabLeftovers(folders);
-  return keepDisks ? found.filter(({ kind }) => kind !== "state") : found;
+  const isGone = async () => {
+    left = (await findLabLeftovers(folders)).filter(({ kind }) => !keepDisks || kind !== "state");
+    return left.length === 0 ? true : undefined;
+  };
+  if (await tryPoll(isGone, { interval: 50, timeout: 5_000 })) return;
+  throw new CastleError("lab/leftovers", {
+    message: `Lab ${lab} left behind: ${left.map((leftover) => JSON.stringify(leftover)).join(", ")}`,
+    hint: "run the same command again",
+    details: { leftovers: left },
+  });
 }

@@ -1,9 +1,10 @@
-import { readFile, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import type { CastleError } from "../../support/errors/castle-error.ts";
 import { tryCall } from "../../support/try-call.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import type { LabFolders } from "../folders.ts";
 import { deserializeError, serializeError } from "./serialized-error.ts";
+import { tryReadJson } from "../../support/json.ts";
 
 /** Records why the daemon failed to start, for the command that started it. */
 export async function writeFailure({ failure }: LabFolders, error: unknown): Promise<void> {
@@ -16,7 +17,6 @@ export async function clearFailure({ failure }: LabFolders): Promise<void> {
 
 /** Undefined: the daemon ended without a reason. */
 export async function readFailure({ failure }: LabFolders): Promise<CastleError | undefined> {
-  const text = await readFile(failure, "utf8").catch(() => undefined);
-  if (text === undefined) return undefined;
-  return tryCall(() => deserializeError(JSON.parse(text), "lab/start-failed"));
+  const saved = await tryReadJson(failure);
+  return tryCall(() => deserializeError(saved, "lab/start-failed"));
 }

@@ -19,6 +19,8 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
     if (vm !== undefined) return vm;
     throw new CastleError("lab/unknown-machine", { message: `The lab has no machine ${vmid}` });
   };
+  const enqueue = <T>(vmid: number, work: (vm: VmRecord) => Promise<T>) =>
+    power.queue.run(vmid, async () => work(find(vmid)));
   const restart = async (vm: VmRecord) => {
     if (await power.isOn(vm.vmid)) await power.reboot(vm, SHUTDOWN_TIMEOUT_MS, true);
     else await power.start(vm);
@@ -42,19 +44,16 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
           })),
       ),
     powerOn: (vmid: number) =>
-      power.queue.run(vmid, async () => {
-        const vm = find(vmid);
+      enqueue(vmid, async (vm) => {
         if (!(await power.isOn(vmid))) await power.start(vm);
       }),
     /** Shuts a machine down, and forces it off after a minute. */
-    shutDown: (vmid: number) =>
-      power.queue.run(vmid, () => power.shutdown(find(vmid), SHUTDOWN_TIMEOUT_MS, true)),
+    shutDown: (vmid: number) => enqueue(vmid, (vm) => power.shutdown(vm, SHUTDOWN_TIMEOUT_MS, true)),
     /** Shuts a machine down like `shutDown`, and starts it again. */
-    restart: (vmid: number) => power.queue.run(vmid, () => restart(find(vmid))),
+    restart: (vmid: number) => enqueue(vmid, restart),
     /** Installs a Talos next to the one that the machine runs; its next start boots it. */
     install: (vmid: number, talos: string, guestAgent: boolean) =>
-      power.queue.run(vmid, async () => {
-        const vm = find(vmid);
+      enqueue(vmid, async (vm) => {
         if (await power.isOn(vmid)) return power.slots.install(vm, talos, guestAgent);
         throw new CastleError("lab/refused", {
           message: `${vmName(vm)} is powered off, and must be running to install Talos`,
@@ -63,14 +62,13 @@ export function createMachineControls({ file, power }: Datacenter, driver: Machi
       }),
     /** Restarts a machine with its previous Talos version. @returns that version */
     rollBack: (vmid: number) =>
-      power.queue.run(vmid, async () => {
-        const vm = find(vmid);
+      enqueue(vmid, async (vm) => {
         const version = await power.slots.flip(vm);
         await restart(vm);
         return version;
       }),
     /** Forces a machine off. */
-    powerOff: (vmid: number) => power.queue.run(vmid, () => power.stop(find(vmid))),
+    powerOff: (vmid: number) => enqueue(vmid, (vm) => power.stop(vm)),
     /** Disconnects or reconnects all interfaces of a running machine. A restart also reconnects them. */
     setLink: async (vmid: number, up: boolean) => {
       const vm = find(vmid);

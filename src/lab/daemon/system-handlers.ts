@@ -19,14 +19,12 @@ export function createSystemHandlers({
   seed,
 }: SystemHandlerOptions): Pick<ControlHandlers, "disks" | "system" | "install" | "restart" | "rollback"> {
   return {
-    disks: async ({ disks }) => {
-      await file.update((settings) => {
-        const others = settings.parts.diskImages?.filter(({ name }) =>
-          disks.every((disk) => disk.name !== name),
-        );
-        return { ...settings, parts: { ...settings.parts, diskImages: [...(others ?? []), ...disks] } };
-      });
-    },
+    disks: ({ disks }) =>
+      file.update((settings) => {
+        const { diskImages = [] } = settings.parts;
+        const others = diskImages.filter(({ name }) => disks.every((disk) => disk.name !== name));
+        return { ...settings, parts: { ...settings.parts, diskImages: [...others, ...disks] } };
+      }),
     system: async ({ system, images }) => {
       await seed(images);
       await file.update((settings) => withSystem(settings, system, images));

@@ -1,5 +1,5 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
-import { mkdir, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createSelfSigned } from "../../support/sign-certificate.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
@@ -27,7 +27,6 @@ export async function serverCertificate(folder: string, names = LOOPBACK): Promi
   const usable = split(kept);
   if (usable !== undefined) return usable;
   const { key, certificate } = createSelfSigned("castle lab", names, VALIDITY_DAYS);
-  await mkdir(folder, { recursive: true, mode: 0o700 });
   await writeFileAtomic(path, key + certificate);
   return { key, certificate, fingerprint: new X509Certificate(certificate).fingerprint256 };
 }

@@ -88,18 +88,11 @@ async function serve(
     sendJson(200, result);
   } catch (error) {
     const reqId = `req-${randomBytes(6).toString("base64url")}`;
-    if (error instanceof ApiError) {
-      const { status: statusCode, message, kind } = error;
-      sendJson(statusCode, { reqId, statusCode, message, error: kind }, error.headers);
-    } else if (error instanceof z.ZodError) {
-      sendJson(422, { reqId, statusCode: 422, error: "ValidationFailure", message: error.issues });
-    } else {
-      sendJson(500, {
-        reqId,
-        statusCode: 500,
-        error: "InternalServerError",
-        message: "Something went wrong",
-      });
-    }
+    if (error instanceof z.ZodError)
+      return sendJson(422, { reqId, statusCode: 422, error: "ValidationFailure", message: error.issues });
+    const fault =
+      error instanceof ApiError ? error : new ApiError(500, "InternalServerError", "Something went wrong");
+    const { status: statusCode, message, kind } = fault;
+    sendJson(statusCode, { reqId, statusCode, message, error: kind }, fault.headers);
   }
 }

@@ -64,7 +64,8 @@ async function serve(
     const body = data instanceof Page ? { data: data.rows, total: data.total } : { data: data ?? null };
     await send(response, { status: 200, reason: "OK", body, compressed });
   } catch (error) {
-    const fault = error instanceof ApiError ? error : internalError(error);
+    const cause = error instanceof Error ? error.message : "internal error";
+    const fault = error instanceof ApiError ? error : new ApiError(500, cause);
     const reason = reasonPhrase(fault.message);
     options.log(`${method} ${path} ${fault.status} ${reason}`);
     const { status, message, errors } = fault;
@@ -150,10 +151,6 @@ async function readBody(request: IncomingMessage): Promise<Input> {
     default:
       throw new ApiError(415, `unsupported content type '${type}'`);
   }
-}
-
-function internalError(error: unknown): ApiError {
-  return new ApiError(500, error instanceof Error ? error.message : "internal error");
 }
 
 interface Reply {

@@ -86,7 +86,5 @@ function removedKeys(input: Input): readonly string[] {
 
 /** A card without an address gets one with the Proxmox prefix, as on a real host. */
 function freeMac(): string {
-  return ["BC", "24", "11", ...[...randomBytes(3)].map((byte) => byte.toString(16).padStart(2, "0"))]
-    .join(":")
-    .toUpperCase();
+  return `BC:24:11${randomBytes(3).toString("hex").toUpperCase().replaceAll(/../g, ":$&")}`;
 }

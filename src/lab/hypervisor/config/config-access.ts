@@ -1,7 +1,7 @@
 import { type Access, forbidden } from "../api/access.ts";
 import { ApiError } from "../api/api-error.ts";
 import type { Input } from "../api/input.ts";
-import type { Privilege } from "../api/privilege.ts";
+import { type Privilege, privileges } from "../api/privilege.ts";
 import { storageOf } from "../inventory/volumes.ts";
 import { isDiskSlot, parseDisk } from "./disk.ts";
 import { parseProperties } from "./property-string.ts";
@@ -41,17 +41,16 @@ const PRIVILEGES: Readonly<Partial<Record<Privilege, readonly string[]>>> = {
   ],
   "VM.PowerMgmt": ["freeze"],
 };
+const DISK_PRIVILEGES = {
+  new: ["VM.Config.Disk"],
+  volume: ["VM.Config.Disk"],
+  cdrom: ["VM.Config.CDROM"],
+  "cloud-init": ["VM.Config.Cloudinit", "VM.Config.CDROM"],
+} as const;
 const CLOUD_INIT =
   /^(cicustom|cipassword|citype|ciupgrade|ciuser|nameserver|searchdomain|sshkeys|ipconfig\d+)$/;
 
 const ROOT_ONLY = /^(affinity|args|hookscript|hugepages|parallel\d+)$/;
-
-const BY_OPTION: ReadonlyMap<string, Privilege> = new Map(
-  Object.entries(PRIVILEGES).flatMap(([privilege, keys]) =>
-    // oxlint-disable-next-line no-unsafe-type-assertion -- keys of a record of privileges
-    keys.map((key) => [key, privilege as Privilege] as const),
-  ),
-);
 
 /**
  * Rejects settings that the token may not change. Each option needs a privilege on the machine, each disk on its
@@ -68,7 +67,7 @@ export function assertConfigAccess(
   const machine = `/vms/${vmid}`;
   const removed = (input.get("delete") ?? "").split(/[,;\s]+/);
   for (const [key, value] of [...input, ...removed.map((key) => [key, before?.[key] ?? ""] as const)]) {
-    const privilege = BY_OPTION.get(key);
+    const privilege = privileges.find((one) => PRIVILEGES[one]?.includes(key));
     if (privilege !== undefined) access.assertAllows(machine, privilege);
     assertHostAccess(access, key, value);
     const model = key === "cpu" ? findCustomModel(value) : undefined;
@@ -125,25 +124,12 @@ function assertDiskAccess(access: Access, machine: string, text: string, exists:
     );
   }
   const disk = parseDisk(text);
-  switch (disk.kind) {
-    case "new":
-      access.assertAllows(`/storage/${disk.storage}`, "Datastore.AllocateSpace");
-      if (disk.importFrom !== undefined) assertImageAccess(access, disk.importFrom);
-      if (exists) access.assertAllows(machine, "VM.Config.Disk");
-      return;
-    case "volume":
-      if (exists) access.assertAllows(machine, "VM.Config.Disk");
-      return;
-    case "cdrom":
-      if (disk.volume !== "none" && /:iso\//.test(disk.volume)) assertImageAccess(access, disk.volume);
-      if (exists) access.assertAllows(machine, "VM.Config.CDROM");
-      return;
-    case "cloud-init":
-      if (exists) access.assertAllows(machine, "VM.Config.Cloudinit", "VM.Config.CDROM");
-      return;
-    default:
-      return disk satisfies never;
+  if (disk.kind === "new") {
+    access.assertAllows(`/storage/${disk.storage}`, "Datastore.AllocateSpace");
+    if (disk.importFrom !== undefined) assertImageAccess(access, disk.importFrom);
   }
+  if (disk.kind === "cdrom" && disk.volume.includes(":iso/")) assertImageAccess(access, disk.volume);
+  if (exists) access.assertAllows(machine, ...DISK_PRIVILEGES[disk.kind]);
 }
 
 function assertImageAccess(access: Access, volid: string): void {

@@ -1,5 +1,6 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { formatProperties, normalizeBooleans, parseProperties } from "./property-string.ts";
+import type { NetworkCard } from "../../machine/machine.ts";
 
 /** A parsed netN value. */
 export interface CardSettings {
@@ -52,11 +53,7 @@ export function formatCard(card: CardSettings): string {
 }
 
 /** An ipconfigN value: what the machine's card gets. Empty for DHCP. */
-export interface CardAddress {
-  /** address/prefix */
-  readonly address?: string;
-  readonly gateway?: string;
-}
+type CardAddress = Pick<NetworkCard, "address" | "gateway">;
 
 /** @throws RangeError with what is wrong. IPv6 is accepted as a value and not used: the lab's LAN is IPv4. */
 export function parseCardAddress(text: string): CardAddress {

@@ -1,8 +1,5 @@
 import { parseProperties } from "./property-string.ts";
 
-/** How the values of a configuration key are checked on the way in and shown on the way out. */
-type OptionKind = "boolean" | "number" | "text";
-
 const BOOLEANS = [
   "acpi",
   "autostart",
@@ -60,14 +57,8 @@ const TEXTS = [
 const NUMBERED = /^(serial|usb|hostpci|parallel|numa|virtiofs)\d+$/;
 const POSITIVE: ReadonlySet<string> = new Set(["cores", "memory", "sockets"]);
 
-const KINDS: ReadonlyMap<string, OptionKind> = new Map([
-  ...BOOLEANS.map((key) => [key, "boolean"] as const),
-  ...NUMBERS.map((key) => [key, "number"] as const),
-  ...TEXTS.map((key) => [key, "text"] as const),
-]);
-
 export function isPlainOption(key: string): boolean {
-  return KINDS.has(key) || NUMBERED.test(key);
+  return [BOOLEANS, NUMBERS, TEXTS].some((keys) => keys.includes(key)) || NUMBERED.test(key);
 }
 
 /**
@@ -76,11 +67,11 @@ export function isPlainOption(key: string): boolean {
  */
 export function readOption(key: string, value: string): string {
   if (key === "cipassword") return "**********";
-  if (KINDS.get(key) === "boolean") {
+  if (BOOLEANS.includes(key)) {
     if (value === "0" || value === "1") return value;
     throw new RangeError(`type check ('boolean') failed - got '${value}'`);
   }
-  const number = KINDS.get(key) === "number" || key === "memory" || key === "balloon";
+  const number = NUMBERS.includes(key) || key === "memory" || key === "balloon";
   if (number && !/^\d+$/.test(value)) throw new RangeError(`type check ('integer') failed - got '${value}'`);
   if (POSITIVE.has(key) && Number(value) < 1) throw new RangeError("value must have a minimum value of 1");
   if (key === "name" && !/^[a-z0-9]([a-z0-9-.]*[a-z0-9])?$/i.test(value)) {
@@ -112,6 +103,6 @@ export function splitTags(value = ""): readonly string[] {
  * memory.
  */
 export function showOption(key: string, value: string): string | number {
-  const numeric = KINDS.get(key) === "boolean" || KINDS.get(key) === "number" || key === "balloon";
+  const numeric = BOOLEANS.includes(key) || NUMBERS.includes(key) || key === "balloon";
   return numeric ? Number(value) : value;
 }
