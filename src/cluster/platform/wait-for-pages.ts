@@ -94,17 +94,15 @@ async function waitForPage({ host }: Site, wait: PageWait): Promise<void> {
       hint: "castle kubectl -- -n traefik logs deployment/traefik",
       details: { host, address },
     });
-  await poll(
-    async () => {
-      const answer = await requestPage(host, wait);
-      if (answer === 200) return true;
-      last = typeof answer === "number" ? `HTTP ${answer}` : answer.message;
-      if ((await path.readyFor()) >= pageTimeout) throw onTimeout();
-      return undefined;
-    },
-    // The wait for the components has the same timeout, and names the unhealthy one.
-    { interval: POLL_INTERVAL_MS, timeout: timeout + pageTimeout, signal, onTimeout },
-  );
+  const check = async () => {
+    const answer = await requestPage(host, wait);
+    if (answer === 200) return true;
+    last = typeof answer === "number" ? `HTTP ${answer}` : answer.message;
+    if ((await path.readyFor()) >= pageTimeout) throw onTimeout();
+    return undefined;
+  };
+  // The wait for the components has the same timeout, and names the unhealthy one.
+  await poll(check, { interval: POLL_INTERVAL_MS, timeout: timeout + pageTimeout, signal, onTimeout });
 }
 
 /** The components that a request passes through to reach a page. */
@@ -135,21 +133,17 @@ class PathToPages {
     const now = performance.now();
     if (now - this.#examinedAt >= PODS_INTERVAL_MS) {
       this.#examinedAt = now;
-      const isServing = this.#areNodesReady && (await this.#isReady());
+      const isServing = this.#areNodesReady && (await this.#isReady().catch(ignoreUnreachableApi));
       this.#readySince = isServing ? (this.#readySince ?? now) : undefined;
     }
     return this.#readySince === undefined ? -1 : performance.now() - this.#readySince;
   }
 
   async #isReady(): Promise<boolean> {
-    try {
-      if (!allReady(await this.#watcher.latest(), this.#components)) return false;
-      const query = { labelSelector: "app.kubernetes.io/part-of=castle", signal: this.#signal };
-      const pods = await list(this.#watcher.api, Pods, query);
-      return pods.filter(({ metadata }) => this.#namespaces.has(metadata.namespace)).every(isReady);
-    } catch (error) {
-      return ignoreUnreachableApi(error) ?? false;
-    }
+    if (!allReady(await this.#watcher.latest(), this.#components)) return false;
+    const query = { labelSelector: "app.kubernetes.io/part-of=castle", signal: this.#signal };
+    const pods = await list(this.#watcher.api, Pods, query);
+    return pods.filter(({ metadata }) => this.#namespaces.has(metadata.namespace)).every(isReady);
   }
 }
 

@@ -16,25 +16,15 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** Detects that an issuer cannot register an account with its CA. */
-export class IssuerWatcher {
-  readonly #api: Api;
-  readonly #signal: AbortSignal;
-  #hasRetried = false;
-
-  constructor(api: Api, signal: AbortSignal) {
-    this.#api = api;
-    this.#signal = signal;
-  }
-
-  /**
-   * The first refusal may date from before its cause was fixed. Removing it makes cert-manager try again, so the next
-   * one is current.
-   * @throws CastleError platform/certificate-failed
-   */
-  async assertNotRefused(name: string): Promise<void> {
-    const signal = this.#signal;
-    const issuer = await find(this.#api, ClusterIssuers, { name, signal });
+/**
+ * Returns a check that an issuer can register an account with its CA. The first refusal may date from before its cause
+ * was fixed. Removing it makes cert-manager try again, so the next one is current.
+ * @throws CastleError platform/certificate-failed, from the check
+ */
+export function createIssuerCheck(api: Api, signal: AbortSignal): (name: string) => Promise<void> {
+  let hasRetried = false;
+  return async (name) => {
+    const issuer = await find(api, ClusterIssuers, { name, signal });
     if (issuer === undefined) return;
     const { generation, resourceVersion } = issuer.metadata;
     const ready = findCondition(issuer, "Ready", "False");
@@ -42,7 +32,7 @@ export class IssuerWatcher {
     const { message = "" } = ready;
     const [, fix] = REFUSALS.find(([words]) => words.test(message)) ?? [];
     if (fix === undefined) return;
-    if (this.#hasRetried) {
+    if (hasRetried) {
       throw new CastleError("platform/certificate-failed", {
         message: `The issuer ${name} cannot order certificates: ${message}`,
         hint: `${fix}; then run castle up again`,
@@ -51,7 +41,7 @@ export class IssuerWatcher {
     }
     const path = `${objectPath(ClusterIssuers, { name })}/status?fieldManager=castle`;
     const body = { metadata: { resourceVersion }, status: { conditions: [] } };
-    const { status } = await this.#api.call(mergePatch(path, body, signal));
-    this.#hasRetried = status === 200;
-  }
+    const { status } = await api.call(mergePatch(path, body, signal));
+    hasRetried = status === 200;
+  };
 }

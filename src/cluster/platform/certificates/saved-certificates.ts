@@ -55,25 +55,16 @@ export async function saveNewCertificates(context: CertificateContext): Promise<
   const others = await saveWorkloadCertificates(context);
   const certificates = newer.flat();
   if (certificates.length === 0) return others;
-  await store.put(
-    Object.fromEntries(
-      certificates.map((certificate) => [
-        secretName(certificate.host),
-        serializeCertificate({ ...certificate, roots }),
-      ]),
-    ),
-  );
+  const entries = certificates.map((one) => [secretName(one.host), serializeCertificate({ ...one, roots })]);
+  await store.put(Object.fromEntries(entries));
   return [...certificates.map(({ host }) => host), ...others];
 }
 
 /** PEM of the roots that the saved certificates need; undefined: they are publicly known. */
-export async function readSavedRoots({
-  store,
-  sites,
-}: Pick<CertificateContext, "store" | "sites">): Promise<string | undefined> {
+async function readSavedRoots({ store, sites }: CertificateContext): Promise<string | undefined> {
   const saved = [
     ...(await Promise.all(sites.map((site) => readSavedCertificate(store, site)))),
-    ...(await readWorkloadCertificates({ store })),
+    ...(await readWorkloadCertificates(store)),
   ];
   const roots = [...new Set(saved.flatMap((certificate) => certificate?.roots ?? []))];
   return roots.length === 0 ? undefined : roots.join("\n");

@@ -12,7 +12,7 @@ import type { CastleRun } from "../../infrastructure/castle-run.ts";
 import type { FluxWatcher } from "../flux/flux-wait.ts";
 import { type CertificateState, readCertificateStates } from "./certificate-state.ts";
 import { wakeIdleOrders } from "./idle-orders.ts";
-import { IssuerWatcher } from "./issuer-watcher.ts";
+import { createIssuerCheck } from "./issuer-watcher.ts";
 
 const POLL_INTERVAL_MS = 300;
 /** Milliseconds for which a host may fail to resolve. */
@@ -37,7 +37,7 @@ export function waitForCertificates(
   );
   const woken = new Set<string>();
   const issuer = siteIssuer(castle, undefined);
-  const issuers = new IssuerWatcher(watcher.api, signal);
+  const assertNotRefused = createIssuerCheck(watcher.api, signal);
   const observe = async (): Promise<Observation<{ detail: string }>> => {
     // Reading Flux's state ends the wait if something is stuck, such as an ingress without an address.
     const { components } = await watcher.latest();
@@ -54,7 +54,7 @@ export function waitForCertificates(
     savedCount = valid;
     // Until Flux has applied it, the issuer may be that of an earlier spec.
     if (issuer !== undefined && valid < states.length && components.get(CERT_MANAGER)?.current === true) {
-      await issuers.assertNotRefused(issuer.name);
+      await assertNotRefused(issuer.name);
     }
     const refused = await orders.findRefusal(states.filter(({ state }) => state === "failed"));
     const waiting = states.filter(({ state }) => state !== "valid");

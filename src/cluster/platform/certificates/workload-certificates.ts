@@ -67,7 +67,7 @@ export async function restoreWorkloadCertificates(context: CertificateContext): 
   const { api, issuer, now, roots, signal } = context;
   const findRoot = (name: string) =>
     tryFind(api, Kustomizations, { namespace: FLUX_NAMESPACE, name, signal });
-  const all = await readWorkloadCertificates(context);
+  const all = await readWorkloadCertificates(context.store);
   const hasFlux =
     all.length > 0 && ((await findRoot(SYNC_NAME)) ?? (await findRoot(KEPT_SYNC_NAME))) !== undefined;
   const restored = await Promise.all(
@@ -104,9 +104,9 @@ export async function forgetWorkloadCertificates(
     await store.put(Object.fromEntries(saved.map(({ name }) => [name, new Secret(FINISHED)])));
 }
 
-export async function readWorkloadCertificates({
-  store,
-}: Pick<CertificateContext, "store">): Promise<readonly Saved[]> {
+export async function readWorkloadCertificates(
+  store: CertificateContext["store"],
+): Promise<readonly Saved[]> {
   const names = (await store.list()).flatMap(({ name }) => (isStoreName(name) ? [name] : []));
   const saved = await Promise.all(names.map((name) => readReplaceableRecord(store, name, savedShape)));
   return saved.filter((one) => one !== undefined);

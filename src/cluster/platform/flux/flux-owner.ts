@@ -64,14 +64,10 @@ export async function findFluxOwner(
   if (gitops === undefined) return { kind: "castle" };
   const record = `${generatedFolder(gitops)}/${KEPT_SYNC_NAME}/${KEPT_FLUX_FILE}`;
   const applied = `${generatedFolder(gitops)}/${APPS}/${TREES_FILE}`;
-  const read = (isWanted: (path: string) => boolean) =>
-    readFiles(
-      repository,
-      entries.filter(({ path }) => isWanted(path)),
-    );
+  const isInTree = (path: string) => listTrees(gitops).some((tree) => isInside(path, tree));
   const [trees, generated] = await Promise.all([
-    read((path) => /\.ya?ml$/.test(path) && listTrees(gitops).some((tree) => isInside(path, tree))),
-    read((path) => path === record || path === applied),
+    readFiles(repository, entries, (path) => /\.ya?ml$/.test(path) && isInTree(path)),
+    readFiles(repository, entries, (path) => path === record || path === applied),
   ]);
   const declared = findDeclaredFlux(castle, trees);
   return chooseFluxOwner({

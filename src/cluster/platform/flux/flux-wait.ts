@@ -280,17 +280,16 @@ const REQUEST_INTERVAL_MS = 100;
  */
 export async function reconcileDependents(watcher: FluxWatcher, signal: AbortSignal): Promise<void> {
   const requested = new Map<string, number>();
-  await tryPoll<true>(
-    async () => {
-      const { components } = await watcher.latest();
-      const ready = [...components.values()].filter(({ current }) => current).length;
-      const waiting = [...components].flatMap(([name, { verdict }]) =>
-        verdict.words.startsWith("DependencyNotReady") && requested.get(name) !== ready ? [name] : [],
-      );
-      for (const name of waiting) requested.set(name, ready);
-      await reconcileNow(watcher.api, "Kustomization", waiting, signal);
-      return undefined;
-    },
-    { interval: REQUEST_INTERVAL_MS, timeout: Infinity, signal },
-  ).catch(() => undefined);
+  const requestWaiting = async () => {
+    const { components } = await watcher.latest();
+    const ready = [...components.values()].filter(({ current }) => current).length;
+    const waiting = [...components].flatMap(([name, { verdict }]) =>
+      verdict.words.startsWith("DependencyNotReady") && requested.get(name) !== ready ? [name] : [],
+    );
+    for (const name of waiting) requested.set(name, ready);
+    await reconcileNow(watcher.api, "Kustomization", waiting, signal);
+  };
+  await tryPoll(requestWaiting, { interval: REQUEST_INTERVAL_MS, timeout: Infinity, signal }).catch(
+    () => undefined,
+  );
 }

@@ -133,10 +133,9 @@ export async function holdFluxFolder(
   const restore = async () => {
     const current = await readObject(api, resources, sync, signal);
     if (isMoved(sync, current)) await applyObjects(api, [sync], { force: true, signal });
-    return undefined;
   };
   // The wait for the components reports the outcome.
-  await tryPoll<true>(() => restore().catch(ignoreFailure), {
+  await tryPoll(() => restore().catch(ignoreFailure), {
     interval: FOLDER_INTERVAL_MS,
     maxInterval: 3 * FOLDER_INTERVAL_MS,
     timeout: Infinity,

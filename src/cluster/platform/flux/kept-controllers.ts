@@ -52,14 +52,8 @@ export async function findOwnControllers(
   const generated = generatedFolder(gitops);
   const [cluster, manifests, records] = await Promise.all([
     queryRunningCluster(run, readCluster),
-    readFiles(
-      repository,
-      entries.filter(({ path }) => isUserManifest(gitops, path)),
-    ),
-    readFiles(
-      repository,
-      entries.filter(({ path }) => path.endsWith(keptFile(""))),
-    ),
+    readFiles(repository, entries, (path) => isUserManifest(gitops, path)),
+    readFiles(repository, entries, (path) => path.endsWith(keptFile(""))),
   ]);
   const hasPath = (start: string) => entries.some(({ path }) => path.startsWith(start));
   const controllers = [
@@ -136,8 +130,10 @@ function isUserManifest(gitops: GitopsSettings, path: string): boolean {
 
 export async function readFiles(
   repository: Pick<Repository, "contents">,
-  entries: readonly TreeEntry[],
+  all: readonly TreeEntry[],
+  isWanted: (path: string) => boolean,
 ): Promise<Files> {
+  const entries = all.filter(({ path }) => isWanted(path));
   const contents = await repository.contents(entries.map(({ id }) => id));
   return new Map(entries.map(({ path, id }) => [path, contents.get(id)?.toString("utf8") ?? ""]));
 }

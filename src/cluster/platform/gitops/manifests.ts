@@ -141,8 +141,15 @@ export async function renderManifests(
   if (gitops === undefined) throw new Error("expected gitops to be configured");
   const { [CILIUM_CHART_PART]: chart, ...sources } = manifests;
   const objects = new SourceObjects(await readSources(sources));
-  const context = toPlatformContext(endpoints, hasCredentials);
-  const { keptFlux } = context;
+  const { repository, acme, keptControllers = {}, keptFlux } = endpoints;
+  const context: PlatformContext = {
+    keptControllers,
+    keptFlux,
+    repository: { url: repository.inside, ...(hasCredentials ? { secret: GIT_SECRET } : {}) },
+    ...(acme && {
+      acme: { directory: acme.directory, caBundle: acme.certificate, nameServer: acme.nameServer },
+    }),
+  };
   const components = platformComponents(castle, objects, context);
   const bootstrapObjects = components.flatMap(({ name, files }) =>
     Object.values(files)
@@ -168,20 +175,6 @@ export async function renderManifests(
         interim: renderInterimFlux(castle, objects, context),
         root: keptFlux.root === undefined ? [] : renderUserRoot(gitops, context.repository, keptFlux.root),
       },
-    }),
-  };
-}
-
-function toPlatformContext(
-  { repository, acme, keptControllers = {}, keptFlux }: Surroundings,
-  hasCredentials: boolean,
-): PlatformContext {
-  return {
-    keptControllers,
-    keptFlux,
-    repository: { url: repository.inside, ...(hasCredentials ? { secret: GIT_SECRET } : {}) },
-    ...(acme && {
-      acme: { directory: acme.directory, caBundle: acme.certificate, nameServer: acme.nameServer },
     }),
   };
 }

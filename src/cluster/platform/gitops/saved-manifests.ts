@@ -18,32 +18,25 @@ export async function saveManifests(
 ): Promise<void> {
   const { report } = run;
   if (!isLabRepository(run)) return;
-  await runStep(
-    report,
-    { id: "keep-manifests", title: "Your files in the GitOps repository saved" },
-    async () => {
-      try {
-        const endpoints = await run.infrastructure.platform();
-        const repository = await openRepository(
-          run,
-          environment,
-          endpoints,
-          await readGitAccess(run, endpoints),
-        );
-        const { commit } = await repository.fetchTip();
-        return { detail: commit === undefined ? "empty repository" : commit.slice(0, 8) };
-      } catch (error) {
-        if (!isFailure(error)) throw error;
-        // Without a local copy nothing was ever pushed.
-        if (!(await exists(run.home.gitops))) return { detail: "no repository" };
-        report({
-          type: "warning",
-          message: `Changes pushed since the last castle up were not saved: ${error.message}`,
-        });
-        return { detail: "as of the last castle up", incomplete: true };
-      }
-    },
-  );
+  const step = { id: "keep-manifests", title: "Your files in the GitOps repository saved" };
+  await runStep(report, step, async () => {
+    try {
+      const endpoints = await run.infrastructure.platform();
+      const access = await readGitAccess(run, endpoints);
+      const repository = await openRepository(run, environment, endpoints, access);
+      const { commit } = await repository.fetchTip();
+      return { detail: commit === undefined ? "empty repository" : commit.slice(0, 8) };
+    } catch (error) {
+      if (!isFailure(error)) throw error;
+      // Without a local copy nothing was ever pushed.
+      if (!(await exists(run.home.gitops))) return { detail: "no repository" };
+      report({
+        type: "warning",
+        message: `Changes pushed since the last castle up were not saved: ${error.message}`,
+      });
+      return { detail: "as of the last castle up", incomplete: true };
+    }
+  });
 }
 
 /** Whether the GitOps repository belongs to the lab and is deleted with it. */

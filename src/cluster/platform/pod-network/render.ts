@@ -11,14 +11,9 @@ export function renderBootstrap(castle: Castle) {
   const entries = [
     renderEntry("network/", findBootstrap(castle)),
     ...(castle.bootstrap ?? []).map((entry, index) => {
-      const namespaces = listNamespaces(entry).map((name) => ({
-        apiVersion: "v1",
-        kind: "Namespace",
-        metadata: { name },
-      }));
-      const missing = namespaces.filter(
-        (one) => entry.manifests.length > 0 && !isListed(castle, one.metadata.name, index),
-      );
+      const missing = listNamespaces(entry)
+        .filter((name) => entry.manifests.length > 0 && !isListed(castle, name, index))
+        .map((name) => ({ apiVersion: "v1", kind: "Namespace", metadata: { name } }));
       return renderEntry(`bootstrap/${index + 1}-`, {
         ...entry,
         manifests: [...missing, ...entry.manifests],
