@@ -10,6 +10,7 @@ import { controlPlanes } from "../../spec/control-planes.ts";
 import { minorOf } from "../../spec/versions.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { withDirectApi } from "../../cluster/infrastructure/direct-api.ts";
+import { groupBy } from "../../support/group-by.ts";
 
 /** A version of a kind that was requested, and that a newer Kubernetes no longer serves. */
 export type RemovedApi = ReturnType<typeof parseRequestedApis>[number];
@@ -30,21 +31,17 @@ export async function findRemovedApis(
       try {
         return { requested: await queryApiServer(run, node, minor) };
       } catch (error) {
-        if (isFailure(error)) return { unreachable: { node, reason: error.message } };
-        throw error;
+        if (!isFailure(error)) throw error;
+        const message = `its API server does not report which removed APIs are in use: ${error.message}`;
+        return { unreachable: criticalFinding(node.name, message, "castle status") };
       }
     }),
   );
   const requested = answers.flatMap((answer) => answer.requested ?? []);
-  const kinds = new Map(requested.map((api) => [`${api.resource} of ${api.apiVersion}`, api]));
+  const kinds = groupBy(requested, ({ resource, apiVersion }) => `${resource} of ${apiVersion}`);
   return [
-    ...answers.flatMap(({ unreachable }) =>
-      unreachable === undefined ? [] : [unreachableServerFinding(unreachable.node, unreachable.reason)],
-    ),
-    ...[...kinds].map(([object, { apiVersion, resource }]) => {
-      const same = requested.filter((one) => one.apiVersion === apiVersion && one.resource === resource);
-      return removedApiFinding(object, same);
-    }),
+    ...answers.flatMap(({ unreachable }) => unreachable ?? []),
+    ...[...kinds].map(([object, same]) => removedApiFinding(object, same)),
   ];
 }
 
@@ -151,9 +148,4 @@ function removedApiFinding(object: string, requested: readonly RequestedApi[]): 
   const message = `Kubernetes 1.${requested[0]?.minor} no longer serves it, but it is still requested by ${who}`;
   const fix = `update that client or its manifests to a newer apiVersion, then restart the API server of ${servers.map(({ name }) => name).join(", ")}, which remembers old requests: castle talosctl -- -n ${servers.map(({ address }) => address).join(",")} containers -k, then restart -k with the container's id`;
   return criticalFinding(object, message, fix);
-}
-
-function unreachableServerFinding(node: CastleNode, reason: string): Finding {
-  const message = `its API server does not report which removed APIs are in use: ${reason}`;
-  return criticalFinding(node.name, message, "castle status");
 }

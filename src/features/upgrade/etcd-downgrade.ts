@@ -105,18 +105,15 @@ export async function downgradeEtcd(
       });
     return poll(isReached, { interval: 500, timeout, signal, onTimeout });
   };
-  await runStep(
-    report,
-    { id: "etcd-downgrade", title: `etcd downgraded from ${from} to ${to}` },
-    async () => {
-      const client = await clients.trusted(node);
-      // Talos does not report whether old data comes from an interrupted downgrade or is about to be converted.
-      await etcdCancelDowngrade(client, { signal });
-      await waitForStorage(from);
-      await etcdEnableDowngrade(client, to, { signal });
-      await waitForStorage(to);
-    },
-  );
+  const step = { id: "etcd-downgrade", title: `etcd downgraded from ${from} to ${to}` };
+  await runStep(report, step, async () => {
+    const client = await clients.trusted(node);
+    // Talos does not report whether old data comes from an interrupted downgrade or is about to be converted.
+    await etcdCancelDowngrade(client, { signal });
+    await waitForStorage(from);
+    await etcdEnableDowngrade(client, to, { signal });
+    await waitForStorage(to);
+  });
 }
 
 /** A downgrade that no complete rollback followed would keep the data at the older version forever. */

@@ -4,7 +4,7 @@ import { hasGuestAgent } from "../../spec/driver.ts";
 import { runsGuestAgent, waitsForAgentDevice } from "../../clients/talos/guest-agent.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
-import type { UpgradeStep } from "./path.ts";
+import { listTalosNodes, type UpgradeStep } from "./path.ts";
 import type { DeviceChanges } from "./documents.ts";
 
 type Run = Pick<CastleRun, "castle" | "signal">;
@@ -28,8 +28,7 @@ export async function planDeviceChanges(
   const waiting = steps.length === 0 ? [] : await listNodesWithoutDevice(run, clients);
   const add = waiting.map(({ name }) => name);
   const remove: string[] = [];
-  for (const node of castle.nodes) {
-    if (!steps.some(({ product, nodes }) => product === "talos" && nodes.includes(node.name))) continue;
+  for (const node of castle.nodes.filter(({ name }) => listTalosNodes(steps).has(name))) {
     const hasAgent = await runsGuestAgent(await clients.trusted(node), { signal });
     if (hasAgent !== hasGuestAgent(node)) (hasAgent ? remove : add).push(node.name);
   }

@@ -86,13 +86,11 @@ export async function settle(
   readFailing: ReadFailing,
 ): Promise<readonly CheckResult[]> {
   let failing: readonly CheckResult[] = [];
-  await tryPoll(
-    async () => {
-      failing = await readFailing();
-      return findRequiredProblems(failing).length === 0 ? true : undefined;
-    },
-    { ...PACE, timeout: START_TIMEOUT_MS, signal },
-  );
+  const check = async () => {
+    failing = await readFailing();
+    return findRequiredProblems(failing).length === 0 ? true : undefined;
+  };
+  await tryPoll(check, { ...PACE, timeout: START_TIMEOUT_MS, signal });
   return failing;
 }
 
@@ -107,15 +105,13 @@ export async function assertStillHealthy(
   before: ReadonlySet<string>,
 ): Promise<{ detail: string }> {
   let failing: readonly CheckResult[] = [];
-  const healthy = await tryPoll(
-    async () => {
-      failing = (await readFailing()).filter(
-        ({ id }) => !before.has(id) && !before.has(id.replace(/\/.*/, "")),
-      );
-      return failing.length === 0 ? true : undefined;
-    },
-    { ...PACE, timeout: run.timeout, signal: run.signal },
-  );
+  const check = async () => {
+    failing = (await readFailing()).filter(
+      ({ id }) => !before.has(id) && !before.has(id.replace(/\/.*/, "")),
+    );
+    return failing.length === 0 ? true : undefined;
+  };
+  const healthy = await tryPoll(check, { ...PACE, timeout: run.timeout, signal: run.signal });
   if (healthy === true) return { detail: "no new problems" };
   const problems = toFindings(failing);
   throw new CastleError("lifecycle/upgrade-failed", {

@@ -59,6 +59,11 @@ export function applyStep(nodes: readonly RunningNode[], step: UpgradeStep): rea
   );
 }
 
+/** The names of the nodes on which these steps install Talos. */
+export function listTalosNodes(steps: readonly UpgradeStep[]): ReadonlySet<string> {
+  return new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+}
+
 /** All running Kubernetes versions, across nodes and components. */
 export function kubernetesVersions(nodes: readonly RunningNode[]): readonly string[] {
   return nodes.flatMap(({ components }) => Object.values(components));
@@ -70,18 +75,11 @@ function nextTalosStep(
   releases: Releases,
 ): UpgradeStep | undefined {
   const running = nodes.map(({ talos }) => talos);
-  const to = nextVersion("talos", running, { target, releases });
+  const to = nextVersion("talos", running, target, releases);
   if (to === undefined) return undefined;
   const due = nodes.filter(({ talos }) => isDue(talos, to, target));
-  return {
-    product: "talos",
-    ...describeStep(
-      "talos",
-      to,
-      due.map(({ talos }) => talos),
-    ),
-    nodes: due.map(({ name }) => name),
-  };
+  const from = due.map(({ talos }) => talos);
+  return { product: "talos", ...describeStep("talos", to, from), nodes: due.map(({ name }) => name) };
 }
 
 function nextKubernetesStep(
@@ -90,17 +88,14 @@ function nextKubernetesStep(
   releases: Releases,
 ): UpgradeStep | undefined {
   const running = kubernetesVersions(nodes);
-  const to = nextVersion("kubernetes", running, { target, releases });
+  const to = nextVersion("kubernetes", running, target, releases);
   if (to === undefined) return undefined;
   const components = orderComponents(nodes, (version) => isDue(version, to, target));
   const due = new Set(components.map(({ node }) => node));
+  const from = running.filter((version) => isDue(version, to, target));
   return {
     product: "kubernetes",
-    ...describeStep(
-      "kubernetes",
-      to,
-      running.filter((version) => isDue(version, to, target)),
-    ),
+    ...describeStep("kubernetes", to, from),
     nodes: nodes.map(({ name }) => name).filter((name) => due.has(name)),
     components,
   };
@@ -116,16 +111,12 @@ function describeStep(product: Product, to: string, from: readonly string[]) {
   return { id: `${product}-1.${minorOf(to)}`, from: [...new Set(from)].sort(), to };
 }
 
-interface Goal {
-  readonly target: string;
-  readonly releases: Releases;
-}
-
 /** The lowest running version determines the step. Undefined: all of them are at the target. */
 function nextVersion(
   product: Product,
   running: readonly string[],
-  { target, releases }: Goal,
+  target: string,
+  releases: Releases,
 ): string | undefined {
   if (running.every((version) => version === target)) return undefined;
   const next = Math.min(...running.map(minorOf)) + 1;

@@ -58,18 +58,13 @@ export async function planUpgrade(
   // A patch that pins another image is reported when it blocks a step.
   const images = (await renderInstallers(talos).catch(ignoreFailure)) ?? new Map<string, string>();
   const others = await findOtherSchematics({ run, clients: access.clients }, images);
-  const steps = addReinstallation(path, nodes, { others, talos }).map(
-    (step): PlannedStep => ({
-      step,
-      minutes: estimateMinutes(step),
-      breakages: changesMinor(step) ? findKnownBreakages(step.product, step.to) : [],
-    }),
-  );
-  const agentDevices = await planDeviceChanges(
-    run,
-    access.clients,
-    steps.map(({ step }) => step),
-  );
+  const due = addReinstallation(path, nodes, { others, talos });
+  const steps = due.map((step) => ({
+    step,
+    minutes: estimateMinutes(step),
+    breakages: changesMinor(step) ? findKnownBreakages(step.product, step.to) : [],
+  }));
+  const agentDevices = await planDeviceChanges(run, access.clients, due);
   return { running: findOldest(nodes), targets, steps, agentDevices };
 }
 

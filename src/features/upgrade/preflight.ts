@@ -1,5 +1,5 @@
 import type { DrainingRun } from "../../cluster/node/drain/draining-run.ts";
-import type { Finding } from "../../manifests/read/finding.ts";
+import { criticalFinding, type Finding } from "../../manifests/read/finding.ts";
 import { assessStep } from "../../cluster/infrastructure/quorum/plan.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { isContainer } from "../../spec/driver.ts";
@@ -19,7 +19,7 @@ import {
 import { findRemovedApis } from "./deprecated-apis.ts";
 import { findBlockingBudgets } from "../../cluster/node/drain/disruption-budgets.ts";
 import { findRequiredProblems } from "./health.ts";
-import type { UpgradeStep } from "./path.ts";
+import { listTalosNodes, type UpgradeStep } from "./path.ts";
 import { selectKernelArgs } from "./schematics.ts";
 import { findUnsupportedSettings } from "./removals.ts";
 import { hasSplitUpgrade } from "./talos-installer.ts";
@@ -83,22 +83,18 @@ async function findQuorumProblems(
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
   const membership = await readEtcdMembership(run, clients);
-  if (membership === undefined) {
-    const message = "no control plane reports its members";
-    return [{ severity: "critical", object: "etcd", message, fix: "castle status" }];
-  }
-  const restarts = ({ name }: CastleNode) =>
-    steps.some(({ product, nodes }) => product === "talos" && nodes.includes(name));
+  if (membership === undefined)
+    return [criticalFinding("etcd", "no control plane reports its members", "castle status")];
+  const restarts = ({ name }: CastleNode) => listTalosNodes(steps).has(name);
   if (membership.members.length === 2 && controlPlanes(run.castle).some(restarts)) {
     const message = "it has only two members and needs both for quorum";
-    return [{ severity: "critical", object: "etcd", message, fix: "castle scale --control-planes 3" }];
+    return [criticalFinding("etcd", message, "castle scale --control-planes 3")];
   }
   return controlPlanes(run.castle).flatMap((node): Finding[] => {
     const member = findMember(membership, node);
     if (member === undefined) return [];
     const { verdict, reason } = assessStep(membership.electorate, { kind: "interrupt", member: member.id });
-    if (verdict !== "refused") return [];
-    return [{ severity: "critical", object: node.name, message: reason, fix: "castle status" }];
+    return verdict === "refused" ? [criticalFinding(node.name, reason, "castle status")] : [];
   });
 }
 
@@ -162,7 +158,7 @@ async function findSecureBootChanges(
   { clients }: Access,
   steps: readonly UpgradeStep[],
 ): Promise<readonly Finding[]> {
-  const installed = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  const installed = listTalosNodes(steps);
   const unsigned = castle.nodes.filter(
     (node) => installed.has(node.name) && !node.secureBoot && !isContainer(castle, node),
   );
@@ -179,7 +175,7 @@ async function findDrainProblems(
   access: Access,
   { steps, surge }: Omit<Preflight, "failing">,
 ): Promise<readonly Finding[]> {
-  const drained = new Set(steps.flatMap(({ product, nodes }) => (product === "talos" ? nodes : [])));
+  const drained = listTalosNodes(steps);
   if (drained.size === 0) return [];
   const api = requireApi(castle.name, access.api);
   return [
@@ -206,14 +202,10 @@ export async function findUnreachableDisks(
 ): Promise<readonly Finding[]> {
   const nodes = listStorageNodes(castle);
   const movers = nodes.length === 0 ? [] : await listMovers(requireApi(castle.name, api), signal);
+  const message = "its data disk cannot be backed up, because no mover pod is ready there";
   return nodes
     .filter(({ name }) => !movers.some(({ node, ready }) => node === name && ready))
-    .map(({ name }) => ({
-      severity: "critical",
-      object: name,
-      message: "its data disk cannot be backed up, because no mover pod is ready there",
-      fix: "castle up",
-    }));
+    .map(({ name }) => criticalFinding(name, message, "castle up"));
 }
 
 /** Pods that no controller recreates after their node is drained. */
@@ -243,22 +235,14 @@ async function findOutdatedEtcd(
   if (members.some(({ version }) => !isOlder(version, change.newer))) return [];
   const talos = releasesFor(castle.hypervisor).talos.get(change.talos - 1);
   const kubernetes = steps.find(({ product }) => product === "kubernetes")?.from.at(-1);
-  const findings = unreachable.map(
-    (object): Finding => ({
-      severity: "critical",
-      object,
-      message: "its etcd does not report its version",
-      fix: "castle status",
-    }),
+  const fix = `castle upgrade --talos ${talos}${kubernetes === undefined ? "" : ` --kubernetes ${kubernetes}`}`;
+  const findings = unreachable.map((name) =>
+    criticalFinding(name, "its etcd does not report its version", "castle status"),
   );
   for (const { node, version } of members) {
     if (!isOlder(version, change.minimum) || (await pinsEtcd(run, clients, node))) continue;
-    findings.push({
-      severity: "critical",
-      object: node.name,
-      message: `it runs etcd ${version}, but etcd ${change.newer} in Talos 1.${change.talos} requires ${change.minimum} or later first`,
-      fix: `castle upgrade --talos ${talos}${kubernetes === undefined ? "" : ` --kubernetes ${kubernetes}`}`,
-    });
+    const message = `it runs etcd ${version}, but etcd ${change.newer} in Talos 1.${change.talos} requires ${change.minimum} or later first`;
+    findings.push(criticalFinding(node.name, message, fix));
   }
   return findings;
 }

@@ -44,24 +44,18 @@ async function readKubernetes(
     list(api, Nodes, { signal }),
     list(api, Pods, { namespace: "kube-system", labelSelector, signal }),
   ]);
-  const components = pods.flatMap(({ spec: { nodeName, containers } }) =>
-    containers.flatMap(({ name, image }) => {
-      const component = CONTROL_PLANE_COMPONENTS.find((known) => known === name);
-      const version = versionOfImage(image);
-      return component === undefined || version === undefined ? [] : [{ nodeName, component, version }];
-    }),
-  );
+  const listVersions = (node: string) =>
+    pods
+      .flatMap(({ spec }) => (spec.nodeName === node ? spec.containers : []))
+      .flatMap(({ name, image }) => {
+        const component = CONTROL_PLANE_COMPONENTS.find((known) => known === name);
+        const version = versionOfImage(image);
+        return component === undefined || version === undefined ? [] : [[component, version] as const];
+      });
   return new Map(
     nodes.map(({ metadata: { name }, status }) => [
       name,
-      {
-        ...Object.fromEntries(
-          components.flatMap(({ nodeName, component, version }) =>
-            nodeName === name ? [[component, version]] : [],
-          ),
-        ),
-        kubelet: status.nodeInfo.kubeletVersion,
-      },
+      { ...Object.fromEntries(listVersions(name)), kubelet: status.nodeInfo.kubeletVersion },
     ]),
   );
 }

@@ -9,7 +9,7 @@ import { findMissingArgs } from "../../clients/talos/install-config.ts";
 import { readCommandLine } from "../../clients/talos/read-image.ts";
 import { describeInstaller, normalizeSchematic, schematicId } from "../../clients/talos/schematic.ts";
 import type { RunningNode } from "./components.ts";
-import type { UpgradeStep } from "./path.ts";
+import { listTalosNodes, type UpgradeStep } from "./path.ts";
 
 export interface SchematicContext {
   readonly run: Pick<CastleRun, "castle" | "signal">;
@@ -62,7 +62,7 @@ export function addReinstallation(
   { others, talos }: { readonly others: ReadonlySet<string>; readonly talos: string },
 ): readonly UpgradeStep[] {
   const id = `talos-1.${minorOf(talos)}`;
-  const upgraded = new Set(steps.flatMap((step) => (step.product === "talos" ? step.nodes : [])));
+  const upgraded = listTalosNodes(steps);
   const due = nodes.map(({ name }) => name).filter((name) => others.has(name) && !upgraded.has(name));
   if (due.length === 0) return steps;
   const last = steps.find((step) => step.id === id);

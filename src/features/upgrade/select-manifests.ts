@@ -1,12 +1,9 @@
 import type { KubernetesApi } from "../../clients/kubernetes/api.ts";
-import { objectShape } from "../../clients/kubernetes/model/meta.ts";
 import { objectName } from "../../clients/kubernetes/object.ts";
-import { readIfExists } from "../../clients/kubernetes/read-resource.ts";
-import { Resources } from "../../clients/kubernetes/resources.ts";
 import type { TalosObject } from "../../clients/talos/kubernetes-components.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { TalosManifests } from "../../cluster/infrastructure/talos-manifests.ts";
-import { ignoreUnknownKind } from "../../cluster/platform/pod-network/plan.ts";
+import { readObjects } from "../../cluster/platform/pod-network/plan.ts";
 
 /** Field managers that install from their own source. Labels are not reliable: a rendered chart has Helm's. */
 const INSTALLERS = /^(?:kustomize-controller|helm|flux|argocd|terraform|cilium$)/i;
@@ -22,12 +19,11 @@ export async function selectManifests(
   api: KubernetesApi,
   { own, extra }: TalosManifests,
 ): Promise<readonly TalosObject[]> {
-  const resources = new Resources(api);
+  const objects = [...own, ...extra.filter(({ kind }) => !RUNS_ONCE.has(kind))];
+  const found = await readObjects(api, objects, signal);
   const selected: TalosObject[] = [];
-  for (const object of [...own, ...extra.filter(({ kind }) => !RUNS_ONCE.has(kind))]) {
-    const path = await resources.path(object, signal).catch(ignoreUnknownKind);
-    const live =
-      path === undefined ? undefined : await readIfExists(api, { path, shape: objectShape, signal });
+  for (const [index, object] of objects.entries()) {
+    const live = found[index];
     const installer = live?.metadata.managedFields.find(({ manager }) => INSTALLERS.test(manager))?.manager;
     const isOwn = own.includes(object);
     if (installer === undefined && (isOwn || live !== undefined)) selected.push(object);

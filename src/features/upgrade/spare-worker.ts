@@ -8,7 +8,7 @@ import { editVersions } from "../../spec/edit/versions-edit.ts";
 import { writeFileAtomic } from "../../support/write-file.ts";
 import { queryOwnershipWithRetry } from "../../clients/talos/node-ownership.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
-import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
+import { type NodeClients, prepareOwnershipQuery } from "../../cluster/infrastructure/node-clients.ts";
 import { findInterrupted, readLedger } from "../../cluster/infrastructure/ledger/ledger.ts";
 import { findAddedNodes } from "../nodes/scale.ts";
 import { planScaleEdit, runForCastle, type SpecEdit, type SpecSource } from "../../cluster/node/spec-edit.ts";
@@ -112,16 +112,13 @@ export async function removeSpare(context: SpareContext): Promise<ChangedCastle>
     const message = `${spare.name}, the spare worker, remains as a regular node because ${last.name} was added after it`;
     run.report({ type: "warning", message });
   } else if (pool !== undefined) {
-    changed = await runStep(
-      run.report,
-      { id: "spare-away", title: `${spare.name}: spare worker removed` },
-      async () => {
-        const edit =
-          restoreSpec(context, spare) ??
-          (await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) - 1 } }));
-        return { ...(await applyEdit(context, edit)), detail: "castle.yaml restored" };
-      },
-    );
+    const step = { id: "spare-away", title: `${spare.name}: spare worker removed` };
+    changed = await runStep(run.report, step, async () => {
+      const edit =
+        restoreSpec(context, spare) ??
+        (await planScaleEdit(run, source, { counts: { [pool]: countNodes(run.castle, pool) - 1 } }));
+      return { ...(await applyEdit(context, edit)), detail: "castle.yaml restored" };
+    });
   }
   await rm(spareNoteFile(run.home), { force: true });
   return changed;
@@ -172,8 +169,7 @@ export async function findPartialSpare(
   const node = castle.nodes.find(({ name }) => name === spare?.name);
   if (node === undefined || isRemoval(findInterrupted(await readLedger(home), castle), node.name))
     return node;
-  const { credentials } = clients;
-  const query = { endpoint: await clients.endpoint(node), name: node.name, credentials, signal };
+  const query = await prepareOwnershipQuery(clients, node, signal);
   return (await queryOwnershipWithRetry(query, ANSWER_TIMEOUT_MS)).kind === "ours" ? undefined : node;
 }
 

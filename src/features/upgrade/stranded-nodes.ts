@@ -71,17 +71,14 @@ export async function restoreQuorum(
   stranded: readonly StrandedNode[],
 ): Promise<void> {
   const names = stranded.map(({ node }) => node.name).join(", ");
-  await runStep(
-    run.report,
-    { id: "etcd-recovery", title: `${names}: return to the newer Talos` },
-    async () => {
-      const boots = new Map<CastleNode, string>();
-      for (const one of stranded) {
-        boots.set(one.node, await readBootId(await clients.trusted(one.node), { signal: run.signal }));
-        await bootNewerTalos(run, clients, one);
-      }
-      for (const [node, before] of boots)
-        await waitForSystem({ run, clients }, node, { before, to: undefined });
-    },
-  );
+  const step = { id: "etcd-recovery", title: `${names}: return to the newer Talos` };
+  await runStep(run.report, step, async () => {
+    const boots = new Map<CastleNode, string>();
+    for (const one of stranded) {
+      boots.set(one.node, await readBootId(await clients.trusted(one.node), { signal: run.signal }));
+      await bootNewerTalos(run, clients, one);
+    }
+    for (const [node, before] of boots)
+      await waitForSystem({ run, clients }, node, { before, to: undefined });
+  });
 }

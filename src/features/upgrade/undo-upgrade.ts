@@ -199,14 +199,11 @@ export async function undoUpgrade(
       const kept = previous.find((one) => one.node === name);
       if (node === undefined || kept === undefined) throw new Error(`${name} has no earlier system`);
       await assertNotPaused(run.home);
-      await runStep(
-        run.report,
-        { id: `undo-${name}`, title: `${name}: rollback to Talos ${to}` },
-        async () => {
-          await rollBackNode(context, node, kept);
-          await context.assertHealthy();
-        },
-      );
+      const step = { id: `undo-${name}`, title: `${name}: rollback to Talos ${to}` };
+      await runStep(run.report, step, async () => {
+        await rollBackNode(context, node, kept);
+        await context.assertHealthy();
+      });
     }
     // The nodes that the undone step had not reached run the same version.
     const talos = nodes[0]?.to ?? castle.talos.version;

@@ -68,17 +68,13 @@ export async function configureImages(
 async function waitForKubelet(context: KubernetesContext, node: CastleNode, image: string): Promise<void> {
   const { run, clients, api } = context;
   const { signal } = run;
-  let last = "";
-  await waitUntilUpgraded(context, { node, what: "kubelet", describe: () => last }, async () => {
+  await waitUntilUpgraded(context, node, "kubelet", async () => {
     const spec = await getResource(await clients.trusted(node), kubeletSpecs, "kubelet", { signal });
-    if (spec?.spec.image !== image) {
-      last = `Talos still runs ${spec?.spec.image ?? "none"}`;
-      return false;
-    }
+    if (spec?.spec.image !== image) return `Talos still runs ${spec?.spec.image ?? "none"}`;
     const found = await find(api, Nodes, { name: node.name, signal });
     const version = found?.status.nodeInfo.kubeletVersion || "nothing";
-    last = `the Node reports ${version}${isReady(found) ? "" : " and is not Ready"}`;
-    return isReady(found) && image.includes(`:${version}`);
+    if (!isReady(found)) return `the Node reports ${version} and is not Ready`;
+    return image.includes(`:${version}`) ? undefined : `the Node reports ${version}`;
   });
 }
 
@@ -99,65 +95,42 @@ async function waitForStaticPod(
 ): Promise<void> {
   const { run, clients, api } = context;
   const { signal } = run;
-  let last = "";
-  await waitUntilUpgraded(context, { node, what: component, describe: () => last }, async () => {
+  await waitUntilUpgraded(context, node, component, async () => {
     const client = await clients.trusted(node);
     const config = await readComponentConfig(client, component, { signal });
-    if (config?.spec.image !== image) {
-      last = `Talos still runs ${config?.spec.image ?? "none"}`;
-      return false;
-    }
+    if (config?.spec.image !== image) return `Talos still runs ${config?.spec.image ?? "none"}`;
     const pod = await find(api, Pods, {
       namespace: "kube-system",
       name: `${component}-${node.name}`,
       signal,
     });
-    if (pod?.metadata.annotations[CONFIG_VERSION] !== config.version) {
-      last = "its pod is still the old one";
-      return false;
-    }
+    if (pod?.metadata.annotations[CONFIG_VERSION] !== config.version) return "its pod is still the old one";
     const [container] = pod.status.containerStatuses;
     const { reason = "", message = "" } = container?.state.waiting ?? {};
-    last = reason === "" ? "its pod is not Ready" : `${reason}: ${message}`;
+    const problem = reason === "" ? "its pod is not Ready" : `${reason}: ${message}`;
     if (reason === "CrashLoopBackOff" && (container?.restartCount ?? 0) >= HOPELESS_RESTARTS)
-      throw upgradeFailedError(node, component, last);
-    return isReady(pod);
+      throw upgradeFailedError(node, component, problem);
+    return isReady(pod) ? undefined : problem;
   });
-}
-
-interface Wait {
-  readonly node: CastleNode;
-  readonly what: Component;
-  /** The last observed state. */
-  readonly describe: () => string;
 }
 
 /** An API server that restarts drops its connections, so a failed call only delays the wait. */
 async function waitUntilUpgraded(
   { run: { signal, timeout } }: KubernetesContext,
-  { node, what, describe }: Wait,
-  check: () => Promise<boolean>,
+  node: CastleNode,
+  component: Component,
+  findProblem: () => Promise<string | undefined>,
 ): Promise<void> {
-  let unreachable = "";
-  await poll(
-    async () => {
-      try {
-        unreachable = "";
-        return (await check()) ? true : undefined;
-      } catch (error) {
-        if (!isFailure(error) || error.code === "lifecycle/upgrade-failed") throw error;
-        unreachable = error.message;
-        return undefined;
-      }
-    },
-    {
-      interval: POLL_INTERVAL_MS,
-      timeout,
-      signal,
-      onTimeout: () =>
-        upgradeFailedError(node, what, `${unreachable || describe()} after ${timeout / 1000} s`),
-    },
-  );
+  let problem: string | undefined;
+  const check = async () => {
+    problem = await findProblem().catch((error: unknown) => {
+      if (!isFailure(error) || error.code === "lifecycle/upgrade-failed") throw error;
+      return error.message;
+    });
+    return problem === undefined ? true : undefined;
+  };
+  const onTimeout = () => upgradeFailedError(node, component, `${problem} after ${timeout / 1000} s`);
+  await poll(check, { interval: POLL_INTERVAL_MS, timeout, signal, onTimeout });
 }
 
 function upgradeFailedError(node: CastleNode, component: Component, reason: string): CastleError {

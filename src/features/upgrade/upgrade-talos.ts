@@ -172,12 +172,9 @@ async function assertUpgradable(
 ): Promise<void> {
   await assertInterruptible(run, clients, node, `Restarting ${node.name} for a Talos upgrade`);
   const membership = node.role === "controlplane" ? await readEtcdMembership(run, clients) : undefined;
-  const healthy = new Set(
-    membership?.electorate.voters.flatMap((member) => (member.healthy ? [member.id] : [])) ?? [],
-  );
   const members = membership?.members.map(({ id, name }) => ({
     started: name !== "",
-    healthy: healthy.has(id),
+    healthy: membership.electorate.voters.some((voter) => voter.id === id && voter.healthy),
   }));
   const refusal = explainTalosRefusal({ from, to, members });
   if (refusal === undefined) return;
