@@ -101,7 +101,6 @@ export async function setPower(context: HostContext, file: string, node: string,
   const machine = await findMachine(folders.lab, control, node);
   await runStep(context.report, { id: "power", title: `${machine.name}: power ${action}` }, async () => {
     await control.call("power", { vmid: machine.vmid, action });
-    return undefined;
   });
   return { lab: folders.lab, machine: machine.name, action };
 }

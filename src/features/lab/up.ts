@@ -33,7 +33,7 @@ export async function bringLabUp(
   const saved = await readSettings(folders);
   const settings =
     saved === undefined
-      ? await createSettings(context, { file, folders, installTools })
+      ? await createSettings(context, folders.lab, { file, installTools })
       : await renewSettings(context, saved, installTools);
   const lab = await startLab(context, folders, settings);
   const { machines } = await lab.control.call("status", {});
@@ -41,16 +41,11 @@ export async function bringLabUp(
   return { lab: folders.lab, endpoint: lab.descriptor.api.endpoint, ...files, machines };
 }
 
-interface NewLab {
-  readonly file: string;
-  readonly folders: LabFolders;
-  readonly installTools: boolean;
-}
-
 /** A new lab gets its network, its hosts and its versions from the spec, but the name from the command line. */
 async function createSettings(
   context: HostContext,
-  { file, folders: { lab }, installTools }: NewLab,
+  lab: string,
+  { file, installTools }: LabUpOptions,
 ): Promise<LabSettings> {
   const { castle, versionNotice } = await readSpecFile(context, file);
   assertLabVersions(castle);

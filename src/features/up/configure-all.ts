@@ -6,7 +6,7 @@ import { markIfAbsent, omitAbsent } from "../../cluster/infrastructure/physical/
 import { PowerControl } from "../../cluster/infrastructure/power-control.ts";
 import { confirmLossesEarly } from "../../cluster/platform/prepare-platform.ts";
 import { FoundControlPlanes } from "../../cluster/node/bootstrap.ts";
-import { type ConfigureContext, configureNode } from "./configure-node.ts";
+import { type ConfigureContext, configureNode, type ConfigureOutcome } from "./configure-node.ts";
 import { getNodeConfig } from "../../cluster/node/identity.ts";
 import { JoinQueue } from "./join-queue.ts";
 import { assertClusterMatches } from "../../cluster/node/preconditions.ts";
@@ -119,11 +119,8 @@ export class NodeConfiguration {
       }),
     );
     await before;
-    const rolled = await this.roll(
-      identity,
-      nodes.filter((_, index) => outcomes[index] === "already-ours"),
-    );
-    return { ...rolled, added: nodes.filter((_, index) => outcomes[index] === "new") };
+    const select = (outcome: ConfigureOutcome) => nodes.filter((_, index) => outcomes[index] === outcome);
+    return { ...(await this.roll(identity, select("already-ours"))), added: select("new") };
   }
 }
 

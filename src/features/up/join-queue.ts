@@ -78,21 +78,15 @@ export class JoinQueue {
     if (!this.#isEstablished) {
       const planes = controlPlanes(this.#run.castle);
       const before = planes[planes.indexOf(node) - 1];
+      // Two control planes that join etcd at the same time conflict, and Talos waits 30 seconds before it retries. One
+      // that fails to join must not block the others.
       if (this.#isStaggered && before !== undefined && before !== planes[0])
-        await this.#giveTimeToVote(before);
+        await this.#tryVote(before.name, { timeout: VOTE_TIMEOUT_MS });
       return configure();
     }
     const turn = this.#previous.then(() => this.#join(node, configure));
     this.#previous = turn.catch(() => undefined);
     return turn;
-  }
-
-  /**
-   * Two control planes that join etcd at the same time conflict, and Talos waits 30 seconds before it retries. One that
-   * fails to join must not block the others.
-   */
-  async #giveTimeToVote({ name }: CastleNode): Promise<void> {
-    await this.#tryVote(name, { timeout: VOTE_TIMEOUT_MS });
   }
 
   async #join<T>(node: CastleNode, configure: () => Promise<T>): Promise<T> {

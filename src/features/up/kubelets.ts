@@ -1,9 +1,8 @@
-import { CastleError } from "../../support/errors/castle-error.ts";
 import { ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { type Cluster, createClusterReader } from "../../clients/kubernetes/cluster.ts";
 import type { CastleNode } from "../../spec/castle.ts";
-import { poll, tryPoll } from "../../support/poll.ts";
+import { tryPoll } from "../../support/poll.ts";
 import { measureSkew } from "../../clients/talos/clock.ts";
 import { kubePrismStatuses } from "../../clients/talos/kinds.ts";
 import { getResource } from "../../clients/talos/resources.ts";
@@ -49,13 +48,8 @@ export async function waitForAdmission(
   signal: AbortSignal,
 ): Promise<readonly CastleNode[]> {
   const cluster = createClusterReader(api);
-  return poll(() => findUnregisteredNodes(run, cluster, signal), {
-    interval: 250,
-    timeout: ADMISSION_TIMEOUT_MS,
-    signal,
-    onTimeout: () =>
-      new CastleError("lifecycle/timed-out", { message: "the cluster did not admit any node" }),
-  }).catch(() => []);
+  const pace = { interval: 250, timeout: ADMISSION_TIMEOUT_MS, signal };
+  return (await tryPoll(() => findUnregisteredNodes(run, cluster, signal), pace).catch(() => [])) ?? [];
 }
 
 /** The nodes that have not registered; undefined while the cluster does not accept nodes yet. */
@@ -80,22 +74,14 @@ async function findUnregisteredNodes(
 async function restartKubelet(clients: NodeClients, node: CastleNode, signal: AbortSignal): Promise<void> {
   const client = await clients.trusted(node);
   const skew = await measureSkew(client, { signal });
-  await poll(
-    async () => {
-      const prism = await getResource(client, kubePrismStatuses, KUBE_PRISM, { signal });
-      if (prism?.spec.healthy === true) return true;
-      if (skew === undefined || prism?.created === undefined) return undefined;
-      const age = Date.now() + skew - prism.created.getTime();
-      return age > KUBE_PRISM_PERIOD_MS + 1_000 ? true : undefined;
-    },
-    {
-      interval: 250,
-      timeout: KUBE_PRISM_TIMEOUT_MS,
-      signal,
-      onTimeout: () =>
-        new CastleError("lifecycle/timed-out", { message: `${node.name} could not reach the API` }),
-    },
-  );
+  const canReachApi = async () => {
+    const prism = await getResource(client, kubePrismStatuses, KUBE_PRISM, { signal });
+    if (prism?.spec.healthy === true) return true;
+    if (skew === undefined || prism?.created === undefined) return undefined;
+    const age = Date.now() + skew - prism.created.getTime();
+    return age > KUBE_PRISM_PERIOD_MS + 1_000 ? true : undefined;
+  };
+  if (!(await tryPoll(canReachApi, { interval: 250, timeout: KUBE_PRISM_TIMEOUT_MS, signal }))) return;
   const kubelet = await getService(client, "kubelet", { signal });
   // Without the signal: an interrupted restart would leave the node without a kubelet.
   if (kubelet?.state === "Running") await restartService(client, "kubelet", { deadline: RESTART_TIMEOUT_MS });
@@ -133,14 +119,11 @@ export async function startStoppedKubelets(
       });
     }
   };
-  await tryPoll(
-    async () => {
-      // The wait for Ready nodes reports nodes that do not respond.
-      await Promise.allSettled(castle.nodes.map(check));
-      return undefined;
-    },
-    { interval, timeout: Infinity, signal },
-  ).catch(() => undefined);
+  const checkAll = async () => {
+    // The wait for Ready nodes reports nodes that do not respond.
+    await Promise.allSettled(castle.nodes.map(check));
+  };
+  await tryPoll(checkAll, { interval, timeout: Infinity, signal }).catch(() => undefined);
 }
 
 /** Lines of the log to read: a failed start logs its reason at the end. */

@@ -63,7 +63,6 @@ export async function startApi(
     await waitForApi(run);
     respondedAt = elapsed();
     await (isEmpty ? installManifests(run, clients, api) : resumeCluster(run, api));
-    return undefined;
   });
   return respondedAt;
 }
@@ -138,17 +137,14 @@ export function startPreparation(
 ): Promise<PreparedPlatform> | undefined {
   const { platform, infrastructure, report } = run;
   if (platform === undefined) return undefined;
-  const prepare = () => {
+  const prepare = async () => {
+    if (infrastructure.lab !== undefined || (await run.store.get("kubeconfig")) !== undefined)
+      await configured;
     const preparation = preparePlatform(run, platform);
     warnOnFailure(report, preparation).catch(() => undefined);
     return preparation;
   };
-  const prepareInTurn = async () => {
-    if (infrastructure.lab !== undefined || (await run.store.get("kubeconfig")) !== undefined)
-      await configured;
-    return prepare();
-  };
-  const prepared = prepareInTurn();
+  const prepared = prepare();
   // The run reports a node that cannot be configured.
   prepared.catch(() => undefined);
   return prepared;

@@ -14,6 +14,7 @@ import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { ignoreFailure, ignoreUnreachableApi } from "../../support/errors/failure.ts";
 import { getServiceHistory } from "../../clients/talos/service-history.ts";
 import { firstSuccess } from "../../support/errors/first-success.ts";
+import { formatCount } from "../../support/format.ts";
 
 /** Kubernetes gets this multiple of the run's timeout, because a slow Proxmox cluster first has to pull its images. */
 const PULL_TIMEOUT_FACTOR = 2;
@@ -41,22 +42,20 @@ export async function fetchKubeconfig(run: CastleRun, clients: NodeClients): Pro
   const download = async (node: CastleNode) =>
     downloadKubeconfig(await clients.trusted(node), { signal: run.signal, deadline: 5_000 });
   let last = "";
-  return poll(
-    () =>
-      firstSuccess(planes.map(download), (failures) => {
-        last = failures.map(({ message }) => message).join("; ");
+  const attempt = () =>
+    firstSuccess(planes.map(download), (failures) => {
+      last = failures.map(({ message }) => message).join("; ");
+    });
+  return poll(attempt, {
+    interval: 250,
+    timeout,
+    signal: run.signal,
+    onTimeout: () =>
+      new CastleError("lifecycle/timed-out", {
+        message: `No control plane generated a kubeconfig within ${timeout / 1000} s: ${last}`,
+        hint: "castle status",
       }),
-    {
-      interval: 250,
-      timeout,
-      signal: run.signal,
-      onTimeout: () =>
-        new CastleError("lifecycle/timed-out", {
-          message: `No control plane generated a kubeconfig within ${timeout / 1000} s: ${last}`,
-          hint: "castle status",
-        }),
-    },
-  );
+  });
 }
 
 /** The kubelet's error if containerd failed to load its CRI plugin. */
@@ -130,10 +129,7 @@ export async function allNodesReady(
     return notReady.length === 0 ? true : undefined;
   };
   const pace = { interval: 250, maxInterval: 1_000, timeout, signal };
-  if ((await tryPoll(check, pace)) === true) {
-    const { length } = castle.nodes;
-    return { detail: `${length} ${length === 1 ? "node" : "nodes"}` };
-  }
+  if (await tryPoll(check, pace)) return { detail: formatCount(castle.nodes.length, "node") };
   const reports = await Promise.all(notReady.map(({ node }) => describeKubelet(run, clients, node)));
   throw new CastleError("lifecycle/timed-out", {
     message: `Not all nodes were Ready within ${timeout / 1000} s: ${[...notReady.map(({ why }) => why), ...reports].join("; ")}`,

@@ -54,14 +54,11 @@ export async function createMachines(
   const { castle, infrastructure, report } = run;
   await startup.getInstaller(run).confirmAll();
   const locations = (await listShares(run)).map(({ provider }) => provider.location);
-  const { plan } = await runStep(
-    report,
-    { id: "machines", title: `Machines on ${locations.join(" and ")}` },
-    async () => {
-      await infrastructure.announce?.(buildDnsRecords(castle));
-      return ensureMachines(run, secrets, (nodes) => startup.markRunning(nodes));
-    },
-  );
+  const step = { id: "machines", title: `Machines on ${locations.join(" and ")}` };
+  const { plan } = await runStep(report, step, async () => {
+    await infrastructure.announce?.(buildDnsRecords(castle));
+    return ensureMachines(run, secrets, (nodes) => startup.markRunning(nodes));
+  });
   return (node) => plan.creates.some(({ address }) => address === machineAddress(node));
 }
 
