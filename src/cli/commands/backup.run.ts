@@ -29,6 +29,7 @@ import {
   toKeptData,
   toVerificationData,
 } from "./backup-output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 
 interface BackupFlags extends BackupOptions, VerifyOptions, FileFlags, OutputFlags {}
 
@@ -44,16 +45,15 @@ interface VerifyFlags extends Omit<BackupFlags, "planDrill"> {
 }
 
 /** @throws CastleError lifecycle/not-raised, lab/not-running, talos/…, backup/… */
-export const backupCastle = createCommand(async (context, flags: CreateFlags) => {
-  const castleContext = await loadCastle(context, flags.file);
-  if (flags.verify !== undefined) return verifyExisting(castleContext, flags, flags.verify, flags.to);
+export const backupCastle = createClusterCommand(async (context, flags: CreateFlags) => {
+  if (flags.verify !== undefined) return verifyExisting(context, flags, flags.verify, flags.to);
   if (flags.noLab && !flags.prove) {
     throw new CastleError("command/usage", {
       message: "--no-lab applies only to castle backup verify",
       hint: "castle backup verify --new --no-lab",
     });
   }
-  return createBackup(castleContext, flags, { verifies: flags.prove });
+  return createBackup(context, flags, { verifies: flags.prove });
 });
 
 /** @throws CastleError command/usage, backup/…; with --new, the same as `backupCastle` */

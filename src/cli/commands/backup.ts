@@ -97,13 +97,13 @@ const pruneCommand = defineCommand({
   loader: async () => (await import("./backup-retention.run.ts")).runPrune,
 });
 
-function buildPinCommand(name: "pinBackup" | "unpinBackup", brief: string, fullDescription: string) {
+function buildPinCommand(isPinned: boolean, brief: string, fullDescription: string) {
   return defineCommand({
     brief,
     fullDescription,
     positional: [argument("BACKUP", "A name from castle backup list, or newest")],
     flags: { ...clusterFlags, from: locationFlag },
-    loader: async () => (await import("./backup-retention.run.ts"))[name],
+    loader: async () => (await import("./backup-retention.run.ts")).createPinCommand(isPinned),
   });
 }
 
@@ -146,12 +146,12 @@ export const backupRoutes = defineRoutes({
     extract: extractCommand,
     prune: pruneCommand,
     pin: buildPinCommand(
-      "pinBackup",
+      true,
       "Keep a backup permanently",
       "Retention keeps the backup and its volumes until you unpin it.",
     ),
     unpin: buildPinCommand(
-      "unpinBackup",
+      false,
       "Let a pinned backup expire",
       "The next backup or prune deletes it if it has expired.",
     ),

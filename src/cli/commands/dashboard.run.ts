@@ -1,8 +1,6 @@
 import { once } from "node:events";
 import { openWatchers, startDashboard } from "../../features/dashboard/dashboard.ts";
-import { DashboardWatcher } from "../../features/dashboard/watcher.ts";
 import { ignoreFailure } from "../../support/errors/failure.ts";
-import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
 import { fileFlag } from "../flags.ts";
 import { openBrowser } from "../open-browser.ts";
@@ -11,36 +9,24 @@ import type { DashboardFlags } from "./dashboard.ts";
 
 export const showDashboard = createCommand(
   async (context, { file, output, port, open }: DashboardFlags, ...specs: readonly string[]) => {
-    const { signal } = context;
+    const { process, signal } = context;
     const watchers = await openWatchers(context, specs.length === 0 ? [file] : specs, fileFlag.file.default);
     if (output === "json") {
       const documents = await Promise.all(watchers.map((watcher) => watcher.look(signal)));
       return createResult({ kind: "Dashboard", data: { castles: documents }, text: "" });
     }
-    await serveUntilInterrupted(context, { watchers, port, open });
+    let shallOpen = open;
+    const onAddress = (address: string) => {
+      process.stdout.write(`${address}\n`);
+      if (shallOpen) openBrowser(address, signal).catch(ignoreFailure);
+      shallOpen = false;
+    };
+    const server = await startDashboard({ port, watchers, onAddress }, signal);
+    process.stderr.write(
+      "Press Ctrl-C to stop. Each URL works once; after you use it, a new one is printed.\n",
+    );
+    if (!signal.aborted) await once(signal, "abort");
+    await server.close();
     return { kind: "Passed" };
   },
 );
-
-async function serveUntilInterrupted(
-  { process, signal }: Context,
-  options: {
-    readonly watchers: readonly DashboardWatcher[];
-    readonly port: number;
-    readonly open: boolean;
-  },
-): Promise<void> {
-  const { watchers, port } = options;
-  let shallOpen = options.open;
-  const onAddress = (address: string) => {
-    process.stdout.write(`${address}\n`);
-    if (shallOpen) openBrowser(address, signal).catch(ignoreFailure);
-    shallOpen = false;
-  };
-  const server = await startDashboard({ port, watchers, onAddress }, signal);
-  process.stderr.write(
-    "Press Ctrl-C to stop. Each URL works once; after you use it, a new one is printed.\n",
-  );
-  if (!signal.aborted) await once(signal, "abort");
-  await server.close();
-}

@@ -36,14 +36,16 @@ function toGhostsResult(castle: Castle, scan: GhostScan): ResultOf<"Ghosts"> {
       ghosts: ghosts.map(toGhostData),
       silent: report.nodes.flatMap(({ name, answer }) => (answer === "silent" ? [name] : [])),
       voteless: explainVoteless(scan),
-      alarms: report.nodes.flatMap(({ name, etcd }) =>
-        (etcd?.alarms ?? []).map((alarm) => ({ node: name, alarm })),
-      ),
+      alarms: listAlarms(report),
       waysOut,
     },
     text: formatGhosts(scan),
     exit: exitCodeFor(scan),
   });
+}
+
+function listAlarms({ nodes }: GhostScan["report"]) {
+  return nodes.flatMap(({ name, etcd }) => (etcd?.alarms ?? []).map((alarm) => ({ node: name, alarm })));
 }
 
 /** Exit code 4 if etcd did not respond, because finding no ghosts is then inconclusive. */
@@ -95,16 +97,13 @@ export function formatGhosts({ report, ghosts, quorum, waysOut, milliseconds }: 
   const unreachable = report.nodes.filter(({ answer }) => answer === "silent");
   const isKnown = report.nodes.some(({ answer }) => answer === "trusted" || answer === "maintenance");
   const foreign = report.nodes.filter(({ answer }) => answer === "foreign");
-  const alarms = report.nodes.flatMap(({ name, etcd }) =>
-    (etcd?.alarms ?? []).map((alarm) => `  etcd alarm ${alarm} on ${name}: castle health`),
-  );
   return [
     ...ghosts.map(formatGhost),
     ...formatQuorumLoss(waysOut),
     `${formatVerdict(count, quorum.state)} (${formatElapsed(milliseconds)})`,
     `  etcd: ${formatEtcd(quorum)}`,
     ...explainVoteless({ report, ghosts }).map((sentence) => `  ${sentence}`),
-    ...alarms,
+    ...listAlarms(report).map(({ node, alarm }) => `  etcd alarm ${alarm} on ${node}: castle health`),
     ...(unreachable.length === 0
       ? []
       : [`  not responding: ${unreachable.map(({ name }) => name).join(", ")}`]),

@@ -1,19 +1,20 @@
 import { defineCommand } from "../define-command.ts";
 import {
-  nameArgument,
+  argument,
   changeFlags,
-  ignoreBudgetsFlag,
   type FlagValues,
   formerFlag,
   formerSwitch,
+  ignoreBudgetsFlag,
   keyLossFlag,
   listFlag,
+  machineTimeoutFlag,
+  nameArgument,
   nodeChangeFlags,
   optionalText,
   parsedFlag,
   parseWholeNumber,
   switchFlag,
-  machineTimeoutFlag,
   textFlag,
   untestedFlag,
 } from "../flags.ts";
@@ -47,12 +48,7 @@ export const scaleCommand = defineCommand({
 
 const shiftFlags = {
   ...nodeChangeFlags,
-  to: {
-    kind: "parsed",
-    parse: String,
-    brief: "The new address of the first control plane",
-    placeholder: "ADDRESS",
-  },
+  to: { kind: "parsed", ...argument("ADDRESS", "The new address of the first control plane") },
   addressRange: textFlag(
     "FIRST-LAST",
     "The load balancer's new addresses (default: the old ones, moved by the same offset)",

@@ -1,25 +1,25 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
+import type { CastleContext } from "../../cluster/context/context.ts";
 import { formatShownPlan } from "../../cluster/infrastructure/effects.ts";
 import type { CastlePlan } from "../../features/up/plan.ts";
 import { describeChange, type PlanSummary, type ResourceChange } from "../../clients/machines/plan.ts";
 import { getLab } from "../../spec/lab.ts";
-import type { Context } from "../context.ts";
 import { createResult } from "../create-result.ts";
 import type { BudgetFlags } from "../flags.ts";
-import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
+import { formatWarnings, type ResultOf } from "../output.ts";
 import { runPlan } from "../../features/up/run-plan.ts";
 import type { NodePlan } from "../../features/up/documents.ts";
 import type { PlanFlags } from "./plan.ts";
 import type { PlatformPlan } from "../../cluster/platform/gitops/documents.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 
-export const showPlan = createCommand((context, flags: PlanFlags) => describePlan(context, flags));
+export const showPlan = createClusterCommand((context, flags: PlanFlags) => describePlan(context, flags));
 
 export async function describePlan(
-  context: Context,
+  context: CastleContext,
   flags: PlanFlags & BudgetFlags & { readonly dryRun?: boolean },
 ): Promise<ResultOf<"CastlePlan">> {
   const { castle, plan, labMissing, differs, volumes, values, warnings, notes, standIns } = await runPlan(
-    await loadCastle(context, flags.file),
+    context,
     flags,
   );
   const { machines, faults, nodes, platform, backupSchedule, podNetwork = [], bootstrap = [] } = plan;

@@ -1,14 +1,9 @@
 import { CastleError } from "../../support/errors/castle-error.ts";
 import type { ScaleRequest } from "../../cluster/node/spec-edit.ts";
 import { parseRange } from "../../spec/address.ts";
+import type { ScaleFlags } from "./nodes.ts";
 
-export interface ScaleRequestFlags {
-  readonly controlPlanes?: number;
-  readonly workers?: number;
-  readonly pool?: readonly string[];
-  readonly count?: number;
-  readonly names?: readonly string[];
-}
+type ScaleRequestFlags = Pick<ScaleFlags, "controlPlanes" | "workers" | "pool" | "count" | "names">;
 
 /**
  * Reads `--pool db=3`, and `--pool db` with its number as an argument, in `--count` or in `--workers`.

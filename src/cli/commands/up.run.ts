@@ -1,19 +1,18 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import { formatRecoveryList } from "../../cluster/context/recovery-list.ts";
 import { ingressAddress } from "../../manifests/platform/pool.ts";
 import { apiAddress } from "../../spec/control-planes.ts";
 import { formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
-import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
+import { formatWarnings, type ResultOf } from "../output.ts";
 import { type CreatedCastle, runUp } from "../../features/up/run-up.ts";
 import type { Castle } from "../../spec/castle.ts";
 import type { UpFlags } from "./up.ts";
+import { createClusterCommand } from "../cluster-command.ts";
 
-export const createCastle = createCommand(async (context, flags: UpFlags) => {
+export const createCastle = createClusterCommand(async (context, flags: UpFlags) => {
   if (flags.dryRun) return (await import("./plan.run.ts")).describePlan(context, flags);
-  const castleContext = await loadCastle(context, flags.file);
-  const { recovery, ...created } = await runUp(castleContext, flags);
-  return formatUpResult(castleContext.castle, created, recovery);
+  const { recovery, ...created } = await runUp(context, flags);
+  return formatUpResult(context.castle, created, recovery);
 });
 
 export function formatUpResult(

@@ -126,10 +126,6 @@ function findingLines({ object, message, fix }: Finding): readonly string[] {
   return [`  ✗ ${object}: ${message}`, ...(fix === undefined ? [] : [`    → ${fix}`])];
 }
 
-export function describeRehearsal(rehearsal: Rehearsal | undefined) {
-  return rehearsal === undefined ? {} : { rehearsal };
-}
-
 interface Rehearsed extends Preparation {
   readonly plan: UpgradePlan;
   readonly rehearsal: Rehearsal;
@@ -144,7 +140,7 @@ export function formatRehearsal(
   const isClean = findings.length === 0;
   return createResult({
     kind: "CastleUpgrade",
-    data: { ...formatPlan(castle, plan, preparation).data, ...describeRehearsal(rehearsal), warnings },
+    data: { ...formatPlan(castle, plan, preparation).data, rehearsal, warnings },
     text: [
       `${describeCoverage(rehearsal)}.`,
       isClean

@@ -8,7 +8,6 @@ import { collectWarnings, type Warning } from "../../support/journal/warnings.ts
 import { createResult } from "../create-result.ts";
 import { createCommand, formatWarnings, type ResultOf } from "../output.ts";
 import {
-  describeRehearsal,
   formatBackup,
   formatPlan,
   formatPreview,
@@ -36,7 +35,14 @@ export const upgradeCastle = createCommand(async (context, given: UpgradeFlags) 
   const { castle, path, text } = castleContext;
   const wanted = selectVersions(castle, flags);
   const volumes = selectVolumes(flags);
-  if (flags.pause) return pauseUpgrade(castleContext);
+  if (flags.pause) {
+    await runUpgradePause(castleContext);
+    return createResult({
+      kind: "CastleUpgradePaused",
+      data: { castle: castle.name },
+      text: `The upgrade of cluster ${castle.name} will pause before the next node.\nNext: castle upgrade to resume`,
+    });
+  }
   // An upgrade asks no question of its own.
   const request = { ...flags, yes: flags.yes || undefined, wanted, source: { path, text, file } };
   if (flags.undo) return undoLastStep(castleContext, request, warnings);
@@ -80,7 +86,7 @@ function formatUpgrade(
   const { data } = formatPlan(castle.name, plan, { obstacles: [], backup });
   return createResult({
     kind: "CastleUpgrade",
-    data: { ...data, done: true, ...describeRehearsal(rehearsal), warnings },
+    data: { ...data, done: true, rehearsal, warnings },
     text: [
       ...(rehearsal === undefined ? [] : [`${describeCoverage(rehearsal)} in the rehearsal.`]),
       plan.steps.length === 0 && review.preflight !== undefined
@@ -112,16 +118,6 @@ function selectVersions(
     ...(talos === undefined ? {} : { talos }),
     ...(kubernetes === undefined ? {} : { kubernetes }),
   };
-}
-
-async function pauseUpgrade(context: CastleContext): Promise<ResultOf<"CastleUpgradePaused">> {
-  const { castle } = context;
-  await runUpgradePause(context);
-  return createResult({
-    kind: "CastleUpgradePaused",
-    data: { castle: castle.name },
-    text: `The upgrade of cluster ${castle.name} will pause before the next node.\nNext: castle upgrade to resume`,
-  });
 }
 
 const EARLIER_EXTENSIONS = ", with its previous extensions";

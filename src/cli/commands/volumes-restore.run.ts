@@ -1,4 +1,3 @@
-import { loadCastle } from "../../cluster/context/spec-file.ts";
 import {
   cancelVolumeRestore,
   restoreVolume,
@@ -8,31 +7,30 @@ import { CastleError } from "../../support/errors/castle-error.ts";
 import { createResult } from "../create-result.ts";
 import type { FileFlags, OutputFlags } from "../flags.ts";
 import { collectWarnings } from "../../support/journal/warnings.ts";
-import { createCommand, type ResultOf } from "../output.ts";
+import { createClusterCommand } from "../cluster-command.ts";
+import type { DocumentData } from "../documents.ts";
 
 interface RestoreFlags extends FileFlags, OutputFlags, VolumeRestoreOptions {
   readonly cancel: boolean;
 }
 
 /** @throws CastleError volume/…, backup/… */
-export const runVolumeRestore = createCommand(async (context, flags: RestoreFlags, name: string) => {
-  const { file, cancel, output: _, ...options } = flags;
+export const runVolumeRestore = createClusterCommand(async (context, flags: RestoreFlags, name: string) => {
+  const { file: _file, cancel, output: _output, ...options } = flags;
   const { dryRun, yes } = options;
-  const loaded = await loadCastle(context, file);
-  const castle = loaded.castle.name;
+  const castle = context.castle.name;
   if (cancel && (options.from ?? options.backup ?? options.as ?? options.class) !== undefined)
     throw new CastleError("command/usage", {
       message: "--cancel takes none of --from, --backup, --as, and --class",
     });
-  if (cancel)
-    return formatCancellation({
-      castle,
-      dryRun,
-      ...(await cancelVolumeRestore(loaded, name, { dryRun, yes })),
-    });
-  const { report, warnings } = collectWarnings(loaded.report);
+  if (cancel) {
+    const { claim, canceled, mayBeReplaced } = await cancelVolumeRestore(context, name, { dryRun, yes });
+    const data = { castle, claim, dryRun, canceled, mayBeReplaced };
+    return createResult({ kind: "VolumeRestoreCanceled", data, text: formatCancellation(data) });
+  }
+  const { report, warnings } = collectWarnings(context.report);
   const { claim, node, replaced, pods, state, what, source } = await restoreVolume(
-    { ...loaded, report },
+    { ...context, report },
     name,
     options,
   );
@@ -44,23 +42,15 @@ export const runVolumeRestore = createCommand(async (context, flags: RestoreFlag
   });
 });
 
-type Cancellation = ResultOf<"VolumeRestoreCanceled">;
-
 function formatCancellation({
-  castle,
   claim,
   dryRun,
   canceled,
   mayBeReplaced,
-}: Cancellation["data"]): Cancellation {
+}: DocumentData<"VolumeRestoreCanceled">): string {
+  if (!canceled) return `${claim} has no unfinished restore`;
   const outcome = mayBeReplaced
     ? "It was interrupted in its last step, so the volume may already have the backup's data"
     : "The backup is not written to its volume";
-  return createResult({
-    kind: "VolumeRestoreCanceled",
-    data: { castle, claim, dryRun, canceled, mayBeReplaced },
-    text: canceled
-      ? `${dryRun ? `This would cancel the restore of ${claim}` : `The restore of ${claim} is canceled`}. ${outcome}`
-      : `${claim} has no unfinished restore`,
-  });
+  return `${dryRun ? `This would cancel the restore of ${claim}` : `The restore of ${claim} is canceled`}. ${outcome}`;
 }

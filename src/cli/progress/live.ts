@@ -40,8 +40,8 @@ export function createLiveProgress(output: Output, { color }: { readonly color: 
   const draw = (settled = "") => {
     const width = output.columns ?? 80;
     const spinner = FRAMES[frame] ?? "";
-    const lines = layoutSteps(running).map(({ step, depth }) =>
-      truncateToWidth(runningLine({ ...step, depth, spinner }, paint), width - 1),
+    const lines = layoutSteps(running).map((step) =>
+      truncateToWidth(runningLine({ ...step, spinner }, paint), width - 1),
     );
     const up = drawn === 0 ? "" : `\u001B[${drawn}A`;
     output.write(
@@ -122,10 +122,7 @@ export function createLiveProgress(output: Output, { color }: { readonly color: 
   return progress;
 }
 
-interface PlacedStep {
-  readonly step: Running;
-  readonly depth: 0 | 1;
-}
+type PlacedStep = Running & { readonly depth: 0 | 1 };
 
 /**
  * Running steps in order of their start, each followed by its substeps. A substep without a running parent is shown as
@@ -137,10 +134,8 @@ function layoutSteps(running: ReadonlyMap<string, Running>): readonly PlacedStep
   return all
     .filter(([, step]) => !isPiece(step))
     .flatMap(([id, step]): PlacedStep[] => [
-      { step, depth: 0 },
-      ...all
-        .filter(([, { parent }]) => parent === id)
-        .map(([, piece]): PlacedStep => ({ step: piece, depth: 1 })),
+      { ...step, depth: 0 },
+      ...all.flatMap(([, piece]) => (piece.parent === id ? { ...piece, depth: 1 as const } : [])),
     ]);
 }
 
@@ -149,7 +144,7 @@ function progressFraction({ done, total }: Extract<StepEvent, { type: "progress"
 }
 
 function runningLine(
-  { title, since, message, share, depth, spinner }: Running & { depth: 0 | 1; spinner: string },
+  { title, since, message, share, depth, spinner }: PlacedStep & { spinner: string },
   { dim, cyan }: Paint,
 ): string {
   const filled = share === undefined ? 0 : Math.round(share * BAR_WIDTH);

@@ -1,4 +1,6 @@
-import { open, stat } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import { stat } from "node:fs/promises";
 import { stripVTControlCharacters } from "node:util";
 import { type PowerAction, prepareExec, readConsole, setPower } from "../../../features/lab/machines.ts";
 import { tryPoll } from "../../../support/poll.ts";
@@ -27,16 +29,10 @@ async function followFile({ signal, process }: Context, path: string): Promise<v
   const printNewBytes = async () => {
     const size = await sizeNow();
     if (size < from) from = 0;
-    if (size > from) {
-      const file = await open(path);
-      try {
-        const { buffer, bytesRead } = await file.read(Buffer.alloc(size - from), 0, size - from, from);
-        process.stdout.write(stripVTControlCharacters(buffer.toString("utf8", 0, bytesRead)));
-        from += bytesRead;
-      } finally {
-        await file.close();
-      }
-    }
+    if (size === from) return;
+    const bytes = await buffer(createReadStream(path, { start: from, end: size - 1 }));
+    process.stdout.write(stripVTControlCharacters(bytes.toString()));
+    from += bytes.length;
   };
   await tryPoll(printNewBytes, { interval: 200, timeout: Infinity, signal }).catch((error: unknown) => {
     if (!signal.aborted) throw error;
@@ -54,11 +50,7 @@ export const execInMachine = createCommand(async (context, flags: ExecFlags, ...
 
 const POWER_RESULTS = { on: "is on", off: "has shut down", cut: "lost power" } as const;
 
-export const powerOn = switchPower("on");
-export const powerOff = switchPower("off");
-export const cutPower = switchPower("cut");
-
-function switchPower(action: PowerAction) {
+export function switchPower(action: PowerAction) {
   return createCommand(async (context, { file }: FileFlags & OutputFlags, node: string) => {
     const data = await setPower(context, file, node, action);
     return createResult({ kind: "LabPower", data, text: `${data.machine} ${POWER_RESULTS[action]}` });

@@ -1,5 +1,6 @@
 import { defineCommand, defineRoutes } from "../../define-command.ts";
 import { argument, nameArgument, clusterFlags, fileFlag, type FlagValues, switchFlag } from "../../flags.ts";
+import type { PowerAction } from "../../../features/lab/machines.ts";
 
 const node = nameArgument("NODE", "A machine's name or VM ID");
 
@@ -35,31 +36,20 @@ export const labExecCommand = defineCommand({
   loader: async () => (await import("./machines.run.ts")).execInMachine,
 });
 
-const power = { flags: clusterFlags, positional: [node] } as const;
-
-const powerOnCommand = defineCommand({
-  brief: "Power a machine on",
-  ...power,
-  loader: async () => (await import("./machines.run.ts")).powerOn,
-});
-
-const powerOffCommand = defineCommand({
-  brief: "Shut down a machine, and cut its power after 60 s",
-  ...power,
-  loader: async () => (await import("./machines.run.ts")).powerOff,
-});
-
-const cutPowerCommand = defineCommand({
-  brief: "Cut a machine's power immediately; its disks are kept",
-  ...power,
-  loader: async () => (await import("./machines.run.ts")).cutPower,
-});
+function buildPowerCommand(action: PowerAction, brief: string) {
+  return defineCommand({
+    brief,
+    positional: [node],
+    flags: clusterFlags,
+    loader: async () => (await import("./machines.run.ts")).switchPower(action),
+  });
+}
 
 export const labPowerRoutes = defineRoutes({
   docs: { brief: "Switch a machine on or off, or cut its power" },
   routes: {
-    on: powerOnCommand,
-    off: powerOffCommand,
-    cut: cutPowerCommand,
+    on: buildPowerCommand("on", "Power a machine on"),
+    off: buildPowerCommand("off", "Shut down a machine, and cut its power after 60 s"),
+    cut: buildPowerCommand("cut", "Cut a machine's power immediately; its disks are kept"),
   },
 });

@@ -1,14 +1,9 @@
 import { defineCommand } from "../../define-command.ts";
-import { clusterFlags, type FlagValues, sitePositional } from "../../flags.ts";
+import { argument, clusterFlags, type FlagValues, sitePositional } from "../../flags.ts";
 
 const sourceFlags = {
   ...clusterFlags,
-  from: {
-    kind: "parsed",
-    parse: String,
-    brief: "Folder with the initial content of the repository",
-    placeholder: "FOLDER",
-  },
+  from: { kind: "parsed", ...argument("FOLDER", "Folder with the initial content of the repository") },
 } as const;
 
 export type SourceFlags = FlagValues<typeof sourceFlags>;
