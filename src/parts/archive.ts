@@ -57,9 +57,8 @@ export async function exportParts(
 
 async function archiveEntries(store: PartsStore, names: readonly string[]): Promise<TarEntry[]> {
   const entries: TarEntry[] = [{ type: "directory", path: "castle-parts", mode: 0o755 }];
-  const digests = new Set<string>();
   // Files that images share are stored once, as links from one object into another.
-  const folders: { name: string; folder: string }[] = [];
+  const folders = new Map<string, string>();
   for (const name of names) {
     await store.resolveOptional(name);
     const found = await store.objects.lookUp(await store.key(name));
@@ -67,13 +66,11 @@ async function archiveEntries(store: PartsStore, names: readonly string[]): Prom
     const { record } = found;
     const content = Buffer.from(`${JSON.stringify(record)}\n`);
     entries.push({ type: "file", path: `castle-parts/${record.key}.json`, mode: 0o644, content });
-    if (digests.has(record.digest)) continue;
-    digests.add(record.digest);
-    folders.push({ name: record.digest, folder: found.folder });
+    folders.set(record.digest, found.folder);
   }
   const inodes = new Map<string, string>();
-  for (const { name, folder } of folders) {
-    const prefix = `castle-parts/${name}`;
+  for (const [digest, folder] of folders) {
+    const prefix = `castle-parts/${digest}`;
     entries.push({ type: "directory", path: prefix, mode: 0o755 });
     entries.push(...treeEntries(folder, prefix, inodes));
   }

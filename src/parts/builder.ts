@@ -188,26 +188,19 @@ async function buildPart(part: Part, context: BuildContext): Promise<void> {
   } catch (error) {
     if (error instanceof CastleError && error.code === "command/interrupted") throw error;
     if (signal?.aborted === true) throw error;
-    throw isDiskFull(error) || (await isFull(root)) ? diskFull(part, root, error) : buildFailed(part, error);
+    const failure = `${part.name} ${part.version} could not be built`;
+    const reason = error instanceof Error ? error.message : String(error);
+    if (isDiskFull(error) || (await isFull(root))) {
+      throw new CastleError("parts/disk-full", {
+        message: `${failure}, because the disk of ${root} is full: ${reason}`,
+        hint: "free up disk space, then run castle parts build to resume",
+        cause: error,
+      });
+    }
+    throw new CastleError("parts/build-failed", {
+      message: `${failure}: ${reason}`,
+      hint: "run castle parts build to resume",
+      cause: error,
+    });
   }
-}
-
-function diskFull({ name, version }: Part, root: string, cause: unknown): CastleError {
-  return new CastleError("parts/disk-full", {
-    message: `${name} ${version} could not be built, because the disk of ${root} is full: ${errorMessage(cause)}`,
-    hint: "free up disk space, then run castle parts build to resume",
-    cause,
-  });
-}
-
-function buildFailed({ name, version }: Part, cause: unknown): CastleError {
-  return new CastleError("parts/build-failed", {
-    message: `${name} ${version} could not be built: ${errorMessage(cause)}`,
-    hint: "run castle parts build to resume",
-    cause,
-  });
-}
-
-function errorMessage(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }

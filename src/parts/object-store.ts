@@ -7,6 +7,7 @@ import { writeFileAtomic } from "../support/write-file.ts";
 import { lstatSync } from "node:fs";
 import { tarStream } from "../clients/registry/tar-stream.ts";
 import { treeEntries } from "../clients/registry/tree-entries.ts";
+import { tryReadJson } from "../support/json.ts";
 
 const recordShape = z.object({
   name: z.string(),
@@ -87,9 +88,7 @@ export class ObjectStore {
   }
 
   async #record(key: string): Promise<PartRecord | undefined> {
-    const text = await readFile(this.#recordFile(key), "utf8").catch(() => undefined);
-    if (text === undefined) return undefined;
-    return tryCall(() => parsePartRecord(text));
+    return recordShape.safeParse(await tryReadJson(this.#recordFile(key))).data;
   }
 
   #object(digest: string): string {

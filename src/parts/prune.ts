@@ -25,11 +25,9 @@ export async function findLeftovers(store: PartsStore, inUse: ReadonlySet<string
   for (const name of await namesIn(join(root, "recipes"))) {
     const key = name.replace(/\.json$/, "");
     const digest = await store.objects.digest(key);
-    if (known.has(key) || (digest !== undefined && inUse.has(digest))) {
-      if (digest !== undefined) keep.add(digest);
-    } else {
-      recipes.push(key);
-    }
+    const isUsed = known.has(key) || (digest !== undefined && inUse.has(digest));
+    if (!isUsed) recipes.push(key);
+    else if (digest !== undefined) keep.add(digest);
   }
   const folders = (await namesIn(join(root, "objects"))).filter((name) => !name.endsWith(".stamp"));
   const objects = folders.filter((digest) => !keep.has(digest));

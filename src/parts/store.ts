@@ -153,14 +153,8 @@ export class PartsStore {
   }
 
   /** Makes `resolve` wait for these parts. @returns callbacks for each finished part and for the end of the build */
-  announce(parts: readonly Part[]): {
-    readonly built: (name: string) => void;
-    readonly end: (error?: unknown) => void;
-  } {
-    const settle = new Map<
-      string,
-      { readonly resolve: () => void; readonly reject: (error: unknown) => void }
-    >();
+  announce(parts: readonly Part[]) {
+    const settle = new Map<string, { resolve: () => void; reject: (error: unknown) => void }>();
     for (const { name } of parts) {
       const promise = new Promise<void>((resolve, reject) => settle.set(name, { resolve, reject }));
       // Avoids an unhandled rejection if nothing is waiting.
@@ -168,11 +162,11 @@ export class PartsStore {
       this.#underway.set(name, promise);
     }
     return {
-      built: (name) => {
+      built: (name: string) => {
         settle.get(name)?.resolve();
         this.#underway.delete(name);
       },
-      end: (error) => {
+      end: (error?: unknown) => {
         for (const { name } of parts) {
           settle.get(name)?.reject(error);
           this.#underway.delete(name);
