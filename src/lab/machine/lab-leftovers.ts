@@ -68,7 +68,7 @@ async function processes(
   const files = await Promise.all(
     namespaces.map((name) => stat(join(NETNS_FOLDER, name)).catch(() => undefined)),
   );
-  const inodes = files.flatMap((file) => (file === undefined ? [] : `net:[${file.ino}]`));
+  const inodes = new Set(files.flatMap((file) => (file === undefined ? [] : `net:[${file.ino}]`)));
   const inGroup = new Set(await cgroupProcesses(labCgroup(lab)));
   const pids = (await list("/proc")).filter((name) => /^\d+$/.test(name)).map(Number);
   const machines = `${machinesFolder(join(states, lab))}/`;
@@ -81,7 +81,7 @@ async function processes(
       ]);
       const belongs =
         inGroup.has(pid) ||
-        (network !== undefined && inodes.includes(network)) ||
+        (network !== undefined && inodes.has(network)) ||
         isDaemon(commandLine, lab) ||
         commandLine.split("\0").some((argument) => isBootFolder(argument, machines));
       if (!belongs) return [];
