@@ -213,10 +213,10 @@ function formatError(error: CastleError, isDebugging: boolean): string {
 }
 
 /** @throws CastleError command/usage: `-o json` prints one document, and following never ends */
-export function assertNoJsonWithFollow(output: OutputFormat): void {
+export function assertNoJsonWithFollow(output: OutputFormat, flag = "--follow"): void {
   if (output !== "json") return;
   throw new CastleError("command/usage", {
-    message: "--follow streams output, but -o json prints a single document",
+    message: `${flag} streams output, but -o json prints a single document`,
     hint: "use only one of them",
   });
 }

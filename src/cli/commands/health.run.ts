@@ -14,7 +14,7 @@ const WATCH_INTERVAL_MS = 3_000;
 
 export const showHealth = createCommand(async (context, { file, output, watch }: HealthFlags) => {
   if (watch) {
-    assertNoJsonWithFollow(output);
+    assertNoJsonWithFollow(output, "--watch");
     return watchHealth(context, file);
   }
   const start = performance.now();

@@ -10,7 +10,7 @@ import {
   pullParts,
   verifyParts,
 } from "../../features/parts/parts.ts";
-import { formatBytes } from "../../support/format.ts";
+import { formatBytes, formatCount } from "../../support/format.ts";
 import { confirm } from "../confirm.ts";
 import { createResult } from "../create-result.ts";
 import type { OutputFlags, YesFlags } from "../flags.ts";
@@ -53,7 +53,11 @@ export const runExport = createCommand(async (context, flags: ListFlags, archive
 
 export const runImport = createCommand(async (context, _flags: OutputFlags, archive: string) => {
   const data = await importArchive(context, archive);
-  return createResult({ kind: "PartsImported", data, text: `${data.parts.length} parts are in the store` });
+  return createResult({
+    kind: "PartsImported",
+    data,
+    text: `The store has ${formatCount(data.parts.length, "part")}`,
+  });
 });
 
 export const runPrune = createCommand(

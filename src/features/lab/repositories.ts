@@ -57,7 +57,7 @@ export async function createSource(
   const hypervisor = getLab(castle);
   if (hypervisor === undefined) {
     throw new CastleError("command/usage", {
-      message: `Cluster ${castle.name} runs on Proxmox, where castle does not provide a Git server`,
+      message: `Cluster ${castle.name} is not in a lab, so castle provides no Git server for it`,
       hint: `make ${site.source} a repository with your own remote, then: castle publish ${site.name}`,
     });
   }

@@ -64,7 +64,7 @@ const operations = {
   ),
   /** The URL under which pods reach a server that the host reaches under this one. */
   relay: defineOperation({ endpoint: z.url() }, { endpoint: z.string() }),
-  /** Serves these sites, NAME.localhost each, and no others on a port of 127.0.0.1; it keeps its port. */
+  /** Serves these sites, NAME.localhost each, and the earlier ones on a port of 127.0.0.1; it keeps its port. */
   sites: defineOperation({ sites: z.array(proxiedSiteShape).min(1) }, { port: z.int() }),
   /** `off` shuts the machine down and cuts the power after 60 s; `cut` cuts it immediately. */
   power: defineOperation({ vmid: z.int(), action: z.enum(["on", "off", "cut"]) }, {}),

@@ -1,6 +1,6 @@
 import { readLabStatus, type StoppedLab } from "../../../features/lab/status.ts";
 import { bringLabUp, type LabUpOptions } from "../../../features/lab/up.ts";
-import { formatBytes } from "../../../support/format.ts";
+import { formatBytes, formatCount } from "../../../support/format.ts";
 import { createResult } from "../../create-result.ts";
 import type { FileFlags, OutputFlags } from "../../flags.ts";
 import { createCommand, type ResultOf } from "../../output.ts";
@@ -14,7 +14,7 @@ export const startLabByName = createCommand(
       kind: "LabUp",
       data,
       text: [
-        `Lab ${lab} is up: a Proxmox VE API at ${endpoint}, ${machines.length} machines`,
+        `Lab ${lab} is up: a Proxmox VE API at ${endpoint}, ${formatCount(machines.length, "machine")}`,
         `For Terraform and other clients: set -a; . ${environment}; set +a`,
         "It sets PROXMOX_VE_ENDPOINT, PROXMOX_VE_API_TOKEN and SSL_CERT_FILE; only root can read it.",
         "Next: castle up, castle lab status",
