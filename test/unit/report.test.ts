@@ -154,6 +154,11 @@ test.each([
   "hostname lookup 'hobbiton' failed - failed to get address info for: hobbiton: Name or service not known",
   "Host: hobbiton. is not in the cert's altnames: DNS:localhost, DNS:miller, DNS:miller.lan",
   "x509: certificate is valid for localhost, miller, miller.lan, not hobbiton",
+  "mount.nfs: access denied by server while mounting hobbiton:/export/vms",
+  "mount.nfs: Failed to resolve server hobbiton: Name or service not known",
+  "error fetching datastores - 500 Can't connect to hobbiton:8007",
+  "getaddrinfo ENOTFOUND hobbiton, and getaddrinfo EAI_AGAIN miller",
+  "Could not resolve proxy: miller; ssh: Could not resolve hostname hobbiton: Name or service not known",
 ])("it replaces the names that only another system knows: %s", async (line) => {
   await fail(() => Promise.reject(new Error(`${line}\n{"searchDomains": ["local"]}`)));
   const text = await report();

@@ -18,6 +18,9 @@ const DOTTED = String.raw`(?<![\w-])(?:[\w-]+\.)+[a-z]{2,}(?![a-z\d])`;
 /** Where a word without dots is the name of a host or a user. */
 const NAMED =
   /(?::\/\/|\bUPID:|\blookup (?=\S+(?: on |: no such))|\bnodes\/(?=[\w-]+\/)|\/(?:home|Users)\/|\b(?:user|hostname(?: lookup)?|node)"?:? ["']|\b(?:VM|container) \d+ \(|\bDNS:)([a-z][\w-]*)(?![\w-]|\.\w)/gi;
+/** A server that a program could not reach: NFS, Proxmox Backup Server, a proxy, Git, or SSH. */
+const UNREACHED =
+  /\b(?:mounting (?=[\w-]+:\/)|connect to (?=[\w-]+:\d)|resolve (?:server|hostname|host:|proxy:) |getaddrinfo [A-Z_]+ )([a-z][\w-]*)(?![\w-]|\.\w)/gi;
 /** Lists of names: a VM inherits its host's search domains, which Talos logs, and a certificate names its hosts. */
 const LISTED =
   /(?:search_?domains": \[|domainname": |certificate is valid for |Host: (?=\S+ is not in))((?:"?[\w.-]+"?(?:, (?:not )?)?)+)/gi;
@@ -40,9 +43,8 @@ export function replaceNames(text: string, known: readonly (readonly [string, st
   const listed = [...text.matchAll(LISTED)].flatMap(
     ([, list = ""]) => list.match(/(?!not )\b[\w.-]*\w/g) ?? [],
   );
-  const found = [...[...text.matchAll(NAMED)].map(([, name = ""]) => name), ...listed].map(
-    (name) => [name, "name"] as const,
-  );
+  const single = [...text.matchAll(NAMED), ...text.matchAll(UNREACHED)].map(([, name = ""]) => name);
+  const found = [...single, ...listed].map((name) => [name, "name"] as const);
   const kinds = new Map([...found, ...known].map(([name, kind]) => [name.toLowerCase(), kind]));
   const names = [...kinds.keys()]
     .filter((name) => name.length > 1 && !PUBLIC.test(name))
