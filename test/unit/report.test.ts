@@ -1,8 +1,8 @@
 import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { status } from "@grpc/grpc-js";
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { createCommand } from "../../src/cli/output.ts";
 import { withApi } from "../../src/clients/kubernetes/api.ts";
 import { withProxmox } from "../../src/clients/machines/proxmox/proxmox-client.ts";
@@ -202,6 +202,12 @@ test("it has failed requests to Talos and Kubernetes, but no response about a Se
 
 test("a real command's failure is kept across usage errors, and what cannot be read is unknown", async () => {
   await writeSpec(`{ proxmox: { endpoint: "https://127.0.0.1:${await freePort()}", node: gandalf } }`);
+  // castle only asks it for its version before Proxmox fails.
+  await writeFile(join(cwd, "terraform"), `#!/bin/sh\necho '{"terraform_version":"1.11.0"}'\n`, {
+    mode: 0o755,
+  });
+  vi.stubEnv("PATH", `${cwd}${delimiter}${process.env["PATH"]}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
   expect((await run("down --yes")).stderr).toContain("[infra/endpoint-unreachable]");
   expect((await run("events --follow -o json")).exit).toBe(2);
   const text = await report();

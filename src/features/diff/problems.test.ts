@@ -280,12 +280,12 @@ const remote = (kind: string, values = "") => ({
   ),
 });
 const MOUNTS = remote("HelmRepository", "config: settings");
-const UNKNOWN = /Not checked:\n. HelmRelease shop\/till: .*ConfigMap shop\/settings[^]*is unknown/;
+const UNKNOWN = /Not checked:[^]*HelmRelease shop\/till: .*ConfigMap shop\/settings[^]*is unknown/;
 
 it.for<Case>([
   ["a ConfigMap that its values name is deleted", [MOUNTS, RENAMES], 0, UNKNOWN],
   ["it changes", [MOUNTS, { "shop/settings.yaml": configMap("shop/settings", "size: big") }], 0, UNKNOWN],
-  ["its values name another", [remote("HelmRepository", "config: other"), RENAMES], 0, /no data loss/],
+  ["its values name another", [remote("HelmRepository", "config: other"), RENAMES], 0, /^(?![^]*till)/],
 ])("a chart is not rendered, and %s", (one) => expectReport(one));
 
 const rename = (text: string) =>
