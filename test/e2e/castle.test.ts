@@ -96,7 +96,11 @@ describe.skipIf(!canRunLab)("a cluster in the lab", () => {
     const watch = castle.start("kubectl", "--", "get", "nodes", "--watch");
     await once(watch.stdout, "data");
     watch.kill("SIGTERM");
-    expect(await watch).toMatchObject({ exitCode: 1, isForcefullyTerminated: false });
+    // kubectl prints the list before it handles signals. It exits with 1 after that, and until then is killed.
+    expect(await watch).toMatchObject({
+      exitCode: expect.toBeOneOf([1, 143]),
+      isForcefullyTerminated: false,
+    });
   });
 
   it("has three voters according to the real etcdctl", async () => {
