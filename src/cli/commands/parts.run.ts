@@ -56,7 +56,7 @@ export const runImport = createCommand(async (context, _flags: OutputFlags, arch
   return createResult({
     kind: "PartsImported",
     data,
-    text: `The store has ${formatCount(data.parts.length, "part")}`,
+    text: `Imported ${formatCount(data.parts.length, "part")}`,
   });
 });
 
