@@ -1,6 +1,6 @@
 import { parse, stringify } from "yaml";
 import type { SpecFile } from "../../cluster/context/context.ts";
-import { isUsable, parseAddress, parseCidr, parseRange } from "../../spec/address.ts";
+import { isInRange, isUsable, parseAddress, parseCidr, parseRange } from "../../spec/address.ts";
 import type { Castle, CastleNode } from "../../spec/castle.ts";
 import { getAt } from "../../spec/config-tree.ts";
 import { GUEST_AGENT } from "../../spec/driver.ts";
@@ -90,10 +90,7 @@ function chooseAddress({ castle, text }: SpecFile, address: string | undefined) 
   const number = parseAddress(address);
   if (number === undefined || !isUsable(known(parseCidr(network.cidr)), number))
     throw new CastleError("command/usage", { message: `${address} is not an address for a node`, hint });
-  const isIn = (value: unknown) => {
-    const range = typeof value === "string" ? parseRange(value) : undefined;
-    return range !== undefined && range.first <= number && number <= range.last;
-  };
+  const isIn = (value: unknown) => typeof value === "string" && isInRange(parseRange(value), number);
   const owner = [
     nodes.find((node) => node.address === address)?.name,
     isIn(loadBalancer?.pool) && "loadBalancer.pool",

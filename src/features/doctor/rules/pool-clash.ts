@@ -1,4 +1,4 @@
-import { parseAddress } from "../../../spec/address.ts";
+import { isInRange, parseAddress } from "../../../spec/address.ts";
 import type { DoctorInput, Rule, FindingBody } from "../rule.ts";
 import type { Examination } from "../examination.ts";
 import { type AddressPool, addressPools } from "../../../manifests/read/objects/address-pools.ts";
@@ -100,5 +100,5 @@ function findForeignHolders(
 
 export function poolContains({ ranges }: AddressPool, address: string): boolean {
   const number = parseAddress(address);
-  return number !== undefined && ranges.some(({ first, last }) => first <= number && number <= last);
+  return ranges.some((range) => isInRange(range, number));
 }
