@@ -93,14 +93,11 @@ describe.skipIf(!canRunLab)("a cluster in the lab", () => {
   });
 
   it("stops kubectl when castle receives SIGTERM", async () => {
-    const watch = castle.start("kubectl", "--", "get", "nodes", "--watch");
+    // kubectl handles signals only after its first list, so this waits for the renewal of a lease instead.
+    const watch = castle.start("kubectl", "--", "get", "leases", "--all-namespaces", "--watch-only");
     await once(watch.stdout, "data");
     watch.kill("SIGTERM");
-    // kubectl prints the list before it handles signals. It exits with 1 after that, and until then is killed.
-    expect(await watch).toMatchObject({
-      exitCode: expect.toBeOneOf([1, 143]),
-      isForcefullyTerminated: false,
-    });
+    expect(await watch).toMatchObject({ exitCode: 1, isForcefullyTerminated: false });
   });
 
   it("has three voters according to the real etcdctl", async () => {

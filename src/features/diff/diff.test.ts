@@ -49,7 +49,7 @@ describe("an outdated branch", () => {
       { "shop/more.yaml": configMap("shop/more") },
       {},
       0,
-      /merge .* 1 file changed[^]*Found .*1 changed object/,
+      /merge .* 1 file changed[^]*Found (?:no data loss or blocking problem: )?1 changed object/,
     ],
     ["edits another line of the same file", ADDS_ENTRY, DROPS_ENTRY, LISTED, 3, /shop\/orders: deleted/],
     [
