@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { afterEach, describe, expect, it } from "vitest";
 import { serveOnLoopback } from "../../../test/fixtures/loopback-server.ts";
-import { downloadSchematic, registerSchematic, waitForImage } from "./image-factory.ts";
+import { downloadSchematic, listFactoryReleases, registerSchematic, waitForImage } from "./image-factory.ts";
 import { schematic, schematicId } from "./schematic.ts";
 
 const GUEST_AGENT = "siderolabs/qemu-guest-agent";
@@ -37,6 +37,16 @@ it("downloads a schematic, and does without one that the factory lacks or cannot
   status = 200;
   closers.pop()?.();
   expect(await downloadSchematic("1", options)).toBeUndefined();
+});
+
+it.each([
+  [200, '["v1.13.7","v1.13.9"]', ["v1.13.7", "v1.13.9"]],
+  [200, "<html>Sign in to the proxy</html>", undefined],
+  [200, "[]", undefined],
+  [503, '["v1.13.9"]', undefined],
+])("takes the answer %i %s for the releases %j", async (status, body, releases) => {
+  const options = { factory: await factory(() => ({ status, body })), env: {} };
+  expect(await listFactoryReleases(options)).toEqual(releases);
 });
 
 describe("registerSchematic", () => {

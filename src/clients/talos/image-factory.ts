@@ -6,6 +6,7 @@ import { abortAfter } from "../../support/abort-after.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { type Environment, LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../../support/http.ts";
 import { sha256 } from "../../support/sha256.ts";
+import { tryCall } from "../../support/try-call.ts";
 import {
   type Customization,
   describeImage,
@@ -18,6 +19,7 @@ import { STATUS_CODES } from "node:http";
 import { env as processEnv } from "node:process";
 
 const Registered = z.object({ id: z.string() });
+const Releases = z.array(z.string()).nonempty();
 
 interface FactoryOptions {
   /** Defaults to the public Talos image factory. */
@@ -83,13 +85,19 @@ export async function registerSchematic(
 const LOOKUP_TIMEOUT_MS = 5_000;
 
 /** The text of a schematic. Undefined: the factory does not know it, or does not respond. */
-export async function downloadSchematic(
-  id: string,
-  { factory = TALOS_FACTORY, env = processEnv, signal }: FactoryOptions,
-): Promise<string | undefined> {
+export function downloadSchematic(id: string, options: FactoryOptions): Promise<string | undefined> {
+  return lookUp(`schematics/${encodeURIComponent(id)}`, options);
+}
+
+/** The releases of Talos that the factory builds, without those that it has withdrawn. Undefined: unknown. */
+export async function listFactoryReleases(options: FactoryOptions): Promise<readonly string[] | undefined> {
+  const text = await lookUp("versions", options);
+  return Releases.safeParse(tryCall((): unknown => JSON.parse(text ?? ""))).data;
+}
+
+async function lookUp(path: string, { factory = TALOS_FACTORY, env = processEnv, signal }: FactoryOptions) {
   try {
-    const url = new URL(`${factory}/schematics/${encodeURIComponent(id)}`);
-    const { statusCode, body } = await sendRequest(url, {
+    const { statusCode, body } = await sendRequest(new URL(`${factory}/${path}`), {
       method: "GET",
       env,
       signal: abortAfter(signal, LOOKUP_TIMEOUT_MS),

@@ -1,3 +1,4 @@
+import { listFactoryReleases } from "../../clients/talos/image-factory.ts";
 import { openCastleParts, planRequiredParts } from "../../cluster/context/parts.ts";
 import type { HostContext } from "../../cluster/context/context.ts";
 import { isBuildable } from "../../parts/part.ts";
@@ -27,9 +28,17 @@ export interface Upgrade {
 export async function planUpgrade(context: HostContext, castle: Castle): Promise<Upgrade> {
   const to = castle.talos.version;
   const skip = (skipped: string) => ({ from: to, to, skipped });
-  const from = to.replace(/(?<=^v\d+\.\d+\.)[1-9]\d*$/, (patch) => String(Number(patch) - 1));
-  if (from === to) return skip(`${to} has no previous patch release`);
-  if (getLab(castle) === undefined) return { from, to };
+  const earlier = listEarlierPatches(to);
+  const [from] = earlier;
+  if (from === undefined) return skip(`${to} has no previous patch release`);
+  if (getLab(castle) === undefined) {
+    // The hosts may reach the factory even if this machine does not.
+    const offered = (await listFactoryReleases(context)) ?? earlier;
+    const newest = earlier.find((release) => offered.includes(release));
+    return newest === undefined
+      ? skip(`the Image Factory has no patch release before ${to}`)
+      : { from: newest, to };
+  }
   if (listContainers(castle).length > 0) return skip(`a lab has no containers of Talos ${from}`);
   const store = openCastleParts(context, withVersions(castle, { talos: from }));
   const { unavailable, builds } = await planRequiredParts(context, store, store.defaultParts(["vms"]));
@@ -37,6 +46,12 @@ export async function planUpgrade(context: HostContext, castle: Castle): Promise
   return lacking.every((name) => isBuildable(store.part(name)))
     ? { from, to }
     : skip(`the lab cannot download the image of Talos ${from}`);
+}
+
+/** For v1.13.2: v1.13.1 and v1.13.0. */
+function listEarlierPatches(version: string): readonly string[] {
+  const [, minor, patch = "0"] = /^(v\d+\.\d+)\.(\d+)$/.exec(version) ?? [];
+  return Array.from({ length: Number(patch) }, (_, index) => `${minor}.${index}`).toReversed();
 }
 
 /**
