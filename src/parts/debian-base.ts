@@ -211,7 +211,8 @@ export const vmNodeBase: DebianBase = {
       libjansson4 libjson-c5 libkmod2 libmd0 libmnl0 libmount1 libnftables1 libnftnl11 libpam0g libpopt0 libseccomp2
       libsystemd-shared libsystemd0 libtinfo6 libxtables12 lvm2 mdadm netbase nftables udev`),
   ],
-  drop: [...vmDrop, "usr/lib/x86_64-linux-gnu/gconv", "usr/lib/systemd", "usr/lib/udev/hwdb.d"],
+  // Talos takes an existing /var/lib to mean that /var is mounted.
+  drop: [...vmDrop, "usr/lib/x86_64-linux-gnu/gconv", "usr/lib/systemd", "usr/lib/udev/hwdb.d", "var/lib"],
 };
 
 /** What the Talos installer and imager call. */

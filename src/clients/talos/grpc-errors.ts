@@ -82,6 +82,9 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
   };
   const refusal = refusals[error.code];
   if (refusal !== undefined) return refusal();
+  // Until /var is mounted, in an image whose read-only root has a /var/lib.
+  if (call === "EtcdRecover" && reason.endsWith("read-only file system"))
+    return fail("talos/not-ready", `${node} is not ready for ${call}: ${reason}`);
   // In maintenance mode a configuration that cannot be parsed is answered with UNKNOWN.
   if (call === "ApplyConfiguration") {
     const hint = "check talos.patches and the node's patches in castle.yaml";

@@ -1,3 +1,5 @@
+import type { Readable } from "node:stream";
+import { status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import { fortress } from "../../../test/fixtures/talos/castle.ts";
 import { respondWith, fakeCastles, streamMessages } from "../../../test/fixtures/talos/fake-castle.ts";
@@ -101,4 +103,59 @@ test("areAllNew is false as soon as one control plane has this cluster's configu
   const found = new FoundControlPlanes(fortress);
   for (const node of fortress.nodes.slice(1, 2)) found.add(node, "ours");
   expect(await found.areAllNew).toBe(false);
+});
+
+/** A new control plane that refuses the snapshot so many times, because /var is not mounted yet. */
+async function mountLate(refusal: object, times: number, volume = "{}") {
+  const calls: string[] = [];
+  const resource = {
+    metadata: { id: "EPHEMERAL", version: "1", phase: "running" },
+    spec: { yamlSpec: volume },
+  };
+  const { run, clients } = await createCastle(() => ({
+    resources: { List: streamMessages(() => [{ resource }]) },
+    machine: {
+      EtcdRecover: (upload: Readable, reply: (error: object | null, answer?: object) => void) => {
+        calls.push("EtcdRecover");
+        if (calls.length <= times) return reply(refusal);
+        upload.resume().on("end", () => reply(null, { messages: [{}] }));
+      },
+      Bootstrap: respondWith(() => (calls.push("Bootstrap"), {})),
+    },
+  }));
+  return {
+    calls,
+    restore: (timeout = run.timeout) =>
+      bootstrapOnce({ ...run, timeout, snapshot: Buffer.alloc(2_000_000) }, clients, true),
+  };
+}
+
+const formatUploadError = (reason: string) => ({
+  code: status.UNKNOWN,
+  details: `error creating etcd recovery snapshot: open /var/lib/etcd.snapshot.1595537606: ${reason}`,
+});
+
+const NOT_MOUNTED = {
+  code: status.FAILED_PRECONDITION,
+  details: "etcd service is not ready for recovery yet",
+};
+
+test.each([NOT_MOUNTED, formatUploadError("read-only file system")])(
+  "a restore waits until /var is mounted: $details",
+  async (refusal) => {
+    const { calls, restore } = await mountLate(refusal, 2);
+    expect(await restore()).toBe("bootstrapped");
+    expect(calls).toEqual(["EtcdRecover", "EtcdRecover", "EtcdRecover", "Bootstrap"]);
+  },
+);
+
+test("a restore does not wait for a full disk", async () => {
+  const { calls, restore } = await mountLate(formatUploadError("no space left on device"), 1);
+  await expect(restore()).rejects.toThrow("no space left on device");
+  expect(calls).toEqual(["EtcdRecover"]);
+});
+
+test("a restore that times out names the volume that does not mount", async () => {
+  const { restore } = await mountLate(NOT_MOUNTED, Infinity, "errorMessage: no key matches");
+  await expect(restore(200)).rejects.toThrow("volume EPHEMERAL: no key matches");
 });

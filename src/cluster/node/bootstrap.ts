@@ -65,13 +65,11 @@ export async function bootstrapOnce(
     await confirmEmptyEtcd(run);
   }
   const client = await clients.trusted(first);
-  if (snapshot !== undefined) {
-    await retryWhileStarting(run, first.name, async () => {
-      await etcdRecover(client, snapshot, { signal });
-      return true;
-    });
-  }
   const explain = watchVolumes(run, first, client);
+  if (snapshot !== undefined) {
+    const upload = () => etcdRecover(client, snapshot, { signal }).then(() => true, explain);
+    await retryWhileStarting(run, first.name, upload);
+  }
   const outcome = await retryWhileStarting(run, first.name, () =>
     bootstrap(client, { recover: snapshot !== undefined, signal }).catch(explain),
   );
@@ -82,7 +80,7 @@ export async function bootstrapOnce(
 const VOLUME_CHECK_INTERVAL_MS = 5_000;
 
 /**
- * Talos refuses a bootstrap until etcd's volume is mounted, without giving that reason.
+ * Talos refuses a snapshot and a bootstrap until etcd's volume is mounted, without giving that reason.
  * @returns a function that reports the volumes that have failed, and rethrows an error with them
  */
 function watchVolumes({ report, signal }: RestoringRun, { name }: CastleNode, client: TalosClient) {
