@@ -55,12 +55,13 @@ export async function recordFailure(context: HostContext, file: string, failed: 
     code === "command/unexpected" && cause instanceof Error ? cause.stack : "",
     `Failed at ${context.now().toISOString()} with castle ${describeVersion()}, Talos ${castle.talos.version}, and Kubernetes ${castle.kubernetes.version}`,
   ].join("\n");
-  const record = { summary, requests: failed.requests, steps: listSteps(failed.events) };
+  const record = { summary, requests: failed.requests, steps: summarizeSteps(failed.events) };
   await writeFileAtomic((await castleHome(folder, castle.name)).failure, JSON.stringify(record));
   return true;
 }
 
-function listSteps(events: readonly StepEvent[]): readonly ReportStep[] {
+/** A step that is incomplete counts as failed. */
+export function summarizeSteps(events: readonly StepEvent[]): readonly ReportStep[] {
   const titles = new Map(events.flatMap((event) => ("title" in event ? [[event.id, event.title]] : [])));
   return events.flatMap((event): ReportStep | [] => {
     if (event.type === "skipped")

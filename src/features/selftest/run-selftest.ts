@@ -9,8 +9,8 @@ import { castleHome } from "../../cluster/infrastructure/home.ts";
 import { known } from "../../spec/known.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
 import { exists } from "../../support/exists.ts";
-import { asSubsteps, runStep, type StepResult } from "../../support/journal/step.ts";
-import { readFailure, recordFailure, type ReportStep } from "../report/failure-record.ts";
+import { asSubsteps, runStep, type StepEvent } from "../../support/journal/step.ts";
+import { readFailure, recordFailure, type ReportStep, summarizeSteps } from "../report/failure-record.ts";
 import { approveReportFile, writeReport } from "../report/write-report.ts";
 import { restrictAdvice } from "./restrict-advice.ts";
 import { listSteps, planUpgrade, type TestStep } from "./steps.ts";
@@ -50,10 +50,15 @@ class Results {
         seconds: Math.round(performance.now() - start) / 1000,
         note: text,
       });
-    const own = cluster.with({ report: asSubsteps(id, report) });
+    const events: StepEvent[] = [];
+    const record = (event: StepEvent) => {
+      events.push(event);
+      report(event);
+    };
+    const own = cluster.with({ report: asSubsteps(id, record) });
     try {
-      const work = () => run(own).then((detail) => (detail === undefined ? {} : { detail }));
-      add("passed", (await runStep<Partial<StepResult>>(report, { id, title: name }, work)).detail);
+      const work = async () => formatNote(await run(own), events);
+      add("passed", (await runStep(report, { id, title: name }, work)).detail);
     } catch (cause) {
       const code = signal.aborted ? "command/interrupted" : "command/unexpected";
       const error = restrictAdvice(
@@ -63,6 +68,15 @@ class Results {
       add("failed", error.message);
     }
   }
+}
+
+/** Adds what the commands have left incomplete: `castle start` succeeds even if health checks do not pass. */
+function formatNote(result: string | void, events: readonly StepEvent[]): { readonly detail?: string } {
+  const incomplete = summarizeSteps(events)
+    .filter((step) => step.result === "failed")
+    .map(({ name, note }) => `incomplete: ${name}${note === undefined ? "" : ` (${note})`}`);
+  const detail = [result ?? [], ...new Set(incomplete)].flat().join("; ");
+  return detail === "" ? {} : { detail };
 }
 
 /** `castle selftest`. Of the real cluster, it reads only castle.yaml. @throws CastleError before it has changed anything */
