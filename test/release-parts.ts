@@ -140,7 +140,7 @@ export const releaseParts: readonly ReleasePart[] = [
     sets: STORAGE,
     parts: ["restic", "talosctl"],
   }),
-  defineJourney("previous-release", ["take-over", "volumes"], {
+  defineJourney("previous-release", ["take-over", "volumes", "lost-data"], {
     folders: [],
     sets: STORAGE,
     releases: ["2604a265"],

@@ -157,20 +157,24 @@ async function runWith(
 
 describe("a run of suites", () => {
   it("ends with one line that counts all tests", async () => {
-    expect(await runWith({})).toMatchObject({ hasPassed: true, last: "4 passed, 0 failed" });
+    expect(await runWith({})).toMatchObject({ hasPassed: true, last: "5 passed, 0 failed" });
   });
 
   it("runs every file after a failure, and prints its duration", async () => {
     const { hasPassed, steps, lines } = await runWith({ failed: 2 });
-    expect({ hasPassed, steps }).toEqual({ hasPassed: false, steps: "contract e2e finish e2e e2e finish" });
-    expect(lines.slice(-7).map((line) => line.replace(/[\d.]+ min/, "N min"))).toEqual([
+    expect({ hasPassed, steps }).toEqual({
+      hasPassed: false,
+      steps: "contract e2e finish e2e e2e e2e finish",
+    });
+    expect(lines.slice(-8).map((line) => line.replace(/[\d.]+ min/, "N min"))).toEqual([
       "core: FAILED after N min",
       "  2 contract files: FAILED after N min",
       "  castle: ok in N min",
       "previous-release: ok in N min",
       "  take-over: ok in N min",
       "  volumes: ok in N min",
-      "4 passed, 2 failed",
+      "  lost-data: ok in N min",
+      "5 passed, 2 failed",
     ]);
   });
 
@@ -180,8 +184,8 @@ describe("a run of suites", () => {
     });
     expect(run).toMatchObject({
       hasPassed: false,
-      steps: "finish e2e e2e finish",
-      last: "2 passed, 1 failed",
+      steps: "finish e2e e2e e2e finish",
+      last: "3 passed, 1 failed",
     });
     expect(run.lines.join()).toContain("FAILED core: Error: no compiler");
   });
@@ -197,7 +201,7 @@ describe("a run of suites", () => {
     expect(await runWith({ skipped: 1 })).toMatchObject({ hasPassed: false });
     expect(await runWith({ skipped: 1 }, true)).toMatchObject({
       hasPassed: true,
-      last: "4 passed, 0 failed, 1 skipped",
+      last: "5 passed, 0 failed, 1 skipped",
     });
   });
 });
