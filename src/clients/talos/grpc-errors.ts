@@ -80,11 +80,10 @@ export function translateGrpcError(error: ServiceError, attempt: CallAttempt): C
     [status.UNIMPLEMENTED]: () => fail("talos/unsupported", `${node} does not support ${call}: ${reason}`),
     [status.NOT_FOUND]: () => fail("talos/not-found", `${node} found nothing for ${call}: ${reason}`),
   };
-  const refusal = refusals[error.code];
-  if (refusal !== undefined) return refusal();
   // Until /var is mounted, in an image whose read-only root has a /var/lib.
-  if (call === "EtcdRecover" && reason.endsWith("read-only file system"))
-    return fail("talos/not-ready", `${node} is not ready for ${call}: ${reason}`);
+  const isUnmounted = call === "EtcdRecover" && reason.endsWith("read-only file system");
+  const refusal = refusals[error.code] ?? (isUnmounted ? refusals[status.FAILED_PRECONDITION] : undefined);
+  if (refusal !== undefined) return refusal();
   // In maintenance mode a configuration that cannot be parsed is answered with UNKNOWN.
   if (call === "ApplyConfiguration") {
     const hint = "check talos.patches and the node's patches in castle.yaml";

@@ -5,8 +5,8 @@ import { hasAdoptedMachine } from "../../spec/adoption.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import type { Castle } from "../../spec/castle.ts";
 import { type Environment, LONG_CONNECT_TIMEOUT_MS, sendRequest } from "../../support/http.ts";
+import { parseJson } from "../../support/json.ts";
 import { sha256 } from "../../support/sha256.ts";
-import { tryCall } from "../../support/try-call.ts";
 import {
   type Customization,
   describeImage,
@@ -92,7 +92,7 @@ export function downloadSchematic(id: string, options: FactoryOptions): Promise<
 /** The releases of Talos that the factory builds, without those that it has withdrawn. Undefined: unknown. */
 export async function listFactoryReleases(options: FactoryOptions): Promise<readonly string[] | undefined> {
   const text = await lookUp("versions", options);
-  return Releases.safeParse(tryCall((): unknown => JSON.parse(text ?? ""))).data;
+  return Releases.safeParse(parseJson(text ?? "")).data;
 }
 
 async function lookUp(path: string, { factory = TALOS_FACTORY, env = processEnv, signal }: FactoryOptions) {
