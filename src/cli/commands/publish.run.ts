@@ -9,7 +9,7 @@ import {
   writeDockerFiles,
 } from "../../features/publish/site-commands.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
-import { formatBytes, formatElapsed } from "../../support/format.ts";
+import { formatBytes, formatCount, formatElapsed } from "../../support/format.ts";
 import { createResult } from "../create-result.ts";
 import { createCommand, type ResultOf } from "../output.ts";
 import { formatTable } from "../table.ts";
@@ -127,7 +127,7 @@ function formatPublishPlan(plan: PublishPlan): ResultOf<"PublishPlan"> {
     data: plan,
     text: [
       same ? `${tag} is already live` : `castle publish would publish ${tag}; ${live ?? "nothing"} is live`,
-      `  ${pages} pages, ${formatBytes(bytes)}; ${push.blobs} blobs (${formatBytes(push.bytes)}) would be pushed`,
+      `  ${formatCount(pages, "page")}, ${formatBytes(bytes)}; ${push.blobs} blobs (${formatBytes(push.bytes)}) would be pushed`,
       ...(unlisted ? ["  the live image does not list its files, so all are shown as added"] : []),
       ...formatPaths("+", added),
       ...formatPaths("~", changed),

@@ -175,6 +175,18 @@ describe("each fault is reported by its own check, with its object", () => {
       "DiskPressure: disk is full",
     ],
     [
+      "nodes-ready",
+      withCluster(({ nodes }) => ({
+        nodes: nodes.map((node, index) =>
+          index === 3
+            ? { ...node, badConditions: [{ type: "Ready", message: "PLEG is not healthy" }] }
+            : node,
+        ),
+      })),
+      "critical fortress-worker-1",
+      "NotReady: PLEG is not healthy",
+    ],
+    [
       "unknown-nodes",
       withCluster(({ nodes }) => ({
         nodes: [

@@ -1,7 +1,7 @@
 import { ignoreFailure } from "../../support/errors/failure.ts";
 import { readLayoutImage } from "../../clients/registry/layout-image.ts";
 import { listUnreadyPods, retryFailedPulls } from "../../clients/kubernetes/unready-pods.ts";
-import { formatBytes } from "../../support/format.ts";
+import { formatBytes, formatCount } from "../../support/format.ts";
 import { checkContainer } from "./delivery/container-check.ts";
 import type { Delivery, DeliveryCluster, ReleaseName } from "./delivery/delivery.ts";
 import { assertForward, type LiveRelease } from "./delivery/live-release.ts";
@@ -98,7 +98,7 @@ export async function runBuildPhase(
     const pages = run.within("registry", readPageCount(delivery, live));
     pages.catch(() => {});
     const release = await build(pages);
-    return { ...release, detail: `${release.pages} pages, ${release.digest.slice(7, 19)}` };
+    return { ...release, detail: `${formatCount(release.pages, "page")}, ${release.digest.slice(7, 19)}` };
   });
   const unchecked = await run.within("gitops", checkContainer(delivery, live, packed, pushOnly));
   const warnings = [...packed.warnings, ...unchecked];

@@ -128,7 +128,8 @@ async function applyMove(access: VolumeAccess, move: Move, scratchParent: string
     }
     await bindVolume(api, target, signal);
   });
-  await runStep(report, { id: "volume-clean", title: "Old copy deleted" }, async () => {
+  const title = source.node === to ? "No old copy remains" : "Old copy deleted";
+  await runStep(report, { id: "volume-clean", title }, async () => {
     for (const folder of move.volume.incoming) await discardIncoming(api, folder, signal);
     await Promise.all(nodes.map((node) => dropReplaced(api, { claim, node }, signal)));
     return {};

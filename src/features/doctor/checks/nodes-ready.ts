@@ -14,7 +14,7 @@ export const nodesReady: Check = {
       const findings: Finding[] = node.badConditions.map(({ type, message }) => ({
         severity: type === "Ready" ? "critical" : "warning",
         object: name,
-        message: `${type}: ${message}`,
+        message: `${type === "Ready" ? "NotReady" : type}: ${message}`,
         fix: `castle kubectl -- describe node ${name}`,
       }));
       const uncordon = `castle kubectl -- uncordon ${name}`;
