@@ -28,7 +28,7 @@ import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { omitAbsent } from "../../cluster/infrastructure/physical/absent-nodes.ts";
 import type { ExaminationSources } from "../doctor/examine-castle.ts";
 import { waitUntilHealthy } from "../up/health.ts";
-import { startStoppedKubelets } from "../up/kubelets.ts";
+import { withKubeletRestarts } from "../up/kubelets.ts";
 import { allNodesReady } from "../up/kubernetes.ts";
 import { waitForChecks } from "../../cluster/node/node-health.ts";
 import { PowerControl, readPowers } from "../../cluster/infrastructure/power-control.ts";
@@ -45,7 +45,7 @@ export function startNodes(
 ): Promise<void> {
   return withClusterAccess(original, async (access) => {
     const { clients } = access;
-    const { castle, report, signal } = original;
+    const { castle, report } = original;
     const absentNodes = new Set(castle.nodes.filter((node) => !nodes.includes(node)).map(({ name }) => name));
     const run = { ...original, absentNodes };
     const failures: CastleError[] = [];
@@ -64,17 +64,15 @@ export function startNodes(
     const lacking = [...failures, ...(await findOtherStoppedPlanes(run, nodes))];
     if (lacksMajority(run, lacking.length)) throw combineFailures(lacking);
     const api = await openDirectApi(run, controlPlanes(castle));
-    const ended = new AbortController();
-    // An interrupted stop may have stopped them.
-    const kubelets = startStoppedKubelets(omitAbsent(run), clients, AbortSignal.any([signal, ended.signal]));
     try {
-      await runStep(report, { id: "api", title: "Kubernetes API" }, () =>
-        cordonStopped(run, { ...access, api }, workers),
-      );
-      await waitForNodes(run, { clients, api }, nodes, Promise.all(workers.map(start)));
+      // An interrupted stop may have stopped them.
+      await withKubeletRestarts(omitAbsent(run), clients, async () => {
+        await runStep(report, { id: "api", title: "Kubernetes API" }, () =>
+          cordonStopped(run, { ...access, api }, workers),
+        );
+        await waitForNodes(run, { clients, api }, nodes, Promise.all(workers.map(start)));
+      });
     } finally {
-      ended.abort();
-      await kubelets.catch(() => undefined);
       api.close();
     }
     if (failures.length > 0) throw combineFailures(failures);

@@ -126,6 +126,22 @@ export async function startStoppedKubelets(
   await tryPoll(checkAll, { interval, timeout: Infinity, signal }).catch(() => undefined);
 }
 
+/** Runs `startStoppedKubelets` until `work` has ended. No node may shut down meanwhile, because that stops its kubelet. */
+export async function withKubeletRestarts<T>(
+  run: Pick<CastleRun, "castle" | "report" | "signal">,
+  clients: Pick<NodeClients, "trusted">,
+  work: () => Promise<T>,
+): Promise<T> {
+  const ended = new AbortController();
+  const restarts = startStoppedKubelets(run, clients, AbortSignal.any([run.signal, ended.signal]));
+  try {
+    return await work();
+  } finally {
+    ended.abort();
+    await restarts;
+  }
+}
+
 /** Lines of the log to read: a failed start logs its reason at the end. */
 const LOG_TAIL_LINES = 60;
 

@@ -13,6 +13,7 @@ import {
   waitForChecks,
   waitUntilSettled,
 } from "../../cluster/node/node-health.ts";
+import { withKubeletRestarts } from "./kubelets.ts";
 
 /** Milliseconds without an improvement after which an unhealthy node counts as broken, not as starting. */
 const QUIET_PERIOD_MS = 30_000;
@@ -48,12 +49,16 @@ export async function rollChanges(
     }),
   );
   const due = found.flatMap(({ node, restarts, config }) => (restarts || config !== undefined ? [node] : []));
-  if (due.length > 0) {
-    // In turn, because both may ask.
-    await context.beforeChanges?.();
-    await run.recheck?.();
-  }
-  const outdated = new Set(await orderNodes(context, due));
+  const result = {
+    changed: due.length,
+    deferred: found.filter(({ deferred }) => deferred !== undefined).length,
+  };
+  if (due.length === 0) return result;
+  // In turn, because both may ask.
+  await context.beforeChanges?.();
+  await run.recheck?.();
+  // An interrupted castle stop leaves control planes without their kubelets, and each change would wait for them.
+  const outdated = new Set(await withKubeletRestarts(run, clients, () => orderNodes(context, due)));
   for (const node of outdated) {
     const change = await plan(node);
     const step = describeNodeChange(node, change);
@@ -63,7 +68,7 @@ export async function rollChanges(
     });
     outdated.delete(node);
   }
-  return { changed: due.length, deferred: found.filter(({ deferred }) => deferred !== undefined).length };
+  return result;
 }
 
 /**

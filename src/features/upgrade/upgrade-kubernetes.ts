@@ -6,7 +6,7 @@ import type { ImageName } from "../../clients/talos/component-images.ts";
 import { callOwnApiServer } from "../../clients/talos/config-text.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { waitForHealthyNodes } from "../up/health.ts";
-import { startStoppedKubelets } from "../up/kubelets.ts";
+import { withKubeletRestarts } from "../up/kubelets.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { groupByRestart } from "./components.ts";
 import type { UpgradeStep } from "./path.ts";
@@ -75,9 +75,7 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
   const { castle, report } = run;
   const images = await context.renderImages(step.to);
   const groups = groupByRestart(step.components, { callOwnServer: await areControllersLocal(context) });
-  const kubelets = new AbortController();
-  const restarts = startStoppedKubelets(run, clients, AbortSignal.any([run.signal, kubelets.signal]));
-  try {
+  await withKubeletRestarts(run, clients, async () => {
     for (const { components, node: name } of groups) {
       const node = castle.nodes.find((one) => one.name === name);
       if (node === undefined) throw new Error(`the cluster has no node ${name}`);
@@ -92,10 +90,7 @@ export async function upgradeKubernetes(context: UpgradeContext, step: Kubernete
         });
       });
     }
-  } finally {
-    kubelets.abort();
-    await restarts;
-  }
+  });
   // The control plane configuration determines the kube-proxy image in the Talos manifests.
   for (const node of controlPlanes(castle)) {
     const image = images.get(node.name)?.["kube-proxy"];
