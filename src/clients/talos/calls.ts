@@ -258,7 +258,6 @@ export const calls = {
   serviceList: machine<Nothing, ServiceListResponse>("ServiceList"),
   serviceRestart: machine<{ readonly id: string }, NodeResponse>("ServiceRestart"),
   serviceStart: machine<{ readonly id: string }, NodeResponse>("ServiceStart"),
-  serviceStop: machine<{ readonly id: string }, NodeResponse>("ServiceStop"),
   shutdown: machine<{ readonly force: boolean }, ActorResponse>("Shutdown"),
   systemStat: machine<Nothing, SystemStatResponse>("SystemStat"),
   upgrade: machine<UpgradeRequest, ActorResponse>("Upgrade"),

@@ -49,9 +49,6 @@ export const restartService = controlService(calls.serviceRestart);
 /** Starts a stopped service; does nothing if it is running. @throws CastleError talos/… */
 export const startService = controlService(calls.serviceStart);
 
-/** Stops a service until the next boot. Talos allows this for the kubelet. @throws CastleError talos/… */
-export const stopService = controlService(calls.serviceStop);
-
 function controlService(method: typeof calls.serviceStart) {
   return async (client: TalosClient, id: string, settings: CallSettings = {}): Promise<void> => {
     await callNode(client, method, { id }, settings);

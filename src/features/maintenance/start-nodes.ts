@@ -65,7 +65,6 @@ export function startNodes(
     if (lacksMajority(run, lacking.length)) throw combineFailures(lacking);
     const api = await openDirectApi(run, controlPlanes(castle));
     try {
-      // An interrupted stop may have stopped them.
       await withKubeletRestarts(omitAbsent(run), clients, async () => {
         await runStep(report, { id: "api", title: "Kubernetes API" }, () =>
           cordonStopped(run, { ...access, api }, workers),

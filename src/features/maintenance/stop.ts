@@ -3,20 +3,17 @@ import { runStep, type Step, type StepResult } from "../../support/journal/step.
 import { KubernetesApi } from "../../clients/kubernetes/api.ts";
 import { Nodes } from "../../clients/kubernetes/model/core.ts";
 import { objectPath } from "../../clients/kubernetes/model/kind.ts";
-import { isReady } from "../../clients/kubernetes/model/meta.ts";
-import { find, list } from "../../clients/kubernetes/model/read.ts";
+import { find } from "../../clients/kubernetes/model/read.ts";
 import { changeIfExists } from "../../clients/kubernetes/read-resource.ts";
-import type { CastleNode, Role } from "../../spec/castle.ts";
+import type { Role } from "../../spec/castle.ts";
 import { controlPlanes } from "../../spec/control-planes.ts";
 import { abortAfter } from "../../support/abort-after.ts";
 import { interruptible } from "../../support/interruptible.ts";
 import { tryPoll } from "../../support/poll.ts";
-import { stopService } from "../../clients/talos/services.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import { cordonNode, listCordoned, uncordonNode } from "../../cluster/node/drain/cordon.ts";
 import { openNodeClients } from "../../cluster/infrastructure/cluster-access.ts";
 import { openDirectApi } from "../../cluster/infrastructure/direct-api.ts";
-import { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { type NodeShutdown, shutDownNode } from "./shut-down-node.ts";
 import { stopApplications } from "./stop-applications.ts";
 
@@ -83,7 +80,7 @@ export async function stopCluster(run: CastleRun, remaining: StopClock): Promise
     const isReleased =
       api !== undefined &&
       (await attempt(run, STEPS.uncordon, Math.min(API_TIMEOUT_MS, remaining("machines") / 4), (until) =>
-        releaseNodes({ castle, signal: until }, clients, api),
+        releaseNodes(api, until),
       ));
     const message = "The nodes may stay cordoned, so applications do not start by themselves";
     if (isCordoned && !isReleased) report({ type: "warning", message, hint: "castle start" });
@@ -128,22 +125,11 @@ const NOT_READY = "node.kubernetes.io/not-ready";
 
 /**
  * Replaces each cordon with the state NotReady, which a kubelet ends by itself when it starts. Until then the scheduler
- * places nothing, so no volume is attached again.
+ * places nothing, so no volume is attached again. Talos refuses to stop a kubelet, so that of a control plane may report
+ * Ready again within 10 s: shut them down right after this.
  */
-async function releaseNodes(
-  { castle, signal }: Pick<CastleRun, "castle" | "signal">,
-  clients: NodeClients | undefined,
-  api: KubernetesApi,
-): Promise<undefined> {
-  const nodes = await list(api, Nodes, { signal });
-  const isRunning = ({ name }: CastleNode) => isReady(nodes.find(({ metadata }) => metadata.name === name));
+async function releaseNodes(api: KubernetesApi, signal: AbortSignal): Promise<undefined> {
   const release = async (name: string) => {
-    const node = castle.nodes.find((one) => one.name === name);
-    if (clients !== undefined && node?.role === "controlplane" && isRunning(node))
-      await stopService(await clients.trusted(node), "kubelet", {
-        signal,
-        deadline: API_TIMEOUT_MS / 2,
-      }).catch(ignoreFailure);
     const condition = {
       type: "Ready",
       status: "False",

@@ -4,6 +4,7 @@ import { startStoppedKubelets } from "./kubelets.ts";
 
 const fakeCastle = fakeCastles();
 
+const SHUTTING_DOWN = "fortress-w-2";
 /** The state of each kubelet on successive polls; the last one repeats. */
 const STATES: Readonly<Record<string, readonly string[]>> = {
   "fortress-cp-1": ["Running"],
@@ -11,16 +12,23 @@ const STATES: Readonly<Record<string, readonly string[]>> = {
   "fortress-cp-2": ["Finished", "Waiting", "Finished", "Running"],
   "fortress-cp-3": ["Finished"],
   "fortress-w-1": ["Running", "Failed"],
+  // Talos has stopped this one, and is now stopping the pods.
+  [SHUTTING_DOWN]: ["Finished"],
 };
 
-it("starts kubelets that are stopped in two consecutive checks, and no others", async () => {
+it("starts kubelets that are stopped in two consecutive checks, except on a node that is shutting down", async () => {
   const started: string[] = [];
   const looks = new Map<string, number>();
   const end = new AbortController();
   const { run, clients, reports } = await fakeCastle(({ name }) => {
     const states = STATES[name];
     if (states === undefined) return undefined;
+    const yamlSpec = `{ stage: ${name === SHUTTING_DOWN ? "shutting down" : "running"}, status: { ready: false } }`;
     return {
+      resources: {
+        Get: (_: unknown, reply: (error: null, answer: object) => void) =>
+          reply(null, { resource: { metadata: { id: "machine" }, spec: { yamlSpec } } }),
+      },
       machine: {
         ServiceList: respondWith(() => {
           const check = looks.get(name) ?? 0;

@@ -8,6 +8,7 @@ import { kubePrismStatuses } from "../../clients/talos/kinds.ts";
 import { getResource } from "../../clients/talos/resources.ts";
 import { restartService, getService, startService } from "../../clients/talos/services.ts";
 import { hasEnded } from "../../clients/talos/service-state.ts";
+import { machineState } from "../../clients/talos/stage.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { logLines } from "../../clients/talos/logs.ts";
@@ -112,6 +113,9 @@ export async function startStoppedKubelets(
     else if (!stopped.has(node.name)) stopped.add(node.name);
     else {
       stopped.delete(node.name);
+      // A reboot, a shutdown, and a reset stop the kubelet and then the pods, which it would start again.
+      const { stage } = await machineState(client, settings);
+      if (stage !== "booting" && stage !== "running") return;
       await startService(client, "kubelet", settings);
       report({
         type: "warning",
@@ -126,7 +130,7 @@ export async function startStoppedKubelets(
   await tryPoll(checkAll, { interval, timeout: Infinity, signal }).catch(() => undefined);
 }
 
-/** Runs `startStoppedKubelets` until `work` has ended. No node may shut down meanwhile, because that stops its kubelet. */
+/** Runs `startStoppedKubelets` until `work` has ended. */
 export async function withKubeletRestarts<T>(
   run: Pick<CastleRun, "castle" | "report" | "signal">,
   clients: Pick<NodeClients, "trusted">,

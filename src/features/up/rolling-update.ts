@@ -57,7 +57,7 @@ export async function rollChanges(
   // In turn, because both may ask.
   await context.beforeChanges?.();
   await run.recheck?.();
-  // An interrupted castle stop leaves control planes without their kubelets, and each change would wait for them.
+  // Each change would wait for a node whose kubelet has stopped.
   const outdated = new Set(await withKubeletRestarts(run, clients, () => orderNodes(context, due)));
   for (const node of outdated) {
     const change = await plan(node);
