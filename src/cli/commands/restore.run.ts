@@ -28,7 +28,12 @@ export const restoreCastle = createCommand(async (context, flags: RestoreFlags, 
     const written = `${flags.dryRun ? "Would write" : "Wrote"} ${files.join(", ") || "nothing, because all files exist"}.`;
     const file = flags.file === "castle.yaml" ? "" : ` -f ${flags.file}`;
     const next = `Edit ${flags.file} for the hardware that you have. Next, instead of castle up: castle restore ${repeat}${file}`;
-    return createResult({ kind: "SpecWritten", data: { file: spec.path }, text: `${written}\n${next}` });
+    const instead = `If the cluster still runs, and only its files were lost, do not restore it. Run: castle secrets recover${file}`;
+    return createResult({
+      kind: "SpecWritten",
+      data: { file: spec.path },
+      text: [written, next, instead].join("\n"),
+    });
   }
   const { report, warnings } = collectWarnings(context.report);
   const { castle, location, source, files, changes, loss, emptyClaims, result } = await runRestore(
