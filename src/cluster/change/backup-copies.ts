@@ -33,6 +33,8 @@ import { addArchives } from "../backup/volumes/claims/wal-archive.ts";
 import { formatClaim } from "../../manifests/platform/storage/layout.ts";
 import { openRestoreSource } from "../backup/volumes/restore-source.ts";
 
+const NO_VOLUMES = { held: [], missing: [] };
+
 /**
  * Opens each backup once.
  * @param isForPlan a location that does not respond quickly is an error, also if the cluster has never been backed up
@@ -150,8 +152,12 @@ async function readCopies(
   const storage =
     (backup === undefined ? undefined : await findStorage(context, backup)) ?? openBackupStorage(context);
   const listed = await listOwnCopies(context, store, storage);
-  const newest =
-    listed.keySources.find(mayHaveClaims)?.name ?? (listed.copies[0] && listed.keySources[0]?.name);
+  const hasCopies = listed.copies.length > 0;
+  // A backup that could not read the claims still has their definitions, also of those that older backups lack.
+  const source = listed.keySources.find(
+    (one) => mayHaveClaims(one) || (hasCopies && listClaimsOf(one.volumes ?? NO_VOLUMES).length > 0),
+  );
+  const newest = (source ?? (hasCopies ? listed.keySources[0] : undefined))?.name;
   const name = backup === undefined ? newest : posix.basename(backup);
   if (name === undefined) return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
   const place = { storage, name, newest, isNamed: backup !== undefined };
@@ -188,10 +194,10 @@ async function openCopies(
   const own = isDeleted
     ? all.filter((copy) => copy.backup === name)
     : (volumes?.held ?? []).map((one) => ({ ...one, taken, backup: name, origin, foreignOrigin }));
-  const copies = putOwnFirst([
-    ...own,
-    ...all.filter((copy) => copy.backup !== name && (!isNamed || copy.taken <= taken)),
-  ]);
+  const others = all.filter((copy) => copy.backup !== name && (!isNamed || copy.taken <= taken));
+  // Retention may have deleted Tuesday's backup and kept its snapshot, while Monday's backup is pinned.
+  const newer = others.filter((copy) => copy.taken > taken && new Date(copy.taken) <= context.now());
+  const copies = putOwnFirst([...newer, ...own, ...others.filter((copy) => !newer.includes(copy))]);
   if (copies.length === 0) return undefined;
   const repository = await openRestoreSource(storage, contents, []);
   const saved = claims?.definitions ?? [];
