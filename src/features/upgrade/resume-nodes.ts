@@ -15,6 +15,7 @@ import { powerCycle, restartNode, waitForSystem } from "./restart-node.ts";
 import { bootNewerTalos, describeStranded, findStrandedNodes, restoreQuorum } from "./stranded-nodes.ts";
 import { affectNodes, type Effect } from "../../cluster/infrastructure/effects.ts";
 import { readPowers } from "../../cluster/infrastructure/power-control.ts";
+import { withKubeletRestarts } from "../up/kubelets.ts";
 
 type Access = ClusterAccess & { readonly api: KubernetesApi };
 
@@ -150,7 +151,9 @@ async function waitForNode(run: CastleRun, { clients, power }: Access, node: Cas
   if (lacksDevice === true) return;
   const isUnreachable = lacksDevice === undefined;
   if (isUnreachable && (await power.state(node).catch(ignoreFailure)) === "stopped") await power.on(node);
-  await waitForSystem({ run, clients }, node, { before: undefined, to: undefined });
+  await withKubeletRestarts(run, clients, () =>
+    waitForSystem({ run, clients }, node, { before: undefined, to: undefined }),
+  );
 }
 
 /** Talos does not report which slot is the default, so only a restart shows whether the installation was completed. */

@@ -1,3 +1,4 @@
+import { hasEnded } from "../../../clients/talos/service-state.ts";
 import { criticalFinding } from "../../../manifests/read/finding.ts";
 import type { Check } from "../check.ts";
 import { reachableNodes } from "../examination.ts";
@@ -10,6 +11,8 @@ export const kubeletHealthy: Check = {
     reachableNodes(examination).flatMap(({ node, services }) => {
       const kubelet = services.find(({ id }) => id === "kubelet");
       if (kubelet?.state === "Running" && kubelet.health === "healthy") return [];
+      if (kubelet !== undefined && hasEnded(kubelet))
+        return criticalFinding(node.name, `its kubelet has stopped: ${kubelet.message}`, "castle start");
       const message =
         kubelet === undefined
           ? "its kubelet was never started"
