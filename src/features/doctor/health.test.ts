@@ -60,6 +60,13 @@ test("the DNS check is unknown if the query did not reach the name server", () =
   });
 });
 
+const withCondition = (type: string) =>
+  withCluster(({ nodes }) => ({
+    nodes: nodes.map((node, index) =>
+      index === 3 ? { ...node, badConditions: [{ type, message: "disk is full" }] } : node,
+    ),
+  }));
+
 describe("each fault is reported by its own check, with its object", () => {
   it.each<[string, Examination, string, string]>([
     ["apid-ready", withUnreachable("fortress-worker-1"), "critical fortress-worker-1", "connection refused"],
@@ -162,30 +169,8 @@ describe("each fault is reported by its own check, with its object", () => {
       "warning fortress-worker-1",
       "cordoned",
     ],
-    [
-      "nodes-ready",
-      withCluster(({ nodes }) => ({
-        nodes: nodes.map((node, index) =>
-          index === 3
-            ? { ...node, badConditions: [{ type: "DiskPressure", message: "disk is full" }] }
-            : node,
-        ),
-      })),
-      "warning fortress-worker-1",
-      "DiskPressure: disk is full",
-    ],
-    [
-      "nodes-ready",
-      withCluster(({ nodes }) => ({
-        nodes: nodes.map((node, index) =>
-          index === 3
-            ? { ...node, badConditions: [{ type: "Ready", message: "PLEG is not healthy" }] }
-            : node,
-        ),
-      })),
-      "critical fortress-worker-1",
-      "NotReady: PLEG is not healthy",
-    ],
+    ["nodes-ready", withCondition("DiskPressure"), "warning fortress-worker-1", "DiskPressure: disk is full"],
+    ["nodes-ready", withCondition("Ready"), "critical fortress-worker-1", "NotReady: disk is full"],
     [
       "unknown-nodes",
       withCluster(({ nodes }) => ({
