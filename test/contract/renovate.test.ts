@@ -10,17 +10,19 @@ import { RENOVATE_COMMENTS } from "../../src/spec/renovate.ts";
 import { versions } from "../../src/support/versions.ts";
 import { castle } from "../fixtures/cli-context.ts";
 import { installCondaPackage, installNpmPackage } from "../fixtures/conda.ts";
+import { readCodeBlocks } from "../fixtures/manual.ts";
 import { serveProxmox } from "../fixtures/stub-proxmox.ts";
 
 const RENOVATE = "44.121.2";
 const INSTALL_TIMEOUT_MS = 900_000;
 const cwd = await mkdtemp(join(tmpdir(), "castle-renovate-"));
-const page = await readFile(new URL("../../docs/tasks/renovate.md", import.meta.url), "utf8");
 let PATH = "";
 let modules = "";
 
 function findBlock(text: string): string {
-  const blocks = [...page.matchAll(/```\w+\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
+  const blocks = ["tasks/renovate", "tasks/pull-requests"].flatMap((page) =>
+    ["json", "yaml"].flatMap((language) => readCodeBlocks(page, language)),
+  );
   return z.string().parse(blocks.find((block) => block.includes(text)));
 }
 
