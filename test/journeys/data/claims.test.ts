@@ -44,17 +44,23 @@ describe.skipIf(!canRunLab)("castle volumes restore", () => {
   });
 
   it.each([
-    { name: "copy", storageClass: "local-path", flags: [] },
-    { name: "moved", storageClass: "loop", flags: ["--class=loop"] },
-  ])("restores a claim under another name into $storageClass", async ({ name, storageClass, flags }) => {
-    const original = await apps.listFiles("photos");
-    await castle.run("volumes", "restore", "apps/photos", `--as=apps/${name}`, ...flags, "--yes");
-    expect(await readClaim(castle, name, "storageClassName")).toBe(storageClass);
-    await castle.kubectl("apply", "-f", await castle.file("reader.json", buildReader(name)));
-    expect(await apps.listFiles(name)).toBe(saved.files["photos"]);
-    expect(await apps.listFiles("photos")).toBe(original);
-    const volume = await readClaim(castle, name, "volumeName");
-    await castle.kubectl("-n", "apps", "delete", `deployment/${name}`, `pvc/${name}`);
-    await expect.poll(() => castle.kubectl("get", "pv"), EVENTUALLY).not.toContain(volume);
-  });
+    { name: "copy", storageClass: "local-path", flags: [], policy: "Delete" },
+    { name: "moved", storageClass: "loop", flags: ["--class=loop"], policy: "Retain" },
+  ])(
+    "restores a claim under another name into $storageClass",
+    async ({ name, storageClass, flags, policy }) => {
+      const original = await apps.listFiles("photos");
+      await castle.run("volumes", "restore", "apps/photos", `--as=apps/${name}`, ...flags, "--yes");
+      expect(await readClaim(castle, name, "storageClassName")).toBe(storageClass);
+      await castle.kubectl("apply", "-f", await castle.file("reader.json", buildReader(name)));
+      expect(await apps.listFiles(name)).toBe(saved.files["photos"]);
+      expect(await apps.listFiles("photos")).toBe(original);
+      const volume = await readClaim(castle, name, "volumeName");
+      const field = "persistentVolumeReclaimPolicy";
+      expect(await castle.kubectl("get", `pv/${volume}`, `-o=jsonpath={.spec.${field}}`)).toBe(policy);
+      await castle.kubectl("patch", `pv/${volume}`, "-p", JSON.stringify({ spec: { [field]: "Delete" } }));
+      await castle.kubectl("-n", "apps", "delete", `deployment/${name}`, `pvc/${name}`);
+      await expect.poll(() => castle.kubectl("get", "pv"), EVENTUALLY).not.toContain(volume);
+    },
+  );
 });
