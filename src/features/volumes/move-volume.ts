@@ -128,7 +128,7 @@ async function applyMove(access: VolumeAccess, move: Move, scratchParent: string
     }
     await bindVolume(api, target, signal);
   });
-  const title = source.node === to ? "No old copy remains" : "Old copy deleted";
+  const title = source.node === to ? `Checked for old copies on ${nodes.join(", ")}` : "Old copy deleted";
   await runStep(report, { id: "volume-clean", title }, async () => {
     for (const folder of move.volume.incoming) await discardIncoming(api, folder, signal);
     await Promise.all(nodes.map((node) => dropReplaced(api, { claim, node }, signal)));
