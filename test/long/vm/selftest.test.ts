@@ -30,7 +30,7 @@ it.skipIf(!canRunLab)("the self-test passes with a virtual machine", { timeout: 
 
   const steps = await runSelfTest(castle);
   expect(steps.filter(({ result }) => result !== "passed")).toEqual([]);
-  expect(steps.find(({ name }) => name === "Upgrade Talos")?.note).toContain(
+  expect(steps.find(({ name }) => name === "Upgrade Talos")?.note?.split("; incomplete: ")[0]).toBe(
     `${PREVIOUS} to ${versions.talos}, 6 files match`,
   );
 });
