@@ -3,6 +3,7 @@ import { createResult } from "../create-result.ts";
 import { createClusterCommand } from "../cluster-command.ts";
 import { formatWarnings } from "../output.ts";
 import { formatTable } from "../table.ts";
+import { runsServices } from "../../clients/talos/stage.ts";
 import { runStatus } from "../../features/status/run-status.ts";
 import type { CastleStatus } from "../../features/status/documents.ts";
 import type { PlatformStatus } from "../../cluster/platform/documents.ts";
@@ -30,9 +31,6 @@ const HEADER = [
   "KUBERNETES",
   "VERSIONS",
 ];
-
-/** Stages of Talos in which etcd should run on a control plane. */
-const ETCD_STAGES: ReadonlySet<string> = new Set(["booting", "running"]);
 
 export function statusText(
   {
@@ -92,7 +90,7 @@ function describeEtcd({
   nodes,
 }: Pick<CastleStatus, "etcd" | "nodes">): string {
   const withoutVote = nodes
-    .filter(({ role, talos }) => role === "controlplane" && ETCD_STAGES.has(talos))
+    .filter(({ role, talos }) => role === "controlplane" && runsServices(talos))
     .map(({ name }) => name)
     .filter((name) => !voters.includes(name));
   const notVoting = withoutVote.filter((name) => !unknown.includes(name));

@@ -19,6 +19,11 @@ export async function machineState(client: TalosClient, settings: CallSettings =
   return { stage, ready: status.ready, unmet: status.unmetConditions };
 }
 
+/** Whether the machine starts its services or runs them. In the other stages it has none, or is stopping them. */
+export function runsServices(stage: string): boolean {
+  return stage === "booting" || stage === "running";
+}
+
 /** What a machine waits for while its static pods are not ready. */
 const STATIC_PODS = "staticPods";
 

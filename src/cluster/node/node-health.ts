@@ -4,7 +4,7 @@ import { apiAnswers } from "../../clients/kubernetes/api-probe.ts";
 import type { CastleNode } from "../../spec/castle.ts";
 import { API_PORT } from "../../spec/control-planes.ts";
 import { poll, tryPoll } from "../../support/poll.ts";
-import { machineState } from "../../clients/talos/stage.ts";
+import { machineState, runsServices } from "../../clients/talos/stage.ts";
 import type { CastleRun } from "../infrastructure/castle-run.ts";
 import { readMemberStatus } from "../infrastructure/etcd/membership.ts";
 import type { NodeClients } from "../infrastructure/node-clients.ts";
@@ -50,7 +50,7 @@ async function findMachineFailures(
   try {
     const { stage, unmet } = await machineState(await clients.trusted(node), { signal, deadline: 3_000 });
     // Talos evaluates no conditions in other stages.
-    if (stage !== "booting" && stage !== "running") return failAll(`its stage is ${stage}`);
+    if (!runsServices(stage)) return failAll(`its stage is ${stage}`);
     const failures = new Map<NodeCheck, string>(stage === "booting" ? [["boot", "it is booting"]] : []);
     for (const { name, reason } of unmet) {
       failures.set(ALL_CHECKS.find((check) => check === name) ?? "services", reason);

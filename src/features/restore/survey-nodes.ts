@@ -10,6 +10,7 @@ import { getLab } from "../../spec/lab.ts";
 import { exists } from "../../support/exists.ts";
 import { tryPoll } from "../../support/poll.ts";
 import { queryOwnership } from "../../clients/talos/node-ownership.ts";
+import { runsServices } from "../../clients/talos/stage.ts";
 import type { Wipes } from "./wipe-partition.ts";
 
 export interface SurveyedNode {
@@ -56,8 +57,7 @@ export function surveyNodes(
       if (found.kind === "stranger") throw foreignNodeError(node);
       if (found.kind === "new") return "empty";
       // An interrupted restore may have left it on its way down.
-      if (found.kind === "ours")
-        return ["booting", "running"].includes(found.stage) ? "configured" : undefined;
+      if (found.kind === "ours") return runsServices(found.stage) ? "configured" : undefined;
       reason = found.reason;
       const isHostOffline = hasSwitch && machine === "unknown";
       return isHostOffline ? "unreachable" : undefined;

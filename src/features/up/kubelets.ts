@@ -8,7 +8,7 @@ import { kubePrismStatuses } from "../../clients/talos/kinds.ts";
 import { getResource } from "../../clients/talos/resources.ts";
 import { restartService, getService, startService } from "../../clients/talos/services.ts";
 import { hasEnded } from "../../clients/talos/service-state.ts";
-import { machineState } from "../../clients/talos/stage.ts";
+import { machineState, runsServices } from "../../clients/talos/stage.ts";
 import type { CastleRun } from "../../cluster/infrastructure/castle-run.ts";
 import type { NodeClients } from "../../cluster/infrastructure/node-clients.ts";
 import { logLines } from "../../clients/talos/logs.ts";
@@ -115,7 +115,7 @@ export async function startStoppedKubelets(
       stopped.delete(node.name);
       // A reboot, a shutdown, and a reset stop the kubelet and then the pods, which it would start again.
       const { stage } = await machineState(client, settings);
-      if (stage !== "booting" && stage !== "running") return;
+      if (!runsServices(stage)) return;
       await startService(client, "kubelet", settings);
       report({
         type: "warning",

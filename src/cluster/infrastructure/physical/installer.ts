@@ -15,6 +15,7 @@ import { queryOwnership } from "../../../clients/talos/node-ownership.ts";
 import { pinHardware } from "../../../clients/talos/physical-config.ts";
 import { listOpenSelectors } from "../../../clients/talos/pin-cards.ts";
 import { locateBootImage } from "../../../clients/talos/schematic.ts";
+import { runsServices } from "../../../clients/talos/stage.ts";
 import { requireAgreement } from "../agreement.ts";
 import { NodeClients, prepareOwnershipQuery } from "../node-clients.ts";
 import type { PhysicalRun } from "./physical-run.ts";
@@ -109,7 +110,7 @@ export class PhysicalInstaller {
       hasStarted ||= found.stage === "installing";
       last = `its stage is ${found.stage}`;
       report({ type: "progress", id: step.id, message: found.stage });
-      if (found.stage !== "booting" && found.stage !== "running") return undefined;
+      if (!runsServices(found.stage)) return undefined;
       const disks = await listResources(await clients.trusted(node), systemDisks, { signal }).catch(
         ignoreFailure,
       );
