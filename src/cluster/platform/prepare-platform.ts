@@ -67,7 +67,7 @@ export async function preparePlatform(run: PlatformRun, inputs: PlatformInputs):
         renderForRepository(run, { ...inputs, endpoints, access, repository, tip }),
         prepareCertManager(run, repository, endpoints),
       ]);
-      if (manifests.owner.kind === "takeover") await confirmTakeover(run);
+      if (manifests.owner.kind === "takeover") await confirmTakeover(run, manifests.owner.isSuspended);
       await confirmLosses(run, listLosses(run, manifests));
       return { manifests, publication: await publishManifests(run, repository, manifests, inputs.overwrite) };
     };
@@ -123,10 +123,13 @@ async function reportKept(report: PlatformRun["report"], { owner, own }: Finding
   });
 }
 
-function confirmTakeover(run: PlatformRun): Promise<void> {
+function confirmTakeover(run: PlatformRun, isSuspended: boolean): Promise<void> {
+  const outcome = isSuspended
+    ? "flux-system is suspended now, so all commits since then are applied"
+    : "your applications keep running";
   return requireAgreement(
     run,
-    "replace the running source-controller and kustomize-controller with castle's, and apply your tree through a Kustomization of castle's; your applications keep running",
+    `replace the running source-controller and kustomize-controller with castle's, and apply your tree through a Kustomization of castle's; ${outcome}`,
     "to keep your Flux, add its manifests to your tree, as flux bootstrap does",
   );
 }

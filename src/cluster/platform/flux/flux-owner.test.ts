@@ -67,7 +67,7 @@ function run({ container, root: settings, source, labels = {}, inventory = "", o
   });
   const running = {
     controller: deploy("kustomize-controller"),
-    deployments: others.map(deploy),
+    deployments: ["kustomize-controller", ...others].map(deploy),
     kustomizations: [root],
     instances: [],
     root,
@@ -106,6 +106,9 @@ describe("the owner of Flux", () => {
       run({ inventory: "flux-system_kustomize-controller_apps_Deployment" }),
     ],
     ["a root with substitutions", run({ root: { postBuild: {} } })],
+    ["a root that does not prune", run({ root: { prune: false } })],
+    ["isolated tenants", run({ container: { args: ["--no-cross-namespace-refs=true"] } })],
+    ["a key of its own for SOPS", run({ container: { args: ["--sops-age-secret=mine"] } })],
     ["another branch", run({ source: { ref: { branch: "live" } } })],
     ["a newer Flux", run({ container: { image: image("kustomize", "v1.99.0") } })],
     ["a controller that castle would not install", run({ others: ["notification-controller"] })],
@@ -124,7 +127,13 @@ describe("the owner of Flux", () => {
   });
 
   it("becomes castle if nothing maintains the running Flux", () => {
-    expect(choose(run()).kind).toBe("takeover");
+    const args = ["--watch-all-namespaces", "--log-level=info", "--enable-leader-election"];
+    expect(choose(run({ container: { args }, root: { prune: true } })).kind).toBe("takeover");
+  });
+
+  it("says if the takeover resumes a suspended tree", () => {
+    expect(choose(run())).toEqual({ kind: "takeover", isSuspended: false });
+    expect(choose(run({ root: { suspend: true } }))).toEqual({ kind: "takeover", isSuspended: true });
   });
 
   it("stays the user if gitops.apps lacks the running tree, and castle applies the listed one", () => {
@@ -138,6 +147,7 @@ describe("the owner of Flux", () => {
       "--default-service-account",
       { ...run({ container: { args: ["--default-service-account=a"] } }), declared: declare(gotk()) },
     ],
+    ["--default-service-account", run({ container: { args: ["--default-service-account=a"] } })],
     ["would include castle's folder", { ...run(), gitops: { branch: "main", path: TREE } }],
   ])("is refused with: %s", (message, facts) => {
     expect(() => choose(facts)).toThrow(message);

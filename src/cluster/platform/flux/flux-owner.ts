@@ -2,6 +2,7 @@ import { normalizeAddress } from "../../../clients/git/address.ts";
 import { flux } from "../../../manifests/platform/flux.ts";
 import { CastleError } from "../../../support/errors/castle-error.ts";
 import type { TreeEntry } from "../../../clients/git/tree-entry.ts";
+import { formatId } from "../../../clients/kubernetes/model/meta.ts";
 import type { Deployment } from "../../../clients/kubernetes/model/workload.ts";
 import { APPS, listTrees } from "../../../manifests/platform/app-names.ts";
 import { TREES_FILE } from "../../../manifests/platform/apps.ts";
@@ -23,7 +24,8 @@ import { z } from "zod";
 
 /** Who installs and updates Flux. With "takeover", castle replaces an installation that nothing else maintains. */
 export type FluxOwner =
-  | { readonly kind: "castle" | "takeover" }
+  | { readonly kind: "castle" }
+  | { readonly kind: "takeover"; readonly isSuspended: boolean }
   | {
       readonly kind: "user";
       readonly kept: KeptFlux;
@@ -97,7 +99,8 @@ export function chooseFluxOwner(facts: FluxFacts): FluxOwner {
   const isForeign = running?.controller !== undefined && !isCastles(running.controller.metadata);
   if (running !== undefined && (isForeign || running.root !== undefined || running.instances.length > 0)) {
     const reason = findReasonToKeep(facts, running);
-    return reason === undefined ? { kind: "takeover" } : keep(facts, reason);
+    const isSuspended = running.root?.spec.suspend === true;
+    return reason === undefined ? { kind: "takeover", isSuspended } : keep(facts, reason);
   }
   return chooseWithoutFlux(facts);
 }
@@ -122,6 +125,25 @@ const REPLACEABLE = {
   root: /^(?:interval|retryInterval|timeout|path|prune|force|wait|suspend|sourceRef|deletionPolicy)$/,
   source: /^(?:interval|timeout|url|ref|secretRef)$/,
 };
+/** Those of `flux install`, and limits. Any other may restrict or change what is applied, as `--no-cross-namespace-refs` does. */
+const REPLACEABLE_FLAG =
+  /^--(?:watch-all-namespaces(?:=true)?$|log-|enable-leader-election|events-addr|storage-|concurrent|requeue-dependency|kube-api-)/;
+
+/** A setting that castle's controllers or its Kustomization for the tree would drop. */
+function findOwnSetting({ settings, deployments }: RunningFlux): string | undefined {
+  const [setting] = (["root", "source"] as const).flatMap((one) =>
+    Object.keys(settings[one]).filter((key) => !REPLACEABLE[one].test(key)),
+  );
+  if (setting !== undefined) return `its flux-system sets ${setting}`;
+  if (settings.root["prune"] === false) return "its flux-system does not prune";
+  return deployments
+    .filter((one) => /^flux-system\/(?:source|kustomize)-controller$/.test(formatId(one)))
+    .flatMap(({ metadata, spec }) =>
+      (spec.template.spec.containers[0]?.args ?? [])
+        .filter((arg) => arg.startsWith("--") && !REPLACEABLE_FLAG.test(arg))
+        .map((arg) => `its ${metadata.name} runs with ${arg.replace(/=.*/s, "")}`),
+    )[0];
+}
 
 /** Undefined: castle's Flux can replace the running one, and nothing is lost. */
 function findReasonToKeep(facts: FluxFacts, running: RunningFlux): string | undefined {
@@ -138,10 +160,8 @@ function findReasonToKeep(facts: FluxFacts, running: RunningFlux): string | unde
     isSameRepository(facts) &&
     isDeepStrictEqual(settings.source["ref"], { branch: gitops.branch });
   if (!isSameSource) return "it follows another repository or branch";
-  const [setting] = (["root", "source"] as const).flatMap((one) =>
-    Object.keys(settings[one]).filter((key) => !REPLACEABLE[one].test(key)),
-  );
-  if (setting !== undefined) return `its flux-system sets ${setting}`;
+  const setting = findOwnSetting(running);
+  if (setting !== undefined) return setting;
   const minor = readMinor(controller.spec.template.spec.containers[0]?.image) ?? 0;
   if (minor < OLDEST_REPLACED || minor > minorOf(flux.images.kustomizeController.tag))
     return "its version is too far from castle's";
