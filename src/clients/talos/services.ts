@@ -24,7 +24,13 @@ export async function listServices(
       const message = events?.events.at(-1)?.msg ?? "";
       if (health === null || health.unknown) return { id, state, health: "unknown", message };
       if (health.healthy) return { id, state, health: "healthy", message };
-      return { id, state, health: "unhealthy", message: health.lastMessage || message };
+      // After a stop, the health check says only "service not running", also if the next start failed to pull the image.
+      return {
+        id,
+        state,
+        health: "unhealthy",
+        message: (state !== "Failed" && health.lastMessage) || message,
+      };
     })
     .sort((left, right) => (left.id < right.id ? -1 : 1));
 }

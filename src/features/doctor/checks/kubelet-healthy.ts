@@ -11,8 +11,10 @@ export const kubeletHealthy: Check = {
     reachableNodes(examination).flatMap(({ node, services }) => {
       const kubelet = services.find(({ id }) => id === "kubelet");
       if (kubelet?.state === "Running" && kubelet.health === "healthy") return [];
-      if (kubelet !== undefined && hasEnded(kubelet))
-        return criticalFinding(node.name, `its kubelet has stopped: ${kubelet.message}`, "castle start");
+      if (kubelet !== undefined && hasEnded(kubelet)) {
+        const hint = kubelet.state === "Failed" ? "correct that cause, then run castle up" : "castle start";
+        return criticalFinding(node.name, `its kubelet has stopped: ${kubelet.message}`, hint);
+      }
       const message =
         kubelet === undefined
           ? "its kubelet was never started"
