@@ -4,6 +4,7 @@ import { completeBackups } from "../backup/files/complete-backups.ts";
 import type { BackupContents } from "../backup/files/contents.ts";
 import { listCopies, noteRestore } from "../backup/files/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../backup/files/origin.ts";
+import { isFromFuture } from "../backup/files/retention.ts";
 import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
@@ -32,8 +33,6 @@ import type { Copy } from "../backup/volumes/claims/volume-content.ts";
 import { addArchives } from "../backup/volumes/claims/wal-archive.ts";
 import { formatClaim } from "../../manifests/platform/storage/layout.ts";
 import { openRestoreSource } from "../backup/volumes/restore-source.ts";
-
-const NO_VOLUMES = { held: [], missing: [] };
 
 /**
  * Opens each backup once.
@@ -153,20 +152,31 @@ async function readCopies(
     (backup === undefined ? undefined : await findStorage(context, backup)) ?? openBackupStorage(context);
   const listed = await listOwnCopies(context, store, storage);
   const hasCopies = listed.copies.length > 0;
-  // A backup that could not read the claims still has their definitions, also of those that older backups lack.
-  const source = listed.keySources.find(
-    (one) => mayHaveClaims(one) || (hasCopies && listClaimsOf(one.volumes ?? NO_VOLUMES).length > 0),
-  );
-  const newest = (source ?? (hasCopies ? listed.keySources[0] : undefined))?.name;
-  const name = backup === undefined ? newest : posix.basename(backup);
-  if (name === undefined) return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
-  const place = { storage, name, newest, isNamed: backup !== undefined };
-  return openCopies(context, store, place, listed).catch((error: unknown) => {
-    if (!isFailure(error) || error.code === "backup/place") throw error;
-    const { code, message, hint = "castle backup list" } = error;
-    const claims = listClaimsOf({ held: [...listed.copies], missing: [] });
-    throw new CastleError(code, { message, hint, details: { ...error.details, claims }, cause: error });
-  });
+  // A backup that could not copy the claims still has their definitions, also of those that older backups lack.
+  const sources = listed.keySources.filter((one) => mayHaveClaims(one) || (hasCopies && namesClaims(one)));
+  const newest = (sources[0] ?? (hasCopies ? listed.keySources[0] : undefined))?.name;
+  const open = (name: string) =>
+    openCopies(context, store, { storage, name, newest, isNamed: backup !== undefined }, listed).catch(
+      (error: unknown) => {
+        if (!isFailure(error) || error.code === "backup/place") throw error;
+        const { code, message, hint = "castle backup list" } = error;
+        const claims = listClaimsOf({ held: [...listed.copies], missing: [] });
+        throw new CastleError(code, { message, hint, details: { ...error.details, claims }, cause: error });
+      },
+    );
+  if (backup !== undefined) return open(posix.basename(backup));
+  if (newest === undefined)
+    return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
+  for (const source of sources.slice(0, -1)) {
+    const copies = await open(source.name);
+    // One that was taken while the Kubernetes API was down names the claims, but has no definitions.
+    if (copies === undefined || copies.cluster !== undefined || !namesClaims(source)) return copies;
+  }
+  return open(sources.at(-1)?.name ?? newest);
+}
+
+function namesClaims({ volumes }: StoredBackup): boolean {
+  return volumes !== undefined && listClaimsOf(volumes).length > 0;
 }
 
 async function openCopies(
@@ -196,7 +206,8 @@ async function openCopies(
     : (volumes?.held ?? []).map((one) => ({ ...one, taken, backup: name, origin, foreignOrigin }));
   const others = all.filter((copy) => copy.backup !== name && (!isNamed || copy.taken <= taken));
   // Retention may have deleted Tuesday's backup and kept its snapshot, while Monday's backup is pinned.
-  const newer = others.filter((copy) => copy.taken > taken && new Date(copy.taken) <= context.now());
+  const isAhead = (time: string) => isFromFuture({ taken: new Date(time) }, context.now());
+  const newer = others.filter((copy) => copy.taken > taken && (isAhead(taken) || !isAhead(copy.taken)));
   const copies = putOwnFirst([...newer, ...own, ...others.filter((copy) => !newer.includes(copy))]);
   if (copies.length === 0) return undefined;
   const repository = await openRestoreSource(storage, contents, []);

@@ -21,6 +21,7 @@ export function keepsAll({ count, days }: Retention): boolean {
 /**
  * Returns the backups that neither `count` nor `days` keeps. These never expire: the newest backup, the newest verified
  * one, the newest one that was verified in a temporary cluster, the newest whose applications started, and pinned ones.
+ * Nor does the newest that was taken with the Kubernetes API: only such a backup has the definitions of the claims.
  * @param backups of one cluster
  */
 export function findExpired(
@@ -34,8 +35,10 @@ export function findExpired(
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
   const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
   const newestDrilled = newestFirst.find((backup) => findLevel(backup) === "apps");
+  const newestWithApi = newestFirst.find(({ volumes }) => volumes?.withoutApi !== true);
   return newestFirst.filter((backup, index) => {
-    if (index === 0 || [newestProved, newestStarted, newestDrilled].includes(backup)) return false;
+    if (index === 0 || [newestProved, newestStarted, newestDrilled, newestWithApi].includes(backup))
+      return false;
     if (backup.origin?.isPinned === true) return false;
     const counted = count !== undefined && index < count;
     const young = days !== undefined && now.getTime() - backup.taken.getTime() <= days * DAY_MS;

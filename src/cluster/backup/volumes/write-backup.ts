@@ -90,10 +90,13 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
   const survey = cluster && (await surveyBackup({ ...target, ...cluster }, draft.snapshot));
   const { foreign = [], plan = NO_CLAIMS } = survey ?? {};
   const described = { ...draft, manifest: { ...draft.manifest, claims: survey?.saved } };
+  const surveyed = { foreign, ...(survey?.responds === false && { withoutApi: true }) };
   const usesPods = plan.files.length + plan.databases.length > 0;
   if (cluster?.repository === undefined || (cluster.nodes.length === 0 && !usesPods)) {
-    const volumes = { held: [], missing: plan.missing, disks: [], foreign };
-    return commit(target, described, name, foreign.length + plan.missing.length === 0 ? undefined : volumes);
+    const volumes = { held: [], missing: plan.missing, disks: [], ...surveyed };
+    const mayHaveClaims = surveyed.withoutApi === true && cluster?.selection !== undefined;
+    const isListed = mayHaveClaims || foreign.length + plan.missing.length > 0;
+    return commit(target, described, name, isListed ? volumes : undefined);
   }
   const { api, nodes, repository, selection } = cluster;
   const locked = await lockDisks(api, nodes, signal);
@@ -119,7 +122,7 @@ export async function writeBackup(target: BackupTarget, draft: BackupDraft): Pro
       throw error;
     });
     await releaseHolds(api, leftovers, signal);
-    const written = await commit(target, described, name, { ...volumes, foreign });
+    const written = await commit(target, described, name, { ...volumes, ...surveyed });
     if (node === undefined) return written;
     await pruneRepository(target, session, node, written.expired);
     if (cluster.rereads === true) await rereadData(session, node, target);
