@@ -2,6 +2,8 @@ import { callNode } from "./single-response.ts";
 import { calls } from "./calls.ts";
 import type { CallSettings, TalosClient } from "./client.ts";
 import { readNodeFile } from "./files.ts";
+import { timeStatuses } from "./kinds.ts";
+import { getResource } from "./resources.ts";
 
 /**
  * Computes a node's time, to the second, from its boot time and uptime.
@@ -31,4 +33,14 @@ export async function measureSkew(
   const sentAt = Date.now();
   const nodeTime = await getNodeTime(client, settings);
   return nodeTime === undefined ? undefined : nodeTime.getTime() - (sentAt + Date.now()) / 2;
+}
+
+/** How far this machine's clock is ahead, in milliseconds. Undefined unless a time server has set the node's. */
+export async function measureOwnError(
+  client: TalosClient,
+  settings: CallSettings,
+): Promise<number | undefined> {
+  const { synced, syncDisabled } = (await getResource(client, timeStatuses, "node", settings))?.spec ?? {};
+  const skew = synced === true && syncDisabled !== true ? await measureSkew(client, settings) : undefined;
+  return skew && -skew;
 }

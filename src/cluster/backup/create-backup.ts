@@ -2,10 +2,11 @@ import { readRetentionPlan } from "./files/apply-retention.ts";
 import type { BackupDraft } from "./files/archive.ts";
 import { completeBackups } from "./files/complete-backups.ts";
 import { isSameOrigin, nameHypervisor } from "./files/origin.ts";
-import { keepsAll, type Retention } from "./files/retention.ts";
+import { CLOCK_TOLERANCE_MS, keepsAll, type Retention } from "./files/retention.ts";
 import type { BackupStorage } from "./files/storage/storage.ts";
 import { readBackups } from "./files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
+import { ignoreFailure } from "../../support/errors/failure.ts";
 import { runStep } from "../../support/journal/step.ts";
 import { withApi } from "../../clients/kubernetes/api.ts";
 import { requireSecret } from "../../clients/secrets/require-secret.ts";
@@ -16,6 +17,7 @@ import { listStorageNodes } from "../../spec/workload-nodes.ts";
 import { decodeText } from "../../support/decode-text.ts";
 import type { Secret } from "../../support/secret.ts";
 import { activeConfig } from "../../clients/talos/active-config.ts";
+import { measureOwnError } from "../../clients/talos/clock.ts";
 import { clusterIdentity } from "../../clients/talos/cluster-identity.ts";
 import { readComponentImages, versionOfImage } from "../../clients/talos/component-images.ts";
 import { getVersion } from "../../clients/talos/machine.ts";
@@ -68,21 +70,23 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   }
   const clients = new NodeClients(run, readCredentials(talosconfig));
   try {
-    const { reading, ...versions } = await runStep(
+    const { reading, clockError, ...versions } = await runStep(
       report,
       { id: "snapshot", title: "etcd snapshot taken" },
       async () => {
         const reading = await readEtcd(castle, clients, run.signal);
         const [client, call] = [await clients.trusted(reading.node), { signal: run.signal }];
-        const [{ talos }, config = ""] = await Promise.all([
+        const [{ talos }, config = "", clockError = 0] = await Promise.all([
           getVersion(client, call),
           activeConfig(client, call),
+          measureOwnError(client, call).catch(ignoreFailure),
         ]);
         // castle.yaml may be out of date, or edited for an upgrade.
         const kubernetes =
           versionOfImage(readComponentImages(config)["kube-apiserver"] ?? "") ?? castle.kubernetes.version;
         return {
           reading,
+          clockError,
           talos,
           kubernetes,
           detail: `${reading.history.objects} objects from ${reading.node.name}`,
@@ -94,9 +98,10 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         "volumes-key",
         await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
       );
-    const taken = run.now();
+    const now = chooseClock(run, clockError);
+    const taken = now();
     const written = await writeWithVolumes(
-      run,
+      { ...run, now },
       secrets,
       buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
     );
@@ -104,6 +109,24 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   } finally {
     clients.close();
   }
+}
+
+/**
+ * Backups are ordered by their dates, so one that is dated next week would then expire those that follow it. A slow
+ * clock is not corrected: the next restore on this machine would pass over the backup as one from the future.
+ */
+function chooseClock({ now, report }: BackupRun, clockError: number): () => Date {
+  if (Math.abs(clockError) <= CLOCK_TOLERANCE_MS) return now;
+  const minutes = Math.round(Math.abs(clockError) / 60_000);
+  report({
+    type: "warning",
+    message:
+      clockError > 0
+        ? `This machine's clock is ${minutes} minutes ahead of the cluster's, so the backup gets the cluster's time`
+        : `This machine's clock is ${minutes} minutes behind the cluster's, so earlier backups may count as newer than this one`,
+    hint: "correct this machine's clock, and run castle backup again; if it is right, check the time servers in network.ntp",
+  });
+  return () => new Date(now().getTime() - Math.max(0, clockError));
 }
 
 type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;

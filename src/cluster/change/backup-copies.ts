@@ -4,7 +4,7 @@ import { completeBackups } from "../backup/files/complete-backups.ts";
 import type { BackupContents } from "../backup/files/contents.ts";
 import { listCopies, noteRestore } from "../backup/files/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../backup/files/origin.ts";
-import { isFromFuture } from "../backup/files/retention.ts";
+import { isFromFuture, putFutureLast } from "../backup/files/retention.ts";
 import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
@@ -94,10 +94,23 @@ export async function listOwnCopies(
     (clusters.length === 0 ? [undefined] : clusters).flatMap((id) => selectBackups(context, described, id)),
   );
   const backups = described.filter((one) => selectable.has(one) || (named !== undefined && isOwn(one)));
-  const copies = (await listCopies(storage, castle.name, backups)).map((copy) => ({
-    ...copy,
-    foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
-  }));
+  const skipped = described.find(
+    (one) => isOwn(one) && !backups.includes(one) && isFromFuture(one, context.now()),
+  );
+  if (skipped !== undefined) {
+    const message = `${skipped.name} is passed over: it is dated in the future`;
+    context.report({
+      type: "warning",
+      message,
+      hint: "check this machine's clock before you restore volumes",
+    });
+  }
+  const copies = putFutureLast(await listCopies(storage, castle.name, backups), context.now()).map(
+    (copy) => ({
+      ...copy,
+      foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
+    }),
+  );
   const own = backups.filter(isOwn);
   const all = [...own, ...backups.filter((one) => !isOwn(one))];
   // Another cluster's file may need another identity, so it is not used to open this cluster's snapshots.
@@ -152,8 +165,11 @@ async function readCopies(
     (backup === undefined ? undefined : await findStorage(context, backup)) ?? openBackupStorage(context);
   const listed = await listOwnCopies(context, store, storage);
   const hasCopies = listed.copies.length > 0;
-  // A backup that could not copy the claims still has their definitions, also of those that older backups lack.
-  const sources = listed.keySources.filter((one) => mayHaveClaims(one) || (hasCopies && namesClaims(one)));
+  // A backup that could not copy the claims, or left them out, still has their definitions. Older ones may lack some.
+  const sources = listed.keySources.filter(
+    (one) =>
+      mayHaveClaims(one) || (hasCopies && (namesClaims(one) || (one.volumes?.foreign.length ?? 0) > 0)),
+  );
   const newest = (sources[0] ?? (hasCopies ? listed.keySources[0] : undefined))?.name;
   const open = (name: string) =>
     openCopies(context, store, { storage, name, newest, isNamed: backup !== undefined }, listed).catch(
@@ -167,12 +183,13 @@ async function readCopies(
   if (backup !== undefined) return open(posix.basename(backup));
   if (newest === undefined)
     return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
-  for (const source of sources.slice(0, -1)) {
+  for (const source of sources) {
     const copies = await open(source.name);
-    // One that was taken while the Kubernetes API was down names the claims, but has no definitions.
-    if (copies === undefined || copies.cluster !== undefined || !namesClaims(source)) return copies;
+    // One that was taken while the Kubernetes API was down has no definitions. One with only data disks needs none.
+    const needsNone = mayHaveClaims(source) && !namesClaims(source);
+    if (copies === undefined || copies.cluster !== undefined || needsNone) return copies;
   }
-  return open(sources.at(-1)?.name ?? newest);
+  return open(newest);
 }
 
 function namesClaims({ volumes }: StoredBackup): boolean {
@@ -206,7 +223,7 @@ async function openCopies(
     : (volumes?.held ?? []).map((one) => ({ ...one, taken, backup: name, origin, foreignOrigin }));
   const others = all.filter((copy) => copy.backup !== name && (!isNamed || copy.taken <= taken));
   // Retention may have deleted Tuesday's backup and kept its snapshot, while Monday's backup is pinned.
-  const isAhead = (time: string) => isFromFuture({ taken: new Date(time) }, context.now());
+  const isAhead = (time: string) => isFromFuture({ taken: time }, context.now());
   const newer = others.filter((copy) => copy.taken > taken && (isAhead(taken) || !isAhead(copy.taken)));
   const copies = putOwnFirst([...newer, ...own, ...others.filter((copy) => !newer.includes(copy))]);
   if (copies.length === 0) return undefined;

@@ -29,7 +29,7 @@ import {
   nameHypervisor,
   sortByOrigin,
 } from "../backup/files/origin.ts";
-import { isFromFuture } from "../backup/files/retention.ts";
+import { isFromFuture, putFutureLast } from "../backup/files/retention.ts";
 import type { ClaimState } from "../volumes/documents.ts";
 
 /** Milliseconds for each request of a command that only looks, and must not take long. */
@@ -302,7 +302,7 @@ export async function listWithinTimeout(
     const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
     const found = await readNewestBackups({ storage, castle: castle.name }, search);
     const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
-    return { ...found, place: storage.description, copies };
+    return { ...found, place: storage.description, copies: putFutureLast(copies, search.now) };
   } catch (error) {
     if (error instanceof CastleError && !signal.aborted) return { unreachable: error.message };
     throw error;

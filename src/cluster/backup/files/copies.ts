@@ -68,7 +68,7 @@ export function findFullerCopy(
     copy && {
       copy,
       message: `${chosen.claim} has lost most of its data: the backup of ${chosen.taken} has ${describeSize(chosen)}, and that of ${copy.taken} has ${describeSize(copy)}`,
-      hint: `castle volumes restore ${copy.claim} --from ${copy.backup}${chosen.files === 0 ? "" : " (this replaces the claim's current files; --as NAME keeps them)"}`,
+      hint: `castle volumes restore ${copy.claim} --from ${copy.backup} (this replaces the claim's current files; --as NAME keeps them)`,
     }
   );
 }

@@ -96,11 +96,16 @@ function isSuperseded(volume: HeldVolume, newer: readonly BackupVolumes[]): bool
 }
 
 /** Clocks differ by this much without anything being wrong. */
-const CLOCK_TOLERANCE_MS = 15 * 60 * 1000;
+export const CLOCK_TOLERANCE_MS = 15 * 60 * 1000;
 
 /** Whether a wrong clock has dated the backup. One dated next year would count as the newest until then. */
-export function isFromFuture({ taken }: Pick<StoredBackup, "taken">, now: Date): boolean {
-  return taken.getTime() - now.getTime() > CLOCK_TOLERANCE_MS;
+export function isFromFuture({ taken }: { readonly taken: Date | string }, now: Date): boolean {
+  return new Date(taken).getTime() - now.getTime() > CLOCK_TOLERANCE_MS;
+}
+
+/** Keeps a snapshot that a wrong clock has dated from counting as the newest. */
+export function putFutureLast<T extends StoredCopy>(copies: readonly T[], now: Date): readonly T[] {
+  return copies.toSorted((one, other) => Number(isFromFuture(one, now)) - Number(isFromFuture(other, now)));
 }
 
 export interface RetentionPlan {
@@ -134,7 +139,10 @@ export function planRetention(
   );
   const unjudged = backups.filter((backup) => !judged.includes(backup));
   const own = copies.filter(
-    ({ origin, backup }) => isSameOrigin(origin, writer) && unjudged.every(({ name }) => name !== backup),
+    (copy) =>
+      isSameOrigin(copy.origin, writer) &&
+      !isFromFuture(copy, now) &&
+      unjudged.every(({ name }) => name !== copy.backup),
   );
   const { last, fuller } = selectKept(own, judged);
   const kept = own.flatMap((copy) => fuller.get(copy.snapshot) ?? (last.has(copy) ? copy : []));
