@@ -1,9 +1,6 @@
-import { expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
 import type { TalosClient } from "./client.ts";
 import { listServices } from "./services.ts";
-import { callNode } from "./single-response.ts";
-
-vi.mock("./single-response.ts");
 
 it.each([
   ["Failed", "Failed to run pre stage: failed to pull image"],
@@ -12,9 +9,8 @@ it.each([
   const isFailed = state === "Failed";
   const events = { events: [{ msg: isFailed ? message : "Started task kubelet" }] };
   const health = { unknown: false, healthy: false, lastMessage: isFailed ? "service not running" : message };
-  vi.mocked(callNode).mockResolvedValue({ services: [{ id: "kubelet", state, events, health }] });
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the call is replaced
-  expect(await listServices({} as TalosClient)).toEqual([
-    { id: "kubelet", state, health: "unhealthy", message },
-  ]);
+  const messages = [{ metadata: null, services: [{ id: "kubelet", state, events, health }] }];
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- only this method is used
+  const client = { call: () => Promise.resolve({ messages }) } as unknown as TalosClient;
+  expect(await listServices(client)).toEqual([{ id: "kubelet", state, health: "unhealthy", message }]);
 });
