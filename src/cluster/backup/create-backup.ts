@@ -98,7 +98,7 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         "volumes-key",
         await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
       );
-    const now = chooseClock(run, clockError);
+    const now = await chooseClock(run, clockError);
     const taken = now();
     const written = await writeWithVolumes(
       { ...run, now },
@@ -115,18 +115,29 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
  * Backups are ordered by their dates, so one that is dated next week would then expire those that follow it. A slow
  * clock is not corrected: the next restore on this machine would pass over the backup as one from the future.
  */
-function chooseClock({ now, report }: BackupRun, clockError: number): () => Date {
+async function chooseClock(
+  { castle, now, report, storage }: BackupRun,
+  clockError: number,
+): Promise<() => Date> {
   if (Math.abs(clockError) <= CLOCK_TOLERANCE_MS) return now;
   const minutes = Math.round(Math.abs(clockError) / 60_000);
   report({
     type: "warning",
     message:
       clockError > 0
-        ? `This machine's clock is ${minutes} minutes ahead of the cluster's, so the backup gets the cluster's time`
+        ? `This machine's clock is ${minutes} minutes ahead of the cluster's, so the backup gets an earlier date`
         : `This machine's clock is ${minutes} minutes behind the cluster's, so earlier backups may count as newer than this one`,
     hint: "correct this machine's clock, and run castle backup again; if it is right, check the time servers in network.ntp",
   });
-  return () => new Date(now().getTime() - Math.max(0, clockError));
+  // The cluster's clock may be the wrong one, so the date stays after those of the earlier backups.
+  const ages = (await readBackups(storage, castle.name, 0)).map(
+    ({ taken }) => now().getTime() - taken.getTime(),
+  );
+  const correction = Math.max(
+    0,
+    Math.min(clockError, ...ages.filter((age) => age >= 0).map((age) => age - 1_000)),
+  );
+  return () => new Date(now().getTime() - correction);
 }
 
 type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;

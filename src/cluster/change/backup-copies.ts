@@ -4,11 +4,11 @@ import { completeBackups } from "../backup/files/complete-backups.ts";
 import type { BackupContents } from "../backup/files/contents.ts";
 import { listCopies, noteRestore } from "../backup/files/copies.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../backup/files/origin.ts";
-import { isFromFuture, putFutureLast } from "../backup/files/retention.ts";
+import { isFromFuture, isMisdated, putFutureLast } from "../backup/files/retention.ts";
 import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
-import { isDescribed, readBackups, type StoredBackup } from "../backup/files/stored-backups.ts";
+import { readBackups } from "../backup/files/stored-backups.ts";
 import {
   addStoredAccess,
   type BackupLocation,
@@ -33,6 +33,7 @@ import type { Copy } from "../backup/volumes/claims/volume-content.ts";
 import { addArchives } from "../backup/volumes/claims/wal-archive.ts";
 import { formatClaim } from "../../manifests/platform/storage/layout.ts";
 import { openRestoreSource } from "../backup/volumes/restore-source.ts";
+import { findKeySource, openClaimSource } from "./claim-source.ts";
 
 /**
  * Opens each backup once.
@@ -105,7 +106,7 @@ export async function listOwnCopies(
       hint: "check this machine's clock before you restore volumes",
     });
   }
-  const copies = putFutureLast(await listCopies(storage, castle.name, backups), context.now()).map(
+  const copies = putFutureLast(await listCopies(storage, castle.name, backups), backups, context.now()).map(
     (copy) => ({
       ...copy,
       foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
@@ -164,13 +165,8 @@ async function readCopies(
   const storage =
     (backup === undefined ? undefined : await findStorage(context, backup)) ?? openBackupStorage(context);
   const listed = await listOwnCopies(context, store, storage);
-  const hasCopies = listed.copies.length > 0;
-  // A backup that could not copy the claims, or left them out, still has their definitions. Older ones may lack some.
-  const sources = listed.keySources.filter(
-    (one) =>
-      mayHaveClaims(one) || (hasCopies && (namesClaims(one) || (one.volumes?.foreign.length ?? 0) > 0)),
-  );
-  const newest = (sources[0] ?? (hasCopies ? listed.keySources[0] : undefined))?.name;
+  const keySource = findKeySource(listed.keySources, listed.copies.length > 0);
+  const newest = keySource?.name;
   const open = (name: string) =>
     openCopies(context, store, { storage, name, newest, isNamed: backup !== undefined }, listed).catch(
       (error: unknown) => {
@@ -181,19 +177,8 @@ async function readCopies(
       },
     );
   if (backup !== undefined) return open(posix.basename(backup));
-  if (newest === undefined)
-    return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
-  for (const source of sources) {
-    const copies = await open(source.name);
-    // One that was taken while the Kubernetes API was down has no definitions. One with only data disks needs none.
-    const needsNone = mayHaveClaims(source) && !namesClaims(source);
-    if (copies === undefined || copies.cluster !== undefined || needsNone) return copies;
-  }
-  return open(newest);
-}
-
-function namesClaims({ volumes }: StoredBackup): boolean {
-  return volumes !== undefined && listClaimsOf(volumes).length > 0;
+  if (keySource !== undefined) return openClaimSource(context, listed.keySources, keySource, open);
+  return listed.backups.length === 0 ? assertNoneExpected(store, storage) : undefined;
 }
 
 async function openCopies(
@@ -223,8 +208,9 @@ async function openCopies(
     : (volumes?.held ?? []).map((one) => ({ ...one, taken, backup: name, origin, foreignOrigin }));
   const others = all.filter((copy) => copy.backup !== name && (!isNamed || copy.taken <= taken));
   // Retention may have deleted Tuesday's backup and kept its snapshot, while Monday's backup is pinned.
-  const isAhead = (time: string) => isFromFuture({ taken: time }, context.now());
-  const newer = others.filter((copy) => copy.taken > taken && (isAhead(taken) || !isAhead(copy.taken)));
+  const newer = others.filter(
+    (copy) => copy.taken > taken && !isMisdated(copy, listed.backups, context.now()),
+  );
   const copies = putOwnFirst([...newer, ...own, ...others.filter((copy) => !newer.includes(copy))]);
   if (copies.length === 0) return undefined;
   const repository = await openRestoreSource(storage, contents, []);
@@ -260,8 +246,4 @@ async function assertNoneExpected(store: SecretStore, storage: BackupStorage): P
     message: `${storage.description} has no backups of this cluster. Either they are elsewhere, or its first backup was interrupted`,
     hint: "copy them there, or restore each claim with castle volumes restore NAME --from FILE",
   });
-}
-
-function mayHaveClaims(backup: StoredBackup): boolean {
-  return !isDescribed(backup) || (backup.volumes?.held.length ?? 0) > 0;
 }

@@ -74,7 +74,10 @@ async function readNewestList(context: CastleContext): Promise<VolumeList | unde
     context.report({ type: "warning", message, hint: "castle backup list" });
     return undefined;
   }
-  const backup = listing.backups.find(({ volumes }) => volumes !== undefined);
+  const backup = listing.backups.find(
+    ({ volumes }) =>
+      volumes && (volumes.withoutApi !== true || volumes.foreign.length + volumes.missing.length > 0),
+  );
   return backup?.volumes && listBackupVolumes(backup.taken.toISOString(), backup.volumes);
 }
 

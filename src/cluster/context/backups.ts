@@ -302,7 +302,7 @@ export async function listWithinTimeout(
     const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
     const found = await readNewestBackups({ storage, castle: castle.name }, search);
     const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
-    return { ...found, place: storage.description, copies: putFutureLast(copies, search.now) };
+    return { ...found, place: storage.description, copies: putFutureLast(copies, found.backups, search.now) };
   } catch (error) {
     if (error instanceof CastleError && !signal.aborted) return { unreachable: error.message };
     throw error;

@@ -103,9 +103,19 @@ export function isFromFuture({ taken }: { readonly taken: Date | string }, now: 
   return new Date(taken).getTime() - now.getTime() > CLOCK_TOLERANCE_MS;
 }
 
+/** @param selected the backups that count. If these are in the future too, it is this machine's clock that is wrong. */
+export function isMisdated(
+  copy: Pick<StoredCopy, "taken">,
+  selected: readonly StoredBackup[],
+  now: Date,
+): boolean {
+  return isFromFuture(copy, now) && selected.every(({ taken }) => taken.toISOString() < copy.taken);
+}
+
 /** Keeps a snapshot that a wrong clock has dated from counting as the newest. */
-export function putFutureLast<T extends StoredCopy>(copies: readonly T[], now: Date): readonly T[] {
-  return copies.toSorted((one, other) => Number(isFromFuture(one, now)) - Number(isFromFuture(other, now)));
+export function putFutureLast(copies: readonly StoredCopy[], selected: readonly StoredBackup[], now: Date) {
+  const rank = (copy: StoredCopy) => Number(isMisdated(copy, selected, now));
+  return copies.toSorted((one, other) => rank(one) - rank(other));
 }
 
 export interface RetentionPlan {
