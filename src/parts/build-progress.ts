@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { formatCount } from "../support/format.ts";
 import type { Report } from "../support/journal/step.ts";
 import type { Part } from "./part.ts";
 
@@ -25,7 +26,7 @@ export class BuildProgress {
     this.#parts = parts;
     this.#processors = processors;
     this.#total = parts.reduce((sum, part) => sum + part.seconds, 0);
-    const title = `Build ${parts.length} parts (${estimateBuild(parts, processors)})`;
+    const title = `Build ${formatCount(parts.length, "part")} (${estimateBuild(parts, processors)})`;
     report({ type: "started", id: "parts", title });
   }
 

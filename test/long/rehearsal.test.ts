@@ -91,6 +91,7 @@ const bound = deployment(
 async function rehearse(castle: CastleCommand, exitCode: number, ...flags: readonly string[]) {
   const result = await castle.try("upgrade", "--rehearse", ...flags, "-o", "json");
   expect(result, `${result.stderr}\n${result.stdout}`).toMatchObject({ exitCode });
+  expect(result.stdout + result.stderr).not.toContain("On the twin: To recover");
   return shape.parse(JSON.parse(result.stdout));
 }
 

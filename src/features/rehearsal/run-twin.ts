@@ -56,9 +56,10 @@ export async function rehearseOnTwin(
   await prepareHost(context, spec);
   const step = { id: "rehearsal", title: "Rehearsal on a twin in a lab" };
   return runStep(context.report, step, async () => {
-    const report = reportTwin(context.report);
-    const own = { ...context, report };
-    const { location, images, workloads } = await inspectCastle(own, {}, async (run) => {
+    // The backup is the real cluster's, and so are its warnings.
+    const real = { ...context, report: asSubsteps(step.id, context.report) };
+    const own = { ...context, report: reportTwin(context.report) };
+    const { location, images, workloads } = await inspectCastle(real, {}, async (run) => {
       if (run === undefined) throw new Error("the cluster answered a moment ago");
       return withClusterAccess(run, async (access) => {
         const api = requireApi(castle.name, access.api);
@@ -70,7 +71,7 @@ export async function rehearseOnTwin(
         if (volumes !== undefined) await assertClaimsExist(api, volumes, signal);
         return {
           workloads: [...(await readWorkloads(api, signal)).keys()],
-          location: await takeCompleteBackup(own, runWithVersions(run, plan.running)),
+          location: await takeCompleteBackup(real, runWithVersions(run, plan.running)),
           images: await listImages(api, signal),
         };
       });
