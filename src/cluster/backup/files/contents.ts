@@ -66,12 +66,9 @@ export const volumesShape = z.object({
     .array(z.string())
     .optional()
     .meta({ description: "IDs of the snapshots that had been restored to those disks" }),
-  withoutApi: z
-    .boolean()
-    .optional()
-    .meta({
-      description: "The Kubernetes API did not respond, so the backup cannot create the claims again",
-    }),
+  withoutApi: z.boolean().optional().meta({
+    description: "The Kubernetes API did not respond, so the backup cannot create the claims again",
+  }),
 });
 
 /** The volumes that a backup holds, and those that it does not. */
