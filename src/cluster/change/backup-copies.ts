@@ -164,7 +164,9 @@ async function readCopies(
   // On another computer, the same backup has another path.
   const storage =
     (backup === undefined ? undefined : await findStorage(context, backup)) ?? openBackupStorage(context);
-  const listed = await listOwnCopies(context, store, storage);
+  // A backup that is given by its name is used whatever its date, so nothing is reported as passed over.
+  const listing = backup === undefined ? context : { ...context, report: () => undefined };
+  const listed = await listOwnCopies(listing, store, storage);
   const keySource = findKeySource(listed.keySources, listed.copies.length > 0);
   const newest = keySource?.name;
   const open = (name: string) =>
