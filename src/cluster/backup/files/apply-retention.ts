@@ -2,7 +2,7 @@ import { parseClaim } from "../../../manifests/platform/storage/layout.ts";
 import type { Report } from "../../../support/journal/step.ts";
 import { describeSize, listCopies, mergeCopies } from "./copies.ts";
 import { readRecords, removeRecord, type StoredCopy, writeRecord } from "./kept-copies.ts";
-import type { Origin } from "./origin.ts";
+import { isSameOrigin, type Origin } from "./origin.ts";
 import { isFromFuture, keepsAll, planRetention, type Retention, type RetentionPlan } from "./retention.ts";
 import type { BackupStorage } from "./storage/storage.ts";
 import { removeBackup, type StoredBackup } from "./stored-backups.ts";
@@ -62,7 +62,7 @@ export async function applyRetention(
 
 /** Reports what stays although the retention rules alone would delete it. */
 export function warnOfKept(
-  { report, storage, retention, now }: RetentionRun,
+  { report, storage, writer, retention, now }: RetentionRun,
   { removed, kept, keptWhole, unjudged }: RetentionPlan,
   fileless: readonly StoredBackup[],
 ): void {
@@ -92,11 +92,13 @@ export function warnOfKept(
     });
   }
   if (unjudged.length === 0) return;
+  const misdated = unjudged.find((one) => isSameOrigin(one.origin, writer) && isFromFuture(one, now()));
   report({
     type: "warning",
     message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or dated in the future`,
-    hint: unjudged.some((one) => isFromFuture(one, now()))
-      ? "check this machine's clock. If it is right, delete those from the future once you have a complete new backup: on their date, they would count as the newest"
-      : "castle backup list shows their origin",
+    hint:
+      misdated === undefined
+        ? "castle backup list shows their origin"
+        : `check this machine's clock. If it is right, delete ${misdated.name} once a new backup has all the data that you need: on its date, it would count as the newest`,
   });
 }
