@@ -1,8 +1,10 @@
 import { readRetentionPlan } from "./files/apply-retention.ts";
 import type { BackupDraft } from "./files/archive.ts";
 import { completeBackups } from "./files/complete-backups.ts";
+import { dateBackup } from "./files/date-backup.ts";
+import { CLOCK_TOLERANCE_MS, isMisdated } from "./files/order.ts";
 import { isSameOrigin, nameHypervisor } from "./files/origin.ts";
-import { CLOCK_TOLERANCE_MS, keepsAll, type Retention } from "./files/retention.ts";
+import { keepsAll, type Retention } from "./files/retention.ts";
 import type { BackupStorage } from "./files/storage/storage.ts";
 import { readBackups } from "./files/stored-backups.ts";
 import { CastleError } from "../../support/errors/castle-error.ts";
@@ -98,10 +100,9 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
         "volumes-key",
         await ensureVolumesKey(run.store, { storage: run.storage, castle: castle.name }, run.identity),
       );
-    const now = await chooseClock(run, clockError);
-    const taken = now();
+    const { taken, ...clock } = await chooseDate(run, clockError);
     const written = await writeWithVolumes(
-      { ...run, now },
+      { ...run, ...clock },
       secrets,
       buildDraft(run, { ...versions, reading, taken, secrets, bundle }),
     );
@@ -111,33 +112,22 @@ export async function createBackup(run: BackupRun): Promise<CreatedBackup> {
   }
 }
 
-/**
- * Backups are ordered by their dates, so one that is dated next week would then expire those that follow it. A slow
- * clock is not corrected: the next restore on this machine would pass over the backup as one from the future.
- */
-async function chooseClock(
-  { castle, now, report, storage }: BackupRun,
-  clockError: number,
-): Promise<() => Date> {
-  if (Math.abs(clockError) <= CLOCK_TOLERANCE_MS) return now;
-  const minutes = Math.round(Math.abs(clockError) / 60_000);
-  report({
-    type: "warning",
-    message:
-      clockError > 0
-        ? `This machine's clock is ${minutes} minutes ahead of the cluster's, so the backup gets an earlier date`
-        : `This machine's clock is ${minutes} minutes behind the cluster's, so earlier backups may count as newer than this one`,
-    hint: "correct this machine's clock, and run castle backup again; if it is right, check the time servers in network.ntp",
-  });
-  // The cluster's clock may be the wrong one, so the date stays after those of the earlier backups.
-  const ages = (await readBackups(storage, castle.name, 0)).map(
-    ({ taken }) => now().getTime() - taken.getTime(),
+async function chooseDate(run: BackupRun, clockError: number): ReturnType<typeof dateBackup> {
+  const { castle, storage, identity, retention, report } = run;
+  const isWrong = Math.abs(clockError) > CLOCK_TOLERANCE_MS;
+  if (isWrong) {
+    report({
+      type: "warning",
+      message: `This machine's clock is ${Math.round(Math.abs(clockError) / 60_000)} minutes ${clockError > 0 ? "ahead of" : "behind"} the cluster's, so the backup's date may be wrong`,
+      hint: "correct this machine's clock; if it is right, check the time servers in network.ntp",
+    });
+  }
+  if (!keepsAll(retention))
+    await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
+  return dateBackup(
+    { ...run, castle: castle.name, hypervisor: nameHypervisor(castle) },
+    isWrong ? clockError : 0,
   );
-  const correction = Math.max(
-    0,
-    Math.min(clockError, ...ages.filter((age) => age >= 0).map((age) => age - 1_000)),
-  );
-  return () => new Date(now().getTime() - correction);
 }
 
 type CheckRun = Pick<BackupRun, "castle" | "infrastructure" | "store" | "signal">;
@@ -167,14 +157,12 @@ async function assertVolumesRestored(run: CheckRun): Promise<void> {
 }
 
 async function writeWithVolumes(
-  run: BackupRun,
+  run: BackupRun & { readonly lastUnchecked: string },
   secrets: ReadonlyMap<string, Secret>,
   draft: BackupDraft,
 ): Promise<WrittenBackup> {
-  const { castle, storage, identity, retention } = run;
+  const { castle } = run;
   const target = { ...run, hypervisor: nameHypervisor(castle) };
-  if (!keepsAll(retention))
-    await completeBackups(storage, await readBackups(storage, castle.name), { identity, saves: true });
   const [kubeconfig, key] = [secrets.get("kubeconfig"), secrets.get("volumes-key")];
   const nodes = listStorageNodes(run.castle).map(({ name }) => name);
   if (kubeconfig === undefined) {
@@ -208,21 +196,20 @@ export async function previewRetention(
   const bundle = stored.length === 0 ? undefined : await store.get("talos-secrets");
   if (bundle === undefined || keepsAll(retention)) return [];
   const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
-  const [taken, writer] = [
-    now(),
-    { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) },
-  ];
+  const writer = { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
+  const own = kept.filter((one) => isSameOrigin(one.origin, writer) && !isMisdated(one, kept, now()));
+  const taken = new Date(Math.max(now().getTime(), (own[0]?.taken.getTime() ?? 0) + 1));
   // Assumes that it reads the same disks as the newest one.
-  const { volumes } = kept.find(({ origin }) => isSameOrigin(origin, writer)) ?? {};
+  const { volumes } = own[0] ?? {};
   const next = {
     name: "",
     taken,
     bytes: 0,
     proof: undefined,
     volumes,
-    origin: { ...writer, hasVolumes: false },
+    origin: { ...writer, hasVolumes: false, lastUnchecked: taken.toISOString() },
   };
-  const run = { storage, castle: castle.name, writer, retention, now: () => taken };
+  const run = { storage, castle: castle.name, writer, retention, now };
   return (await readRetentionPlan(run, [next, ...kept])).removed;
 }
 

@@ -1,6 +1,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
+import { dateBackup } from "./files/date-backup.ts";
 import { createS3Storage, parseS3Address } from "./files/storage/s3/s3.ts";
 import { parseSftpAddress } from "./files/storage/sftp/address.ts";
 import { createSftpStorage } from "./files/storage/sftp/sftp.ts";
@@ -77,7 +78,7 @@ async function deleteLostPods(api: KubernetesApi, signal: AbortSignal): Promise<
 }
 
 async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<WrittenBackup> {
-  const { api, folder, report, now, signal } = run;
+  const { api, folder, report, signal } = run;
   const { retention, recipient, hypervisor, volumesKey, storageNodes: nodes } = settings;
   const { node, snapshot, history } = await runStep(
     report,
@@ -88,15 +89,21 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
   const kubernetes = await readServerVersion(api, { signal });
   const [, talos = settings.manifest.talos] =
     /\((v.+)\)/.exec((await readNodeInfo(run, node.name)).osImage) ?? [];
+  const storage = await openStorage(run, settings);
+  const { taken, ...clock } = await dateBackup({
+    ...run,
+    storage,
+    castle: settings.manifest.castle,
+    hypervisor,
+  });
   const manifest = {
     format: 1,
     ...settings.manifest,
-    taken: now().toISOString(),
+    taken: taken.toISOString(),
     talos,
     kubernetes,
     etcd: { revision: String(history.revision), objects: history.objects },
   } as const;
-  const storage = await openStorage(run, settings);
   const repository =
     volumesKey === undefined ? undefined : { storage, castle: manifest.castle, key: new Secret(volumesKey) };
   return writeBackup(
@@ -106,7 +113,7 @@ async function backUp(run: ScheduledRun, settings: ScheduleSettings): Promise<Wr
       recipient,
       hypervisor,
       report,
-      now,
+      ...clock,
       signal,
       cluster: { api, nodes, repository, selection: settings.selection, rereads: true },
     },

@@ -3,8 +3,8 @@ import { endWaiting } from "../backup/files/awaited-copies.ts";
 import { completeBackups } from "../backup/files/complete-backups.ts";
 import type { BackupContents } from "../backup/files/contents.ts";
 import { listCopies, noteRestore } from "../backup/files/copies.ts";
+import { isMisdated, isMisdatedCopy, putMisdatedLast } from "../backup/files/order.ts";
 import { describeOrigin, isSameOrigin, nameHypervisor, type Origin } from "../backup/files/origin.ts";
-import { isFromFuture, isMisdated, putFutureLast } from "../backup/files/retention.ts";
 import { readOrigin } from "../backup/files/rotated-secrets.ts";
 import { createSnapshotApi } from "../backup/files/snapshot/objects.ts";
 import type { BackupStorage } from "../backup/files/storage/storage.ts";
@@ -95,23 +95,23 @@ export async function listOwnCopies(
     (clusters.length === 0 ? [undefined] : clusters).flatMap((id) => selectBackups(context, described, id)),
   );
   const backups = described.filter((one) => selectable.has(one) || (named !== undefined && isOwn(one)));
-  const skipped = described.find(
-    (one) => isOwn(one) && !backups.includes(one) && isFromFuture(one, context.now()),
+  const skipped = described.filter(
+    (one) => isOwn(one) && !backups.includes(one) && isMisdated(one, described, context.now()),
   );
-  if (skipped !== undefined) {
-    const message = `${skipped.name} is passed over: it is dated in the future`;
+  if (skipped[0] !== undefined) {
+    const message = `${skipped[0].name} is passed over: it was dated in the future`;
     context.report({
       type: "warning",
       message,
       hint: "check this machine's clock before you restore volumes",
     });
   }
-  const copies = putFutureLast(await listCopies(storage, castle.name, backups), backups, context.now()).map(
-    (copy) => ({
-      ...copy,
-      foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
-    }),
-  );
+  // A misdated backup may have a claim's only copy.
+  const stock = await listCopies(storage, castle.name, [...backups, ...skipped]);
+  const copies = putMisdatedLast(stock, backups, context.now()).map((copy) => ({
+    ...copy,
+    foreignOrigin: copy.origin === undefined || isOwn(copy) ? undefined : describeOrigin(copy.origin),
+  }));
   const own = backups.filter(isOwn);
   const all = [...own, ...backups.filter((one) => !isOwn(one))];
   // Another cluster's file may need another identity, so it is not used to open this cluster's snapshots.
@@ -211,7 +211,7 @@ async function openCopies(
   const others = all.filter((copy) => copy.backup !== name && (!isNamed || copy.taken <= taken));
   // Retention may have deleted Tuesday's backup and kept its snapshot, while Monday's backup is pinned.
   const newer = others.filter(
-    (copy) => copy.taken > taken && !isMisdated(copy, listed.backups, context.now()),
+    (copy) => copy.taken > taken && !isMisdatedCopy(copy, listed.backups, context.now()),
   );
   const copies = putOwnFirst([...newer, ...own, ...others.filter((copy) => !newer.includes(copy))]);
   if (copies.length === 0) return undefined;

@@ -29,7 +29,7 @@ import {
   nameHypervisor,
   sortByOrigin,
 } from "../backup/files/origin.ts";
-import { isFromFuture, putFutureLast } from "../backup/files/retention.ts";
+import { putMisdatedLast, selectOrdered, sortByDate } from "../backup/files/order.ts";
 import type { ClaimState } from "../volumes/documents.ts";
 
 /** Milliseconds for each request of a command that only looks, and must not take long. */
@@ -128,7 +128,7 @@ export async function findBackup(
   const select = (stored: readonly StoredBackup[]) => {
     const preferred = search.select(stored);
     if (stored[0] !== undefined && preferred.every(({ name }) => name !== stored[0]?.name)) {
-      const message = `${stored[0].name} does not count as the newest backup: it is from a lab, or dated in the future`;
+      const message = `${stored[0].name} does not count as the newest backup: it is from a lab, or was dated in the future`;
       context.report({ type: "warning", message, hint: "to use it, specify its name" });
     }
     return preferred;
@@ -143,7 +143,7 @@ export async function findBackup(
 }
 
 /**
- * Leaves out the backups that only their name selects: other clusters', and those that are dated in the future.
+ * Leaves out the backups that only their name selects: other clusters', and misdated ones.
  * Of the rest, the cluster's own come first.
  * @param cluster this cluster's ID, if it is known
  */
@@ -154,9 +154,7 @@ export function selectBackups(
 ): readonly StoredBackup[] {
   const reader = { hypervisor: nameHypervisor(castle), cluster };
   const selectable = backups.filter(({ origin }) => isSelectable(origin, reader));
-  const past = selectable.filter((backup) => !isFromFuture(backup, now()));
-  // If all are in the future, it is this machine's clock that is wrong.
-  return sortByOrigin(past.length === 0 ? selectable : past, reader);
+  return sortByOrigin(selectOrdered(selectable, now()), reader);
 }
 
 /** Puts the cluster's own backups first. Warns if that passes over a newer one, or if it has none of its own. */
@@ -166,7 +164,7 @@ export function preferOwnBackups(
   cluster: string | undefined,
 ): readonly StoredBackup[] {
   const reader = { hypervisor: nameHypervisor(castle), cluster };
-  const byDate = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+  const byDate = sortByDate(backups);
   const sorted = sortByOrigin(byDate, reader);
   const [[newest], [chosen]] = [byDate, sorted];
   if (newest?.origin !== undefined && newest !== chosen) {
@@ -302,7 +300,11 @@ export async function listWithinTimeout(
     const storage = cacheReads(openBackupStorage(context, undefined, LOOK_DEADLINE_MS));
     const found = await readNewestBackups({ storage, castle: castle.name }, search);
     const copies = forClaims ? await listCopies(storage, castle.name, found.backups) : [];
-    return { ...found, place: storage.description, copies: putFutureLast(copies, found.backups, search.now) };
+    return {
+      ...found,
+      place: storage.description,
+      copies: putMisdatedLast(copies, found.backups, search.now),
+    };
   } catch (error) {
     if (error instanceof CastleError && !signal.aborted) return { unreachable: error.message };
     throw error;

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { dateBackup } from "../../cluster/backup/files/date-backup.ts";
 import { nameHypervisor } from "../../cluster/backup/files/origin.ts";
 import { type BackupPlace, writeRotationRecord } from "../../cluster/backup/files/rotated-secrets.ts";
 import { readBackups } from "../../cluster/backup/files/stored-backups.ts";
@@ -165,9 +166,10 @@ export async function recordSecrets(
   if ((await readBackups(place.storage, castle.name, 0)).length === 0 && !(await isInitialized(place)))
     return;
   const entries = [...(await readSecrets(store))].filter(([name]) => names.some((wanted) => wanted === name));
+  const origin = { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
   const record = {
-    at: now().toISOString(),
-    origin: { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) },
+    at: (await dateBackup({ ...place, ...origin, report, now })).taken.toISOString(),
+    origin,
     secrets: Object.fromEntries(entries.map(([name, value]) => [name, value.reveal()])),
   };
   const recipient = await resolveRecipients(context, store, place.storage);

@@ -3,9 +3,9 @@ import type { Report } from "../../../support/journal/step.ts";
 import { describeSize, listCopies, mergeCopies } from "./copies.ts";
 import { readRecords, removeRecord, type StoredCopy, writeRecord } from "./kept-copies.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
-import { isFromFuture, keepsAll, planRetention, type Retention, type RetentionPlan } from "./retention.ts";
+import { keepsAll, planRetention, type Retention, type RetentionPlan } from "./retention.ts";
 import type { BackupStorage } from "./storage/storage.ts";
-import { removeBackup, type StoredBackup } from "./stored-backups.ts";
+import { isDescribed, removeBackup, type StoredBackup } from "./stored-backups.ts";
 
 export interface RetentionRun {
   readonly storage: BackupStorage;
@@ -62,7 +62,7 @@ export async function applyRetention(
 
 /** Reports what stays although the retention rules alone would delete it. */
 export function warnOfKept(
-  { report, storage, writer, retention, now }: RetentionRun,
+  { report, storage, writer, retention }: RetentionRun,
   { removed, kept, keptWhole, unjudged }: RetentionPlan,
   fileless: readonly StoredBackup[],
 ): void {
@@ -92,13 +92,13 @@ export function warnOfKept(
     });
   }
   if (unjudged.length === 0) return;
-  const misdated = unjudged.find((one) => isSameOrigin(one.origin, writer) && isFromFuture(one, now()));
+  const misdated = unjudged.find((one) => isSameOrigin(one.origin, writer) && isDescribed(one));
   report({
     type: "warning",
-    message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or dated in the future`,
+    message: `Retention skips ${unjudged.length} of the backups in ${storage.description}, such as ${unjudged[0]?.name}: they are from another cluster or hypervisor, of unknown origin, or were dated in the future`,
     hint:
       misdated === undefined
         ? "castle backup list shows their origin"
-        : `check this machine's clock. If it is right, delete ${misdated.name} once a new backup has all the data that you need: on its date, it would count as the newest`,
+        : `check this machine's clock. If it is right, delete ${misdated.name} once a new backup has all the data that you need`,
   });
 }

@@ -46,12 +46,18 @@ export async function listCopies(
 /** Newest first. */
 export function mergeCopies(
   backups: readonly (Pick<StoredBackup, "name" | "taken" | "volumes"> & {
-    readonly origin?: Origin | undefined;
+    readonly origin?: (Origin & Pick<StoredCopy, "isMisdated">) | undefined;
   })[],
   records: readonly StoredCopy[] = [],
 ): readonly StoredCopy[] {
   const listed = backups.flatMap(({ name, taken, origin, volumes }) =>
-    (volumes?.held ?? []).map((held) => ({ ...held, taken: taken.toISOString(), backup: name, origin })),
+    (volumes?.held ?? []).map((held) => ({
+      ...held,
+      taken: taken.toISOString(),
+      backup: name,
+      origin,
+      ...(origin?.isMisdated && { isMisdated: true }),
+    })),
   );
   const copies = new Map([...listed, ...records].map((copy) => [`${copy.backup} ${copy.claim}`, copy]));
   return [...copies.values()].toSorted((one, other) => other.taken.localeCompare(one.taken));

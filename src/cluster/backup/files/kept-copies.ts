@@ -20,6 +20,8 @@ const recordShape = heldShape.extend({
   decision: z.enum(["replaced", "released"]).optional(),
   /** The claims to which a restore of it has begun, and not ended, and those from `nameMoved` that lack its data. */
   awaitedBy: z.array(z.string()).optional(),
+  /** As in its backup's origin. */
+  isMisdated: z.boolean().optional(),
 });
 
 /** One snapshot of a claim. */

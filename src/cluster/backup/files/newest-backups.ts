@@ -1,8 +1,8 @@
 import { mapLimit } from "../../../support/map-limit.ts";
 import { proofFileName } from "./file-name.ts";
 import { readRecords } from "./kept-copies.ts";
+import { isFromFuture, sortByDate } from "./order.ts";
 import { measureDistance, type Reader } from "./origin.ts";
-import { isFromFuture } from "./retention.ts";
 import type { BackupPlace } from "./rotated-secrets.ts";
 import {
   type Catalog,
@@ -38,15 +38,19 @@ export interface NewestBackups {
 export async function readNewestBackups(place: BackupPlace, search: BackupSearch): Promise<NewestBackups> {
   const { reader, now, count, forClaims = false, select } = search;
   const catalog = await openCatalog(place.storage, place.castle);
-  const isOwn = (backup: StoredBackup) =>
-    backup.origin !== undefined && measureDistance(backup.origin, reader) === 0 && !isFromFuture(backup, now);
+  // The search goes by the names, so it does not stop at one with a wrong date.
+  const isOwn = ({ origin, taken }: StoredBackup) =>
+    origin !== undefined &&
+    measureDistance(origin, reader) === 0 &&
+    (origin.taken ?? origin.isMisdated) === undefined &&
+    !isFromFuture({ taken }, now);
   const wanted = forClaims && (await keepsOtherOrigins(place, reader)) ? Infinity : Math.max(count, 1);
   const [newest, verified] = await Promise.all([
     readUntil(catalog.backups, catalog.addOrigin, isOwn, wanted),
     forClaims ? readVerified(catalog, isOwn) : [],
   ]);
   const read = new Map([...newest, ...verified].map((backup) => [backup.name, backup]));
-  const selected = select(catalog.backups.flatMap(({ name }) => read.get(name) ?? []));
+  const selected = select(sortByDate([...read.values()]));
   const proved = selected.find(({ proof }) => proof !== undefined);
   const backups = await mapLimit([...selected.entries()], PARALLEL_READS, async ([index, backup]) =>
     index < count || backup === proved ? catalog.addProof(await catalog.addVolumes(backup)) : backup,

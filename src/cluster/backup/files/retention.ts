@@ -1,7 +1,9 @@
 import type { BackupVolumes, HeldVolume } from "./contents.ts";
 import { mergeCopies } from "./copies.ts";
 import { hasShrunk, nameData, selectFuller } from "./data-loss.ts";
+import { parseBackupName } from "./file-name.ts";
 import type { StoredCopy } from "./kept-copies.ts";
+import { isFromFuture, isMisdated, isMisdatedCopy, sortByDate } from "./order.ts";
 import { isSameOrigin, type Origin } from "./origin.ts";
 import { findLevel, isDescribed, type StoredBackup } from "./stored-backups.ts";
 import { DAY_MS } from "../../../support/units.ts";
@@ -31,7 +33,11 @@ export function findExpired(
 ): readonly StoredBackup[] {
   if (keepsAll(retention)) return [];
   const { count, days } = retention;
-  const newestFirst = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+  const newestFirst = sortByDate(backups);
+  // A slow clock may have dated a backup too early, but it does not expire before those that it followed.
+  const lastYoung = newestFirst.findLastIndex(
+    (backup) => days !== undefined && measureAge(backup, now) <= days * DAY_MS,
+  );
   const newestProved = newestFirst.find(({ proof }) => proof !== undefined);
   const newestStarted = newestFirst.find(({ proof }) => proof !== undefined && proof.level !== "data");
   const newestDrilled = newestFirst.find((backup) => findLevel(backup) === "apps");
@@ -41,9 +47,14 @@ export function findExpired(
       return false;
     if (backup.origin?.isPinned === true) return false;
     const counted = count !== undefined && index < count;
-    const young = days !== undefined && now.getTime() - backup.taken.getTime() <= days * DAY_MS;
-    return !counted && !young;
+    return !counted && index > lastYoung;
   });
+}
+
+/** A slow clock may have "corrected" a right date, so the one in the name counts once it has come. */
+function measureAge({ name, taken, origin }: StoredBackup, now: Date): number {
+  const named = origin?.taken === undefined ? undefined : parseBackupName(name);
+  return now.getTime() - (named === undefined || isFromFuture(named, now) ? taken : named.taken).getTime();
 }
 
 /** Whether this snapshot may be the last copy of its data, because no newer backup supersedes it. */
@@ -95,29 +106,6 @@ function isSuperseded(volume: HeldVolume, newer: readonly BackupVolumes[]): bool
   });
 }
 
-/** Clocks differ by this much without anything being wrong. */
-export const CLOCK_TOLERANCE_MS = 15 * 60 * 1000;
-
-/** Whether a wrong clock has dated the backup. One dated next year would count as the newest until then. */
-export function isFromFuture({ taken }: { readonly taken: Date | string }, now: Date): boolean {
-  return new Date(taken).getTime() - now.getTime() > CLOCK_TOLERANCE_MS;
-}
-
-/** @param selected the backups that count. If these are in the future too, it is this machine's clock that is wrong. */
-export function isMisdated(
-  copy: Pick<StoredCopy, "taken">,
-  selected: readonly StoredBackup[],
-  now: Date,
-): boolean {
-  return isFromFuture(copy, now) && selected.every(({ taken }) => taken.toISOString() < copy.taken);
-}
-
-/** Keeps a snapshot that a wrong clock has dated from counting as the newest. */
-export function putFutureLast(copies: readonly StoredCopy[], selected: readonly StoredBackup[], now: Date) {
-  const rank = (copy: StoredCopy) => Number(isMisdated(copy, selected, now));
-  return copies.toSorted((one, other) => rank(one) - rank(other));
-}
-
 export interface RetentionPlan {
   /** The names of the backups to delete. */
   readonly removed: readonly string[];
@@ -135,8 +123,8 @@ export interface RetentionPlan {
 }
 
 /**
- * Decides which backups and snapshots to delete. Backups from another origin, with unknown origin or volumes, or dated
- * in the future are never deleted, and are returned as `unjudged`.
+ * Decides which backups and snapshots to delete. Backups from another origin, with unknown origin or volumes, or
+ * misdated are never deleted, and are returned as `unjudged`.
  * @param copies from `listCopies`
  */
 export function planRetention(
@@ -145,13 +133,14 @@ export function planRetention(
   copies = mergeCopies(backups),
 ): RetentionPlan {
   const judged = backups.filter(
-    (backup) => isDescribed(backup) && isSameOrigin(backup.origin, writer) && !isFromFuture(backup, now),
+    (backup) =>
+      isDescribed(backup) && isSameOrigin(backup.origin, writer) && !isMisdated(backup, backups, now),
   );
   const unjudged = backups.filter((backup) => !judged.includes(backup));
   const own = copies.filter(
     (copy) =>
       isSameOrigin(copy.origin, writer) &&
-      !isFromFuture(copy, now) &&
+      !isMisdatedCopy(copy, judged, now) &&
       unjudged.every(({ name }) => name !== copy.backup),
   );
   const { last, fuller } = selectKept(own, judged);
@@ -189,7 +178,7 @@ function selectKept(copies: readonly StoredCopy[], backups: readonly StoredBacku
     return { ...volumes, held, missing: [...volumes.missing, ...lost], taken: taken.toISOString() };
   });
   const names = new Set(backups.map(({ name }) => name));
-  const newest = backups.toSorted((one, other) => other.taken.getTime() - one.taken.getTime())[0]?.name;
+  const newest = sortByDate(backups)[0]?.name;
   const separate = copies.filter(({ backup, snapshot }) => !names.has(backup) && !gone.has(snapshot));
   const isLast = (copy: StoredCopy) => {
     const isNewer = ({ taken }: { readonly taken: string }) => taken > copy.taken;

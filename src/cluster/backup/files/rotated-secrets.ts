@@ -3,6 +3,7 @@ import { decryptAge, encryptAge } from "../../../clients/secrets/age.ts";
 import { joinKeys, splitKeys } from "../../../clients/secrets/former-keys.ts";
 import { findKeys } from "../../../clients/secrets/own-keys.ts";
 import { getAt } from "../../../spec/config-tree.ts";
+import { ignoreFailure } from "../../../support/errors/failure.ts";
 import { parseJson } from "../../../support/json.ts";
 import { Secret } from "../../../support/secret.ts";
 import { openBackup } from "./archive.ts";
@@ -10,7 +11,7 @@ import type { BackupContents } from "./contents.ts";
 import { parseBackupName } from "./file-name.ts";
 import { isSelectable, nameProxmox, type Origin, originShape } from "./origin.ts";
 import type { BackupStorage } from "./storage/storage.ts";
-import { storeVerified } from "./stored-backups.ts";
+import { readCorrectedDate, storeVerified } from "./stored-backups.ts";
 import { parse } from "yaml";
 
 /*
@@ -38,18 +39,27 @@ export async function writeRotationRecord(
   record: RotationRecord,
   recipient: string,
 ): Promise<void> {
-  const name = `${castle}.keys/${record.at.replaceAll(/[-:]/g, "")}.age`;
-  await storeVerified(storage, name, await encryptAge(JSON.stringify(record), recipient));
+  const [last = ""] = await listRecords({ storage, castle });
+  const dated = `${record.at.replaceAll(/[-:]/g, "")}.age`;
+  // The names give the order, even if a wrong clock has dated the last one next year.
+  const name = dated > last ? dated : last.replace(/\.age$/, "_.age");
+  await storeVerified(storage, `${castle}.keys/${name}`, await encryptAge(JSON.stringify(record), recipient));
+}
+
+/** Their names, newest first. */
+async function listRecords({ storage, castle }: BackupPlace): Promise<readonly string[]> {
+  const names = (await storage.list(`${castle}.keys`)).map(({ name }) => name);
+  return names
+    .filter((name) => name.endsWith(".age"))
+    .toSorted()
+    .toReversed();
 }
 
 /** The records that the identity opens, oldest first, and that identity with the keys that it has replaced. */
 async function readRecords({ storage, castle }: BackupPlace, own: Secret) {
-  const names = (await storage.list(`${castle}.keys`))
-    .map(({ name }) => name)
-    .filter((name) => name.endsWith(".age"));
   const records: RotationRecord[] = [];
   let identity = own;
-  for (const name of names.toSorted().toReversed()) {
+  for (const name of await listRecords({ storage, castle })) {
     const encrypted = await storage.read(`${castle}.keys/${name}`);
     // Clusters with the same name can share a location.
     const plain = encrypted && (await decryptAge(encrypted, identity).catch(() => undefined));
@@ -75,7 +85,8 @@ export async function readRotatedVolumesKey(
 }
 
 /**
- * Opens a backup, also one for a replaced identity. Secrets that were rotated since have their new values.
+ * Opens a backup, also one for a replaced identity. Secrets that were rotated since have their new values, and its date is
+ * the corrected one.
  * @throws CastleError backup/damaged, backup/key, backup/place
  */
 export async function openStoredBackup(
@@ -85,22 +96,23 @@ export async function openStoredBackup(
     fileKey,
   }: { readonly storage: BackupStorage; readonly name: string; readonly fileKey?: Secret | undefined },
   sealed: Uint8Array,
-  own: Secret,
+  identity: Secret,
 ): Promise<BackupContents> {
   const castle = parseBackupName(name)?.castle;
-  const read = castle === undefined ? undefined : await readRecords({ storage, castle }, own);
+  const read = castle === undefined ? undefined : await readRecords({ storage, castle }, identity);
   const contents = await openBackup(
     sealed,
-    joinKeys([read?.identity ?? own, fileKey].flatMap(splitKeys)),
+    joinKeys([read?.identity ?? identity, fileKey].flatMap(splitKeys)),
     name,
   );
   // A renamed file does not show its cluster's name.
-  const { records } = read ?? (await readRecords({ storage, castle: contents.manifest.castle }, own));
-  const { cluster, taken } = contents.manifest;
-  const later = records.filter(
-    ({ at, origin }) =>
-      at > taken && origin.cluster === cluster && isSelectable(origin, readOrigin(contents)),
+  const { records } = read ?? (await readRecords({ storage, castle: contents.manifest.castle }, identity));
+  const taken = (await readCorrectedDate(storage, name).catch(ignoreFailure)) ?? contents.manifest.taken;
+  const own = records.filter(
+    ({ origin }) =>
+      origin.cluster === contents.manifest.cluster && isSelectable(origin, readOrigin(contents)),
   );
+  const later = own.filter((_, index) => own.slice(0, index + 1).some(({ at }) => at > taken));
   const secrets = new Map(contents.secrets);
   for (const record of later)
     for (const [entry, value] of Object.entries(record.secrets)) secrets.set(entry, new Secret(value));
@@ -110,7 +122,7 @@ export async function openStoredBackup(
     secrets.set("volumes-key", key);
     secrets.set("former-volumes-keys", joinKeys([...splitKeys(secrets.get("former-volumes-keys")), saved]));
   }
-  return { ...contents, secrets };
+  return { ...contents, manifest: { ...contents.manifest, taken }, secrets };
 }
 
 export function readOrigin({ manifest: { castle, cluster }, spec }: BackupContents): Origin {

@@ -6,6 +6,7 @@ import { readListed } from "./storage/listed-files.ts";
 import type { BackupStorage, StoredFile } from "./storage/storage.ts";
 import { parseJson } from "../../../support/json.ts";
 import { mapLimit } from "../../../support/map-limit.ts";
+import { sortByDate } from "./order.ts";
 import { isSameOrigin, type Origin, originShape } from "./origin.ts";
 
 const drillShape = z.object({
@@ -61,6 +62,7 @@ export type Proof = Readonly<z.infer<typeof proofShape>>;
 export interface StoredBackup {
   /** The file's name in its storage. */
   readonly name: string;
+  /** The time in its name, unless its origin has a corrected one. */
   readonly taken: Date;
   readonly bytes: number;
   readonly proof: Proof | undefined;
@@ -74,7 +76,15 @@ export interface StoredBackup {
 const PINNED = "pinned:";
 
 const originFileShape = originShape
-  .extend({ hasVolumes: z.boolean() })
+  .extend({
+    hasVolumes: z.boolean(),
+    /** The date of the last backup of an earlier release that its writer found. Those releases do not set it. */
+    lastUnchecked: z.iso.datetime().optional(),
+    /** Replaces the time in its name, which was in the future when a later backup began. */
+    taken: z.iso.datetime().optional(),
+    /** The same, but its place among the other backups is unknown. */
+    isMisdated: z.boolean().optional(),
+  })
   .transform((origin): typeof origin & { readonly isPinned?: boolean } =>
     origin.cluster.startsWith(PINNED)
       ? { ...origin, cluster: origin.cluster.slice(PINNED.length), isPinned: true }
@@ -89,7 +99,11 @@ export function isDescribed({ origin, volumes }: StoredBackup): boolean {
 const formatJson = (value: object) => Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
 
 /** The unencrypted files next to a backup, by name. */
-export function formatSidecars(name: string, origin: Origin, volumes: BackupVolumes | undefined) {
+export function formatSidecars(
+  name: string,
+  origin: Origin & { readonly lastUnchecked?: string | undefined },
+  volumes: BackupVolumes | undefined,
+) {
   // A reason may quote a pod's output or the names of its files.
   const missing = volumes?.missing.map((gap) => ({ ...gap, reason: "see backup.json in the backup" }));
   return [
@@ -99,9 +113,12 @@ export function formatSidecars(name: string, origin: Origin, volumes: BackupVolu
 }
 
 export function formatOrigin(name: string, origin: z.infer<typeof originFileShape>) {
-  const { hypervisor, hasVolumes, isPinned } = origin;
+  const { hypervisor, hasVolumes, isPinned, lastUnchecked, taken, isMisdated } = origin;
   const cluster = isPinned === true ? `${PINNED}${origin.cluster}` : origin.cluster;
-  return [originFileName(name), formatJson({ cluster, hypervisor, hasVolumes })] as const;
+  return [
+    originFileName(name),
+    formatJson({ cluster, hypervisor, hasVolumes, lastUnchecked, taken, isMisdated }),
+  ] as const;
 }
 
 export const PARALLEL_READS = 16;
@@ -162,32 +179,38 @@ export async function openCatalog(storage: BackupStorage, castle: string) {
       ...backup,
       volumes: await readSidecar(volumesFileName(backup.name), volumesShape),
     }),
-    addOrigin: async (backup: StoredBackup): Promise<StoredBackup> => ({
-      ...backup,
-      origin: await readSidecar(originFileName(backup.name), originFileShape),
-    }),
+    addOrigin: async (backup: StoredBackup): Promise<StoredBackup> => {
+      const origin = await readSidecar(originFileName(backup.name), originFileShape);
+      return { ...backup, origin, taken: new Date(origin?.taken ?? backup.taken) };
+    },
   };
 }
 
 export type Catalog = Awaited<ReturnType<typeof openCatalog>>;
 
 function findBackups(files: readonly StoredFile[], castle: string): readonly StoredBackup[] {
-  return files
-    .flatMap(({ name, bytes }) => {
+  return sortByDate(
+    files.flatMap(({ name, bytes }) => {
       const parsed = parseBackupName(name);
       return parsed?.castle === castle ? [{ name, taken: parsed.taken, bytes, proof: undefined }] : [];
-    })
-    .toSorted((one, other) => other.taken.getTime() - one.taken.getTime());
+    }),
+  );
 }
 
-function describeBackups(
+async function describeBackups(
   { addProof, addVolumes, addOrigin }: Catalog,
   backups: readonly StoredBackup[],
   detailed: number,
 ): Promise<readonly StoredBackup[]> {
-  return mapLimit([...backups.entries()], PARALLEL_READS, async ([index, backup]) =>
-    addOrigin(await addProof(index < detailed ? await addVolumes(backup) : backup)),
+  const dated = sortByDate(await mapLimit(backups, PARALLEL_READS, addOrigin));
+  return mapLimit([...dated.entries()], PARALLEL_READS, async ([index, backup]) =>
+    addProof(index < detailed ? await addVolumes(backup) : backup),
   );
+}
+
+export async function readCorrectedDate(storage: BackupStorage, name: string): Promise<string | undefined> {
+  const text = await storage.read(originFileName(name));
+  return originFileShape.safeParse(parseJson(text?.toString("utf8") ?? "")).data?.taken;
 }
 
 export function removeProof(storage: BackupStorage, name: string): Promise<void> {

@@ -48,6 +48,8 @@ interface BackupTarget {
   readonly identity?: Secret | undefined;
   /** As in `Origin`. */
   readonly hypervisor: string;
+  /** From `dateBackup`. */
+  readonly lastUnchecked?: string;
   readonly cluster?: Cluster | undefined;
   readonly report: Report;
   readonly now: () => Date;
@@ -206,7 +208,7 @@ async function commit(
   name: string,
   volumes: BackupVolumes | undefined,
 ): Promise<WrittenBackup> {
-  const { storage, report, recipient, hypervisor } = target;
+  const { storage, report, recipient, hypervisor, lastUnchecked } = target;
   const origin = { cluster: draft.manifest.cluster, hypervisor };
   const { castle, taken } = draft.manifest;
   if (volumes !== undefined)
@@ -221,7 +223,7 @@ async function commit(
         recipient,
         (key) => (fileKey = key),
       );
-      for (const [file, content] of formatSidecars(name, origin, volumes))
+      for (const [file, content] of formatSidecars(name, { ...origin, lastUnchecked }, volumes))
         await storeVerified(storage, file, content);
       await storeVerified(storage, name, sealed);
       return { bytes: sealed.byteLength, detail: name };

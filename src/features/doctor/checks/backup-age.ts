@@ -1,3 +1,4 @@
+import { isFromFuture } from "../../../cluster/backup/files/order.ts";
 import { type Drill, describeDrill } from "../../../cluster/backup/files/stored-backups.ts";
 import type { Check } from "../check.ts";
 import type { Examination } from "../examination.ts";
@@ -42,6 +43,8 @@ export const backupAge: Check = {
       const message = `the newest backup is ${hours} hours old; the limit is ${maxAgeHours}`;
       return [warningFinding(place, message, fix)];
     }
+    if (isFromFuture({ taken: newest }, at))
+      return [warningFinding(place, "the newest backup is dated in the future, so its age is unknown", fix)];
     if (lacks.length > 0) return [warningFinding(place, `the newest backup lacks ${lacks.join(", ")}`, fix)];
     if (drill?.passed === false)
       return [warningFinding(drill.backup, "it failed a drill", `${VERIFY} --apps`)];
