@@ -71,3 +71,22 @@ it.each([
     expect((await readRotatedVolumesKey(place, await loadUserIdentity(context)))?.reveal()).toBe(expected);
   },
 );
+
+it("the last rotation's password applies, although a wrong clock has dated an earlier one next year", async () => {
+  const { context, run, store, addBackup } = await openCheckout();
+  await addBackup(1);
+  for (const [key, days] of [
+    ["first", 365],
+    ["second", 0],
+    ["third", 0],
+  ] as const) {
+    await store.put({ "volumes-key": new Secret(key) });
+    const now = () => new Date(run.now().getTime() + days * 86_400_000);
+    await recordSecrets(context, { ...run, now }, ["volumes-key"]);
+    const found = await readRotatedVolumesKey(
+      await openBackupPlace(context, store),
+      await loadUserIdentity(context),
+    );
+    expect(found?.reveal()).toBe(key);
+  }
+});

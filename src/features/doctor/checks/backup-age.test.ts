@@ -25,6 +25,11 @@ it.each<[string, BackupsExamination, string | undefined]>([
     "warning: the newest backup is 50 hours old; the limit is 26",
   ],
   [
+    "from the future",
+    { place: "s3://b", newest: hoursAgo(-2), proved: true },
+    "warning: the newest backup is dated in the future, so its age is unknown",
+  ],
+  [
     "incomplete",
     { place: "s3://b", newest: hoursAgo(1), lacks: ["shop/db"], proved: true },
     "warning: the newest backup lacks shop/db",
