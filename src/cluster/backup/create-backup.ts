@@ -197,10 +197,10 @@ export async function previewRetention(
   if (bundle === undefined || keepsAll(retention)) return [];
   const kept = await completeBackups(storage, stored, { identity: await loadIdentity(), saves: false });
   const writer = { cluster: clusterIdentity(bundle).id, hypervisor: nameHypervisor(castle) };
-  const own = kept.filter((one) => isSameOrigin(one.origin, writer) && !isMisdated(one, kept, now()));
-  const taken = new Date(Math.max(now().getTime(), (own[0]?.taken.getTime() ?? 0) + 1));
+  const own = kept.find((one) => isSameOrigin(one.origin, writer) && !isMisdated(one, kept, now()));
+  const taken = new Date(Math.max(now().getTime(), (own?.taken.getTime() ?? 0) + 1));
   // Assumes that it reads the same disks as the newest one.
-  const { volumes } = own[0] ?? {};
+  const { volumes } = own ?? {};
   const next = {
     name: "",
     taken,
